@@ -1,7 +1,7 @@
 name: Formwork plan
 description: >-
   Plans a pull request and keeps the plan in one comment. It can also submit the plan for review, and apply it after the
-  merge. The runner needs formwork, curl and jq.
+  merge. The runner needs formwork, git, curl and jq.
 
 inputs:
   file:
@@ -12,6 +12,9 @@ inputs:
     default: ""
   environment:
     description: An environment of the project's formwork.json
+    default: ""
+  arguments:
+    description: Further arguments of `plan` and `apply`, such as `--var-file prod.json`. Quote those with spaces.
     default: ""
   submit:
     description: On a pull request, submit the plan for review and set a commit status. Withdraw it when the pull request closes.
@@ -38,6 +41,7 @@ runs:
       shell: bash
       run: bash "$GITHUB_ACTION_PATH/locate.sh"
       env:
+        PLAN_FILE: ${{ inputs.file }}
         PLAN_SUBMIT: ${{ inputs.submit }}
         PLAN_APPLY: ${{ inputs.apply }}
         GH_TOKEN: ${{ inputs.github-token }}
@@ -50,6 +54,10 @@ runs:
         PLAN_STACK: ${{ inputs.stack }}
         PLAN_ENVIRONMENT: ${{ inputs.environment }}
         PLAN_COMMIT: ${{ github.event.pull_request.head.sha || github.sha }}
+        PLAN_ARGUMENTS: ${{ inputs.arguments }}
+        PLAN_AUTHOR: ${{ steps.locate.outputs.author }}
+        PLAN_EARLIER: ${{ steps.locate.outputs.earlier }}
+        PLAN_UNCHANGED: ${{ steps.locate.outputs.unchanged }}
         PLAN_MODE: ${{ steps.locate.outputs.mode }}
         PLAN_IS_LATEST: ${{ steps.locate.outputs.latest }}
         PULL_REQUEST: ${{ steps.locate.outputs.number }}

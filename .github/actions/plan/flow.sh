@@ -1,11 +1,12 @@
 # shellcheck shell=bash disable=SC2034
 # The part that GitHub and GitLab share: runs Formwork, and chooses the comment and the commit status.
 #
-# The caller sets PLAN_FILE, PLAN_STACK, PLAN_ENVIRONMENT and PLAN_COMMIT, and these:
-: "${mode?plan, submit, withdraw or apply}" "${work?a private directory}" "${root?the directory of the checkout}"
+# The caller sets PLAN_FILE, PLAN_STACK, PLAN_ENVIRONMENT and PLAN_COMMIT, perhaps PLAN_ARGUMENTS, and these:
+: "${mode?plan, submit, withdraw, queue or apply}" "${work?a private directory}" "${root?the directory of the checkout}"
 : "${job?the name of this job}" "${run?the URL of its log}" "${error_prefix?the start of an error in that log}"
 : "${repository?the URL of the repository}" "${number?the pull request, if any}" "${title?its title, if known}"
-: "${is_latest?whether the commit to apply is the last of its branch}"
+: "${is_latest?whether the commit to apply is the last of its branch}" "${earlier?the merges before it, as NUMBER:COMMIT}"
+: "${page?the URL of the pull request}" "${author?its author, if known}" "${status_commit?the commit that gets its status}"
 
 # The results of `run_flow`. `state` is that of a GitHub status. It and `comment`, a file, are empty if none is due.
 comment='' changes='' review_id='' state='' description='' link=$run result=0
@@ -15,6 +16,14 @@ readonly most_bytes=64500
 plan=$work/plan
 : >"$plan"
 environment=${PLAN_ENVIRONMENT:-${FORMWORK_ENVIRONMENT:-}}
+
+# xargs splits the text at spaces and honours quotes, but expands and runs nothing of it.
+arguments=()
+if [[ $PLAN_STACK ]]; then arguments+=("--stack=$PLAN_STACK"); fi
+if [[ ${PLAN_ARGUMENTS:-} == *[![:space:]]* ]]; then
+  xargs printf '%s\0' <<<"$PLAN_ARGUMENTS" >"$work/arguments"
+  while IFS= read -r -d '' argument; do arguments+=("$argument"); done <"$work/arguments"
+fi
 
 # The source as both jobs name it, however each spells its path.
 path=$PLAN_FILE
@@ -50,6 +59,9 @@ formwork_into() {
   { formwork ${PLAN_ENVIRONMENT:+"--environment=$PLAN_ENVIRONMENT"} "${@:2}" >"$1"; } 2>&1 | log || code=$?
 }
 
+# FILE ARGUMENT…. The same, for a command that takes the source and the job's further arguments.
+with_source() { formwork_into "$@" ${arguments[@]+"${arguments[@]}"} -- "$PLAN_FILE"; }
+
 # ARGUMENT…. Runs a command that names no file, and so finds the project by its directory. The result is in $work/answer.
 ask() (
   cd "$directory" || exit
@@ -59,7 +71,7 @@ ask() (
 
 # [FLAG…]. Writes the plan to $plan, and sets `code` and `changes`.
 make_plan() {
-  formwork_into "$plan" plan --format markdown --detailed-exitcode ${PLAN_STACK:+"--stack=$PLAN_STACK"} "$@" -- "$PLAN_FILE"
+  with_source "$plan" plan --format markdown --detailed-exitcode "$@"
   # Secrets are masked in logs, but not in comments. This catches a mistake; code that encodes the value gets past it.
   local text name
   text=$(<"$plan")
@@ -81,6 +93,8 @@ make_plan() {
 # Plans and submits. Sets `submitted` to the id of the review, which ends the plan's text.
 submit_plan() {
   local message="${number:+Pull request }$origin${title:+: ${title:0:200}}"
+  local -x FORMWORK_PULL_REQUEST=${number:+$page} FORMWORK_PULL_REQUEST_AUTHOR=$author FORMWORK_PULL_REQUEST_COMMIT=''
+  if [[ $mode == submit ]]; then FORMWORK_PULL_REQUEST_COMMIT=$status_commit; fi
   # With the prefix `formwork-`, a forma's property of the same name cannot take a flag.
   make_plan --formwork-submit "--formwork-review-source=$review_source" "-m${message//[[:cntrl:]]/ }"
   submitted=
@@ -105,6 +119,9 @@ select_review() {
   link=$run
   if [[ $review_id && $url =~ ^https?://[A-Za-z0-9._~:/%-]+$ ]]; then link=$url; fi
 }
+
+# STATUS. Prints the id of the newest review with this status, among those that were last read.
+newest_review() { jq --raw-output --arg status "$1" '.data | map(select(.status == $status)) | first | .id // empty' "$work/reviews"; }
 
 # REASON [ID]. Withdraws the open reviews that were last read, other than this one. Sets `withdrawn` to their number.
 withdraw() {
@@ -165,21 +182,85 @@ on_push() {
   elif [[ $review_status == approved ]]; then
     conclude success "The plan is approved." "It is applied after the merge."
   else
-    conclude pending "The plan waits for approval. Run this job again after that."
+    conclude pending "The plan waits for approval." "If this status stays pending after that, run the job again."
   fi
 }
 
 on_close() {
   if ! read_review || ! withdraw "The pull request was closed without a merge."; then
     conclude error "The pull request is closed, but its review cannot be withdrawn."
+    return
+  fi
+  local applied
+  applied=$(newest_review applied)
+  if [[ $applied ]]; then
+    select_review "$applied"
+    conclude failure "The pull request is closed without a merge, but its review was applied." \
+      "The target branch lacks those changes, so its next plan undoes them. Reopen and merge it to keep them."
+    result=1
   elif ((withdrawn > 0)); then
     conclude failure "The pull request is closed, and its review is withdrawn."
   fi
 }
 
+# A queue's commit also has the changes that wait before it, so its plan is compared only after the merge.
+on_queue() {
+  if ! read_review || ! select_review "$(newest_review approved)"; then
+    conclude error "The reviews cannot be read."
+  elif [[ $review_status == approved || $review_outcome == succeeded ]]; then
+    conclude success "The plan is approved."
+  elif jq --exit-status --arg context "$context" 'any(. == $context)' <<<"${PLAN_UNCHANGED:-[]}" >/dev/null; then
+    review_id='' link=$run
+    conclude success "No changes, so there is nothing to approve."
+  else
+    conclude failure "The pull request has no approved review. Run its job again, and have the plan approved."
+    result=1
+  fi
+}
+
+check_out() { git -C "$top" -c 'safe.directory=*' -c core.hooksPath=/dev/null checkout --quiet --detach "$1"; }
+
+# ID. Whether the checked out source still makes each change of a review, and has not reverted one.
+is_still_wanted() {
+  ask review show --json "$1" || return
+  with_source "$work/wanted" plan --output-consumer machine
+  ((code == 0)) && jq --exit-status --slurp 'def changes: (.changes // [] | map(select(.action != "no-op")
+      | [.stack, .logical_id, .resource_type, .action, .diff.desired])) + (.settings // [] | map([.kind, .stack, .name, .after]));
+    (.[0].answer.plan | changes) - (.[1] | .plan // . | changes) == []' "$work/answer" "$work/wanted" >/dev/null
+}
+
+# Applies the approved reviews of earlier merges, each from its own commit. A merge queue pushes several at once, and of
+# several waiting jobs only the last is run.
+catch_up() {
+  local merge id top head here=$PWD
+  for merge in $earlier; do
+    if [[ ! -f $work/approved ]]; then
+      ask review list --json --limit 100 --status approved || return 0
+      mv "$work/answer" "$work/approved"
+    fi
+    id=$(jq --raw-output --arg source "${origin%[#@]*}#${merge%:*}:${review_source##*:}" \
+      '.data | map(select(.source == $source)) | first | .id // empty' "$work/approved")
+    if [[ -z $id ]] || ! is_still_wanted "$id"; then continue; fi
+    # A review that was submitted after that merge has its changes too.
+    if [[ $1 ]]; then
+      with_source "$work/applied" apply "--formwork-review=$1" --simulate >/dev/null
+      if ((code == 0)); then return; fi
+    fi
+    top=$(git -C "$directory" -c 'safe.directory=*' rev-parse --show-toplevel)
+    head=$(git -C "$top" -c 'safe.directory=*' rev-parse HEAD)
+    check_out "${merge#*:}" || return 0
+    echo "Applying the review of pull request ${merge%:*}, which was merged earlier."
+    with_source "$work/applied" apply "--formwork-review=$id"
+    log <"$work/applied"
+    check_out "$head"
+    cd "$here" || exit
+    if ((code == 0)); then caught_up+=" ${page%/*}/${merge%:*}"; fi
+  done
+}
+
 # Applies the open review that was last read. Fails if there is more to do than report that.
 apply_review() {
-  formwork_into "$work/applied" apply "--formwork-review=$review_id" ${PLAN_STACK:+"--stack=$PLAN_STACK"} -- "$PLAN_FILE"
+  with_source "$work/applied" apply "--formwork-review=$review_id"
   log <"$work/applied"
   if ((code == 0)); then
     changes=true
@@ -202,7 +283,8 @@ on_merge() {
   fi
   # Anyone who may plan can submit under this source, and must not hide an approved review that way.
   local newest=$review_id approved
-  approved=$(jq --raw-output '.data | map(select(.status == "approved")) | first | .id // empty' "$work/reviews")
+  approved=$(newest_review approved)
+  catch_up "$approved"
   if [[ $approved && $approved != "$newest" && $review_status != applied ]]; then
     select_review "$approved"
     if apply_review; then return; fi
@@ -235,7 +317,7 @@ plan_after_merge() {
     outdated/*) cause="Not applied: the review is outdated." ;;
     *) cause="Not applied: the merged source does not plan the same as the review." ;;
   esac
-  [[ $has_failed == false || $link == "$run" ]] || local earlier="The failure is in [its review]($link)."
+  [[ $has_failed == false || $link == "$run" ]] || local advice="The failure is in [its review]($link)."
   # The plan of an earlier commit would undo the later ones, and an approver's rejection stands.
   local submits=false
   if [[ $is_latest == true && $review_is_refused != true ]]; then
@@ -257,7 +339,7 @@ plan_after_merge() {
     conclude success "No changes, so there is nothing to apply."
   elif [[ $submits == true ]] && read_review "$submitted"; then
     kept=$review_id
-    conclude failure "$cause Approve the new review, and run this job again." "${earlier:-}"
+    conclude failure "$cause Approve the new review, and run this job again." "${advice:-}"
   elif [[ $submits == true ]]; then
     conclude error "$cause A new review was submitted, but cannot be read."
     return
@@ -265,6 +347,7 @@ plan_after_merge() {
     conclude failure "$cause Revert the change, or open another pull request."
   else
     conclude failure "$cause The job of the branch's last commit takes over."
+    return
   fi
   # Only its submitter or an approver may withdraw a review, and this job may be neither.
   if [[ $changes ]]; then withdraw "The merged source does not plan the same." "$kept" || true; fi
@@ -291,12 +374,14 @@ write_comment() {
 }
 
 run_flow() {
-  summary=
+  summary='' caught_up=''
   case $mode in
     plan) plan_only ;;
     submit) on_push ;;
     withdraw) on_close ;;
+    queue) on_queue ;;
     apply) on_merge ;;
   esac
-  if [[ $mode != withdraw || $state ]]; then write_comment; fi
+  if [[ $caught_up ]]; then summary+=" This job first applied the earlier merges of$caught_up."; fi
+  if [[ $mode != queue ]] && [[ $mode != withdraw || $state ]]; then write_comment; fi
 }

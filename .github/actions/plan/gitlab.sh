@@ -37,22 +37,40 @@ failure="error: GitLab"
 remedy="Check that GITLAB_TOKEN has the scope \`api\`, and a role that may merge."
 # shellcheck source=.github/actions/plan/api.sh
 source "$(dirname "$0")/api.sh"
+git_server=${CI_SERVER_URL:-$CI_PROJECT_URL} error_prefix="error: "
+# shellcheck source=.github/actions/plan/git.sh
+source "$(dirname "$0")/git.sh"
 project=projects/$CI_PROJECT_ID
+
+# BRANCH. Sets `tip` to its last commit.
+find_tip() {
+  request GET "$project/repository/branches/$(jq --null-input --raw-output --arg branch "$1" '$branch | @uri')"
+  require_success
+  tip=$(jq --raw-output .commit.id "$work/response")
+}
+
+# COMMIT. Sets `found` to the number of the merge request that it merged.
+find_merged() {
+  search "$project/repository/commits/$1/merge_requests" '
+    map(select((.state == "merged" or .state == "locked") and .target_branch == env.CI_COMMIT_BRANCH)) | first | .iid // empty'
+}
 
 # Pairs of a commit and its pipeline, which get the status.
 pipelines=("$CI_COMMIT_SHA $CI_PIPELINE_ID")
-is_latest=
+is_latest=false earlier='' author=''
 if [[ $mode == apply ]]; then
-  request GET "$project/repository/branches/$(jq --null-input --raw-output 'env.CI_COMMIT_BRANCH | @uri')"
-  require_success
-  is_latest=$(jq '.commit.id == env.CI_COMMIT_SHA' "$work/response")
-  search "$project/repository/commits/$CI_COMMIT_SHA/merge_requests" '
-    map(select((.state == "merged" or .state == "locked") and .target_branch == env.CI_COMMIT_BRANCH)) | first | .iid // empty'
+  find_just_merged "$CI_COMMIT_SHA"
   number=$found
+  find_tip "$CI_COMMIT_BRANCH"
+  if [[ $tip == "$CI_COMMIT_SHA" ]]; then
+    is_latest=true
+    find_earlier_merges
+  fi
 fi
 if [[ $number ]]; then
   request GET "$project/merge_requests/$number"
   require_success
+  author=$(jq --raw-output '.author.username // ""' "$work/response")
   # GitLab stops an environment after a merge too, and any job can be late or repeated.
   case $mode/$(jq --raw-output 'if .state == "opened" then .sha else .state end' "$work/response") in
     apply/*)
@@ -61,7 +79,14 @@ if [[ $number ]]; then
       if [[ $head ]]; then pipelines+=("$head"); fi
       ;;
     */closed) mode=withdraw ;;
-    "submit/$PLAN_COMMIT") ;;
+    "submit/$PLAN_COMMIT")
+      if has_checkout; then
+        find_tip "$(jq --raw-output .target_branch "$work/response")"
+        merge_target "$tip"
+      else
+        echo "warning: the source is not a git checkout, or git is missing, so the plan may lack later commits of the target branch."
+      fi
+      ;;
     withdraw/*) skip "The merge request is open or merged, so its review stays." ;;
     *) skip "The merge request is merged or has a later push, so this one is not submitted." ;;
   esac
@@ -73,7 +98,8 @@ job=gitlab
 run=$CI_JOB_URL
 repository=$CI_PROJECT_URL
 title=${CI_MERGE_REQUEST_TITLE:-}
-error_prefix="error: "
+page=$repository/-/merge_requests/$number
+status_commit=$CI_COMMIT_SHA
 # shellcheck source=.github/actions/plan/flow.sh
 source "$(dirname "$0")/flow.sh"
 run_flow

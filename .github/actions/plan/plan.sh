@@ -12,6 +12,10 @@ run="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/actions/runs/$GITHUB_RUN_ID"
 repository="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
 number=${PULL_REQUEST:-}
 is_latest=${PLAN_IS_LATEST:-}
+page=$repository/pull/$number
+author=${PLAN_AUTHOR:-}
+status_commit=$PLAN_COMMIT
+earlier=${PLAN_EARLIER:-}
 title=
 [[ $mode != submit ]] || title=$(jq --raw-output '.pull_request.title // ""' "$GITHUB_EVENT_PATH")
 error_prefix=::error::

@@ -106,6 +106,21 @@ pub struct Review {
     /// repository, the submitter chose it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit_url: Option<String>,
+    /// The page of the pull request that the submitter's client reported, as an `http` or `https` URL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_request_url: Option<String>,
+    /// That pull request's author.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
+    /// Whether it was submitted before that pull request's merge, which is to apply it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_for_merge: bool,
+    /// Whether its stored plan is outdated, so that it can be applied only from a source that plans the same changes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_source: bool,
+    /// Facts for its approvers: that the same plan was rejected before, or that it undoes an emergency's change.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
     /// Whether its working tree differed from that commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dirty: Option<bool>,

@@ -11,6 +11,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::{Session, lock_wait};
 use crate::ui::progress::NextStep;
+use crate::ui::prompt::{answers_yes, is_attended};
 use crate::ui::text::{lines, shell_word};
 use crate::ui::{error, hint, inventory, json, plan, plan_report, review as shown, say, table};
 use formwork_api::view::{FormaResult, decode};
@@ -245,6 +246,15 @@ pub(super) async fn submit(
     let id = lines(&review.id);
     let url = review.url.as_deref().map(lines);
     print_output(output, &response, || {
+        for note in &review.notes {
+            let note = lines(&note.replace('\n', " "));
+            if matches!(output.plan_format, Some(PlanFormat::Markdown)) {
+                // In a code block, a label cannot mention anyone.
+                json::print_text(&format!("\n```text\nNote: {note}\n```\n"))?;
+            } else {
+                crate::ui::notice::warn(&note);
+            }
+        }
         json::print_text(&match (output.plan_format, url) {
             (Some(PlanFormat::Markdown), Some(url)) => {
                 format!("\n[Review and approve this plan](<{url}>): `{id}`\n")
@@ -396,10 +406,27 @@ async fn decide(session: &Session, verdict: &Verdict, verb: &str) -> Result<(), 
 
 /// `review apply`: starts an approved review's plan, waiting for its locks, and follows the operation.
 async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> Result<Exit, CommandError> {
-    fetch_and_check_environment(session, id, "apply").await?;
+    let review: Review = decode(&get(session, &path(id, ""), &[]).await?)?;
+    check_environment(&review, "apply")?;
+    if !confirm_before_merge(&review)? {
+        return Err(CommandError::Argument("the review was not applied".to_owned()));
+    }
     let send = async || post_apply(session, id, decisions, &[]).await;
     let response = lock_wait::retry(session, lock_wait::NEVER, send).await?;
     follow_applied(session, id, &response).await
+}
+
+/// Warns that a pull request's merge is to apply this review. At a terminal, also asks whether to go on.
+fn confirm_before_merge(review: &Review) -> Result<bool, CommandError> {
+    let Some(url) = &review.pull_request_url else { return Ok(true) };
+    if !review.is_for_merge || review.status != "approved" || review.needs_source {
+        return Ok(true);
+    }
+    crate::ui::notice::warn(&format!(
+        "the merge of {} applies this review. Until it is merged, every other pull request will plan to undo these changes",
+        lines(url)
+    ));
+    Ok(!is_attended() || answers_yes("Apply it now?")?)
 }
 
 /// Follows the operation of a review that was just applied, and prints its result.

@@ -21,7 +21,10 @@ pub(crate) fn list(page: Page<Review>) -> String {
             review.stacks.join(", "),
             counts(&review.changes),
             review.submitted_at.to_string(),
-            review.submitted_by,
+            match review.author {
+                Some(author) => format!("{author} via {}", review.submitted_by),
+                None => review.submitted_by,
+            },
             commit(review.commit.as_deref(), review.dirty),
             text::fitted(&review.message.unwrap_or_default(), MESSAGE_WIDTH),
         ]
@@ -74,6 +77,15 @@ pub(crate) fn heading(review: &Review) -> String {
         ("review", Some(format!("{}  {}, {}", review.id, review.command, status(review)))),
         ("reason", review.reason.clone()),
         ("message", review.message.clone()),
+        ("author", review.author.clone()),
+        ("request", review.pull_request_url.clone()),
+        ("note", (!review.notes.is_empty()).then(|| review.notes.join(" "))),
+        (
+            "apply",
+            review
+                .needs_source
+                .then(|| format!("only from its updated source, with `apply --review {}`", review.id)),
+        ),
         ("stacks", (!review.stacks.is_empty()).then(|| review.stacks.join(", "))),
         ("for", review.environment.as_ref().map(|name| format!("the environment {name}"))),
         ("submitted", Some(format!("{} by {}", review.submitted_at, review.submitted_by))),

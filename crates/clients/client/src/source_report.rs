@@ -1,5 +1,6 @@
 //! Where a change comes from, for the history: the machine, the account and the git commit.
 
+use formwork_config::name;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -22,6 +23,23 @@ pub fn collect(file: Option<&Path>, message: Option<&str>) -> Vec<(&'static str,
 pub(crate) fn commit_url(report: &[(&str, &str)]) -> Option<String> {
     let value = |wanted: &str| report.iter().find(|(name, _)| *name == wanted).map(|(_, value)| *value);
     crate::commit_url::find(directory_of(value("file").map(Path::new)), value("commit"))
+}
+
+/// The pull request that a CI job names for a submission.
+pub(crate) fn pull_request() -> Vec<(&'static str, String)> {
+    let mut values = Vec::new();
+    for (key, variable) in [
+        ("pull_request", name::PULL_REQUEST),
+        ("pull_request_author", name::PULL_REQUEST_AUTHOR),
+        ("pull_request_commit", name::PULL_REQUEST_COMMIT),
+    ] {
+        if let Ok(value) = std::env::var(variable)
+            && !value.is_empty()
+        {
+            values.push((key, value));
+        }
+    }
+    values
 }
 
 fn directory_of(file: Option<&Path>) -> &Path {

@@ -120,8 +120,8 @@ pub use formwork_engine::{Clock, Discovered, Discoveries, Requester, Undiscovere
 pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};
 pub use formwork_identity::admin_token::{Home, Registration};
 pub use formwork_identity::{
-    ClientReport, EnvironmentSelection, Login, LoginRecord, NewToken, NewUser, Principal, Proof, Role,
-    Standing, TokenRecord, UserKind, UserView, Via,
+    ClientReport, EnvironmentSelection, Login, LoginRecord, NewToken, NewUser, Principal, Proof, PullRequest,
+    Role, Standing, TokenRecord, UserKind, UserView, Via,
 };
 pub use formwork_oidc::{PublicUrl, RelyingParty};
 pub use formwork_platform::{Made, UpdateMode};

@@ -46,6 +46,11 @@ pub struct RequestOptions {
     pub project_rules: Arc<BTreeMap<String, String>>,
     /// The review that the request applies. Naming one grants nothing: the approval guard checks it.
     pub review_id: Option<String>,
+    /// A fresh plan with the changes of that review, which runs in place of the stored one. Only the use case that has
+    /// compared them sets it.
+    pub equivalent_plan: Option<PlanHash>,
+    /// Whether to save the plan that a caller who may only plan would get, for a comparison with such a caller's review.
+    pub forgoes_connecting: bool,
     /// The reason for skipping the approvals that the plan needs. Giving one grants nothing: the approval guard checks
     /// the caller.
     pub emergency: Option<EmergencyReason>,
@@ -92,6 +97,7 @@ impl RequestOptions {
             environment: self.environment.clone(),
             project_rules: Arc::clone(&self.project_rules),
             review_id: self.review_id.clone(),
+            equivalent_plan: self.equivalent_plan,
             emergency: self.emergency.clone(),
             dry_run: self.dry_run,
             ..Self::default()

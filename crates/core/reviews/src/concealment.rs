@@ -1,6 +1,6 @@
-//! Masks, in the plan of a closed review, the values that have become secret since.
+//! Masks, in the plan of a review, the values that have become secret since.
 //!
-//! A review keeps its plan as the API sent it. An open one is shown whole, since any operation on its stacks closes it.
+//! A review keeps its plan as the API sent it. It is shown whole until it is closed, or its stacks have an operation.
 
 use crate::Reviews;
 use formwork_control_core::error::ControlError;

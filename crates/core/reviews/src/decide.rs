@@ -1,7 +1,7 @@
 //! Approves, rejects and applies reviews.
 
 use crate::requirements::MAX_APPROVERS;
-use crate::{Review, Reviews, sees, view};
+use crate::{Review, Reviews, sees, view, with_pull_request};
 use formwork_access::authorise::{self, Permit};
 use formwork_access::stacks::{APPROVE, stack_request};
 use formwork_control_core::error::ControlError;
@@ -17,7 +17,7 @@ use futures_util::future::BoxFuture;
 /// The most characters of a comment.
 const MAX_COMMENT: usize = 2000;
 /// How often an apply starts while other requests rewrite its review.
-const APPLY_ATTEMPTS: usize = 3;
+pub(crate) const APPLY_ATTEMPTS: usize = 3;
 
 /// Checks that a principal may approve a review.
 pub(crate) fn may_approve(
@@ -61,6 +61,18 @@ fn check_approve_permission(principal: &Principal, record: &ReviewRecord) -> Res
         })?;
     }
     Ok(())
+}
+
+/// Fails if a review's stored plan is outdated. The review stays open, so that its merge can still use the approval.
+fn check_not_overtaken(record: &ReviewRecord) -> Result<(), ControlError> {
+    let Some(cause) = &record.doc.overtaken else { return Ok(()) };
+    let message = format!(
+        "The review's stored plan is outdated. {cause} The approval holds for the same changes: update the source, and run \
+         `formwork apply --review {}`.",
+        record.id
+    );
+    let meta = serde_json::json!({ "review_status": record.doc.status });
+    Err(ControlError::new(WireCode::PlanOutdated, message).with_meta(meta))
 }
 
 /// The verdict of one person.
@@ -244,7 +256,7 @@ impl Reviews {
                 return None;
             }
             let Review { command, stacks, changes, status, .. } = view(subscriber, record.clone(), required);
-            Some(serde_json::json!({
+            let data = serde_json::json!({
                 "summary": format!("{opening} by {person}: {}", described(&command, &stacks, &changes)),
                 "command": command,
                 "stacks": stacks,
@@ -253,7 +265,9 @@ impl Reviews {
                 "status": status,
                 "approvals": approvals,
                 "approvals_required": approvals_required,
-            }))
+            });
+            // The job that withdraws a review sets the commit's status itself.
+            Some(if verdict == ReviewVerdict::Withdrawn { data } else { with_pull_request(data, record) })
         }))
     }
 
@@ -271,12 +285,17 @@ impl Reviews {
         options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<Review, ControlError>> {
         Box::pin(async move {
-            let options = RequestOptions { review_id: Some(id.to_owned()), ..options.for_saved_plan() };
+            let options = RequestOptions {
+                review_id: Some(id.to_owned()),
+                equivalent_plan: None,
+                ..options.for_saved_plan()
+            };
             let mut record = self.record(principal, id).await?;
             if !options.dry_run {
                 self.pipeline.approvals.audit_if_pending(principal, &record).await?;
             }
             self.check_applicable(&record).await?;
+            check_not_overtaken(&record)?;
             let mut attempts = 1;
             let error = loop {
                 let started = match self.request_of(id).await {
@@ -288,6 +307,7 @@ impl Reviews {
                 // Another request may have applied or superseded it, which explains any error of this one.
                 record = self.record(principal, id).await?;
                 self.check_applicable(&record).await?;
+                check_not_overtaken(&record)?;
                 if record.original.as_ref().map(Original::version) == version {
                     break error;
                 }

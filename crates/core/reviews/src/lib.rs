@@ -8,7 +8,9 @@
 #![allow(missing_docs, reason = "most public items only serve the other crates of the use cases")]
 
 mod concealment;
+mod coverage;
 mod decide;
+mod notes;
 pub mod outcome;
 pub mod proposal;
 mod requirements;
@@ -51,6 +53,10 @@ pub struct Review {
     pub status: ReviewStatus,
     /// Why it is outdated.
     pub reason: Option<String>,
+    /// Whether its stored plan is outdated, so that it can be applied only from a source that plans the same changes.
+    pub needs_source: bool,
+    /// Facts from the past that its approvers should know.
+    pub notes: Vec<String>,
     /// The command that it stands for, such as `apply`.
     pub command: String,
     /// The hash of the one plan that an approval covers.
@@ -196,7 +202,7 @@ impl Reviews {
             let required = Requirements::load(&*self.reader, &record.project).await?;
             let mut plan = self.reader.object(&ReviewRecord::plan_id(id)).await?.map(|object| object.doc);
             if let Some(plan) = &mut plan
-                && !record.doc.status.is_open()
+                && (!record.doc.status.is_open() || record.doc.overtaken.is_some())
             {
                 self.conceal_later_secrets(&record, plan).await?;
             }
@@ -220,9 +226,8 @@ impl Reviews {
         Ok(all)
     }
 
-    /// Recounts the approvals of an open review, and marks it as outdated if it is too old, another operation has
-    /// changed one of its stacks, or a later apply without changes has confirmed what it would change. Nothing is
-    /// written.
+    /// Recounts the approvals of an open review, and marks it as outdated or overtaken by what has happened since its
+    /// submission. Nothing is written.
     async fn refreshed(&self, mut record: ReviewRecord) -> Result<ReviewRecord, ControlError> {
         if !record.doc.status.is_open() {
             return Ok(record);
@@ -234,22 +239,45 @@ impl Reviews {
             is_old.then(|| format!("It is over {LIFETIME_DAYS} days old. Submit the plan again."));
         for (stack, operation) in &record.doc.after {
             if self.last_operation(&record.project, stack).await? != *operation {
-                reason =
-                    Some(format!("`{stack}` has changed since it was submitted. Submit the plan again."));
+                record.doc.overtaken = Some(format!("`{stack}` has changed since it was submitted."));
             }
+        }
+        if let Some(cause) = &record.doc.overtaken
+            && !self.has_untouched_resources(&record).await?
+        {
+            reason = Some(format!("{cause} Submit the plan again."));
         }
         if reason.is_none() {
             let parts = record.doc.changed_parts();
             let assessor = &self.pipeline.assessor;
             let confirmed =
                 assessor.later_confirmation(&record.project, &parts, &record.doc.confirmations).await?;
-            reason = confirmed.map(|reason| format!("{reason} Submit the plan again."));
+            // An apply of the main branch says nothing against the changes of a branch that is not merged yet.
+            if record.doc.source.is_empty() || record.doc.generations.is_none() {
+                reason = confirmed.map(|reason| format!("{reason} Submit the plan again."));
+            } else if confirmed.is_some() {
+                record.doc.overtaken = confirmed;
+            }
         }
         if reason.is_some() {
             record.doc.status = ReviewStatus::Outdated;
             record.doc.reason = reason;
+            record.doc.overtaken = None;
         }
         Ok(record)
+    }
+
+    /// Whether it is known that no operation has changed the objects that a review changes.
+    async fn has_untouched_resources(&self, record: &ReviewRecord) -> Result<bool, ControlError> {
+        let Some(generations) = &record.doc.generations else { return Ok(false) };
+        for (stack, expected) in generations {
+            let rows = self.reader.rows(stack).await?;
+            let untouched = rows.iter().filter(|row| expected.get(&row.id) == Some(&row.generation.0));
+            if untouched.count() != expected.len() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// The latest operation on the stack with this name, if any.
@@ -323,6 +351,8 @@ fn view(principal: &Principal, record: ReviewRecord, required: &Requirements) ->
         project,
         status: doc.status,
         reason: doc.reason,
+        needs_source: doc.overtaken.is_some(),
+        notes: doc.notes,
         command: doc.command,
         plan_hash: doc.plan_hash,
         environment: doc.environment,
@@ -342,4 +372,12 @@ fn view(principal: &Principal, record: ReviewRecord, required: &Requirements) ->
         cannot_approve,
         plan: None,
     }
+}
+
+/// Adds a review's pull request, if it has one, to the data of an event.
+fn with_pull_request(mut data: Json, record: &ReviewRecord) -> Json {
+    if let Some(pull_request) = &record.doc.report.pull_request {
+        data["pull_request"] = serde_json::json!(pull_request);
+    }
+    data
 }

@@ -63,6 +63,17 @@ pub enum Proposal {
     },
 }
 
+impl Proposal {
+    /// Its options, if it applies a forma or a template.
+    pub(crate) fn options_of_apply(&mut self) -> Option<&mut RequestOptions> {
+        match self {
+            Self::Apply(request) => Some(&mut request.options),
+            Self::Deploy { plan, .. } => Some(&mut plan.options),
+            _ => None,
+        }
+    }
+}
+
 /// The encrypted part of a review.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -254,7 +265,7 @@ impl Reviews {
     ) -> Result<(), ControlError> {
         let principal = &self.pipeline.approvals.applier(principal, record).await?;
         let project = &record.project;
-        let hash = record.doc.plan_hash;
+        let hash = options.equivalent_plan.unwrap_or(record.doc.plan_hash);
         let project_id = Some(project.clone());
         let mut options = RequestOptions { plan_hash: Some(hash), ..options };
         // These commands take no decisions when they are run directly either.

@@ -121,3 +121,14 @@ fn has_same_subject(old: &ReviewDoc, new: &ReviewDoc) -> bool {
         && old.formation.is_some() == new.formation.is_some()
         && (old.command == LIFT) == (new.command == LIFT)
 }
+
+/// Whether two reviews, of any submitters, have the same plan.
+pub(crate) fn is_same_plan(earlier: &ReviewDoc, new: &ReviewDoc) -> bool {
+    // All lifts have one hash. A new comment in a source changes the hash, and not the steps.
+    let is_same = if new.command == LIFT {
+        earlier.content == new.content
+    } else {
+        earlier.plan_hash == new.plan_hash || (new.steps.is_some() && earlier.steps == new.steps)
+    };
+    is_same && earlier.affected == new.affected
+}

@@ -1,18 +1,29 @@
-//! Applies a review on the condition that a source, such as a merged branch, plans the same.
+//! Applies a review from a source, such as a merged branch, on the condition that it plans the approved changes.
 
-use crate::proposal::{Proposal, Request};
+use crate::decide::APPLY_ATTEMPTS;
+use crate::proposal::{Proposal, Proposed, Request};
 use crate::{Review, Reviews};
 use formwork_control_core::error::ControlError;
 use formwork_control_core::request::environment::EnvironmentName;
 use formwork_core_model::WireCode;
-use formwork_deploy::approval::ReviewRecord;
+use formwork_deploy::approval::{ReviewRecord, digest_of_steps};
 use formwork_deploy::options::RequestOptions;
 use formwork_identity::Principal;
 use futures_util::future::BoxFuture;
 
+/// The result of comparing a source's plan with a review.
+enum Comparison {
+    /// This fresh plan has the approved changes.
+    Same(Box<Proposed>),
+    /// The steps are the same. An earlier release has recorded no more than that, so only the stored plan may run.
+    SameSteps,
+    /// The first difference, in words.
+    Different(String),
+}
+
 impl Reviews {
-    /// Plans `source`, and [applies](Self::apply) the review if that plan has the same changes. It is the approved plan
-    /// that runs, so a change of the state after the comparison stops it as it stops any review.
+    /// Plans `source`, and starts that plan under the review's approval if it makes the same changes from the same
+    /// values, to the same objects at the same places.
     ///
     /// # Errors
     /// `PLAN_OUTDATED` if the plans differ, which leaves the review as it is; those of planning and of
@@ -25,78 +36,169 @@ impl Reviews {
         options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<Review, ControlError>> {
         Box::pin(async move {
-            let record = self.record(principal, id).await?;
-            if !record.doc.status.is_open() {
-                self.check_applicable(&record).await?;
+            let mut attempts = 1;
+            loop {
+                let record = self.open_record(principal, id).await?;
+                // A pending review is compared too, so that nobody is sent for an approval that would be of no use.
+                let compared = Box::pin(self.compare(principal, &record, source.clone(), options)).await;
+                // Another request may have applied it meanwhile, which explains any difference.
+                let record = self.open_record(principal, id).await?;
+                let fresh = match compared {
+                    Ok(Comparison::Same(fresh)) => *fresh,
+                    Ok(Comparison::SameSteps) => return self.apply(principal, id, options).await,
+                    Ok(Comparison::Different(difference)) => return Err(differs(&difference)),
+                    Err(error) => return Err(explain_drift(error)),
+                };
+                let Err(error) = Box::pin(self.start_fresh(principal, &record, fresh, options)).await else {
+                    return self.get(principal, id).await;
+                };
+                // Another operation or a submission may have come between the plan and its start.
+                let may_pass = matches!(error.code, WireCode::PlanOutdated | WireCode::VersionConflict);
+                if !may_pass || attempts == APPLY_ATTEMPTS {
+                    return Err(explain_drift(error));
+                }
+                attempts += 1;
             }
-            // A pending review is compared too, so that nobody is sent for an approval that would be of no use.
-            let compared = Box::pin(self.difference(principal, &record, source, options)).await;
-            if matches!(compared, Ok(None)) {
-                return self.apply(principal, id, options).await;
-            }
-            // Another request may have applied it meanwhile, which explains any difference.
-            let record = self.record(principal, id).await?;
-            if !record.doc.status.is_open() {
-                self.check_applicable(&record).await?;
-            }
-            let difference = compared?.unwrap_or_default();
-            // If a dry run shows that the review itself is outdated, report that: drift changes the plan of any source.
-            let trial = RequestOptions { dry_run: true, ..options.clone() };
-            if let Err(error) = self.apply(principal, id, &trial).await
-                && (error.code == WireCode::Drifted
-                    || error.code == WireCode::PlanOutdated && is_same_environment(&record, options))
-            {
-                let message =
-                    format!("The review cannot be applied, so nothing was changed: {}", error.message);
-                return Err(ControlError::new(WireCode::PlanOutdated, message));
-            }
-            let message = format!(
-                "The source does not plan the same as the review: {difference}. Nothing was changed. Submit this source's plan with \
-                 `formwork plan --submit`."
-            );
-            Err(ControlError::new(WireCode::PlanOutdated, message))
         })
     }
 
-    /// Describes the first difference between a review's plan and a source's.
-    async fn difference(
+    /// Loads a review, and fails if it is closed.
+    async fn open_record(&self, principal: &Principal, id: &str) -> Result<ReviewRecord, ControlError> {
+        let record = self.record(principal, id).await?;
+        if !record.doc.status.is_open() {
+            self.check_applicable(&record).await?;
+        }
+        Ok(record)
+    }
+
+    async fn start_fresh(
         &self,
         principal: &Principal,
         record: &ReviewRecord,
-        source: Proposal,
+        fresh: Proposed,
         options: &RequestOptions,
-    ) -> Result<Option<String>, ControlError> {
-        if !is_same_environment(record, options) {
-            return Ok(Some("it is for another environment".to_owned()));
+    ) -> Result<(), ControlError> {
+        if !options.dry_run {
+            self.pipeline.approvals.audit_if_pending(principal, record).await?;
         }
-        match (self.request_of(&record.id).await?, source) {
-            (Request::PlanFile(text), Proposal::Apply(mut request)) => {
-                request.options.dry_run = options.dry_run;
-                self.formae.difference_from_file(principal, &request, &text).await
-            }
-            (Request::SavedPlan { name: approved_name, inputs }, Proposal::Deploy { mut plan, name }) => {
-                // The plan of a new formation has a placeholder for its name.
-                let is_same_formation = match &plan.formation_id {
-                    Some(id) => record.doc.formation.as_ref() == Some(id),
-                    None => approved_name.is_some() && approved_name == name,
-                };
-                let project = plan.project_id.get_or_insert_with(|| record.project.clone());
-                if *project != record.project {
-                    return Ok(Some("it is for another tenant".to_owned()));
-                }
-                if !is_same_formation {
-                    return Ok(Some("it is for another formation".to_owned()));
-                }
-                self.formations.difference_from_saved(principal, plan, record.doc.plan_hash, &inputs).await
-            }
-            _ => Err(ControlError::validation(format!(
-                "The review is not the apply of this kind of source, so they cannot be compared. Run `formwork review apply {}`.",
-                record.id
-            ))),
+        self.check_applicable(record).await?;
+        let options = RequestOptions {
+            review_id: Some(record.id.clone()),
+            equivalent_plan: Some(fresh.planned.hash),
+            ..options.for_saved_plan()
+        };
+        self.run(principal, record, fresh.request, options).await
+    }
+
+    /// Plans a source with the caller's own permissions, and compares that plan with a review.
+    async fn compare(
+        &self,
+        principal: &Principal,
+        record: &ReviewRecord,
+        mut source: Proposal,
+        options: &RequestOptions,
+    ) -> Result<Comparison, ControlError> {
+        let request = self.request_of(&record.id).await?;
+        if let Some(subject) = other_subject(record, &request, &mut source, options)? {
+            return Ok(Comparison::Different(format!("it is for another {subject}")));
         }
+        let approved = self.stored_coverage(&record.id).await?;
+        if let Some(approved) = &approved {
+            approved.impose_on(&mut source);
+        }
+        let fresh = self.plan_source(principal, source.clone()).await?;
+        let plan = &fresh.planned.plan;
+        let Some((approved, planned)) = approved.zip(self.coverage(&source, &fresh)) else {
+            let is_same = fresh.planned.hash == record.doc.plan_hash
+                || fresh.planned.settings.is_empty()
+                    && record.doc.steps.is_some()
+                    && digest_of_steps(plan, &self.key) == record.doc.steps;
+            let difference = "its plan is not the one that an earlier release has stored";
+            return Ok(if is_same {
+                Comparison::SameSteps
+            } else {
+                Comparison::Different(difference.to_owned())
+            });
+        };
+        let Some(difference) = approved.first_difference(&planned) else {
+            return Ok(Comparison::Same(Box::new(fresh)));
+        };
+        // While the previous merge is being applied, the plan has the rest of its changes too.
+        for stack in &plan.stacks {
+            self.pipeline.locks.ensure_idle(principal, &stack.id).await?;
+        }
+        Ok(Comparison::Different(difference))
+    }
+
+    /// Plans a source as a submission does.
+    async fn plan_source(
+        &self,
+        principal: &Principal,
+        mut source: Proposal,
+    ) -> Result<Proposed, ControlError> {
+        let planned = Box::pin(self.propose(principal, source.clone())).await;
+        // A saved plan can hold only the decisions about a module's objects. Its start takes the others.
+        if planned.is_err()
+            && let Some(options) = source.options_of_apply()
+            && !options.decisions.is_empty()
+        {
+            options.decisions.clear();
+            return Box::pin(self.propose(principal, source)).await;
+        }
+        planned
     }
 }
 
-fn is_same_environment(record: &ReviewRecord, options: &RequestOptions) -> bool {
-    options.environment.as_ref().map(EnvironmentName::as_str) == record.doc.environment.as_deref()
+/// The kind of subject in which a source differs from a review, if any. A source without a tenant gets the review's.
+fn other_subject(
+    record: &ReviewRecord,
+    request: &Request,
+    source: &mut Proposal,
+    options: &RequestOptions,
+) -> Result<Option<&'static str>, ControlError> {
+    if options.environment.as_ref().map(EnvironmentName::as_str) != record.doc.environment.as_deref() {
+        return Ok(Some("environment"));
+    }
+    let (project, is_same_formation) = match (request, source) {
+        (Request::PlanFile(_), Proposal::Apply(apply)) => (&mut apply.project_id, true),
+        (Request::SavedPlan { name: approved_name, .. }, Proposal::Deploy { plan, name }) => {
+            // The plan of a new formation has a placeholder for its name.
+            let is_same = match &plan.formation_id {
+                Some(id) => record.doc.formation.as_ref() == Some(id),
+                None => approved_name.is_some() && *approved_name == *name,
+            };
+            (&mut plan.project_id, is_same)
+        }
+        _ => {
+            return Err(ControlError::validation(format!(
+                "The review is not the apply of this kind of source, so they cannot be compared. Run `formwork review apply {}`.",
+                record.id
+            )));
+        }
+    };
+    if *project.get_or_insert_with(|| record.project.clone()) != record.project {
+        return Ok(Some("tenant"));
+    }
+    Ok((!is_same_formation).then_some("formation"))
+}
+
+fn differs(difference: &str) -> ControlError {
+    let message = format!(
+        "The source does not plan the same as the review: {difference}. Nothing was changed. Submit this source's plan with \
+         `formwork plan --submit`."
+    );
+    ControlError::new(WireCode::PlanOutdated, message)
+}
+
+/// Words drift as an obstacle to the review. The usual advice, to add `--force`, would only give a plan that differs.
+fn explain_drift(error: ControlError) -> ControlError {
+    if error.code != WireCode::Drifted {
+        return error;
+    }
+    let message = format!(
+        "The review does not cover a change that was made outside Formwork, so nothing was changed. Run `formwork drift`, \
+         and submit a new plan. {}",
+        error.message
+    );
+    ControlError::new(WireCode::PlanOutdated, message)
 }

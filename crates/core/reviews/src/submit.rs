@@ -2,9 +2,10 @@
 //!
 //! A review's *source* is the key of its origin, such as a branch. A later submission of that source supersedes it.
 
+use crate::coverage::{COVERAGE, Coverage};
 use crate::proposal::{Proposal, Proposed, Request};
 use crate::rivals::{ExistingReview, ExistingReviews, has_newer};
-use crate::{Review, Reviews, sees, view};
+use crate::{Review, Reviews, sees, view, with_pull_request};
 use formwork_access::authorise::Permit;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_control_core::error::ControlError;
@@ -53,8 +54,17 @@ pub struct Submission {
 /// A submission that is planned, and not stored yet.
 struct Draft {
     record: ReviewRecord,
-    /// The objects with its plan and its request. A submission without changes has none, and makes no review.
-    objects: Vec<ObjectWrite>,
+    /// A submission without changes has none, and makes no review.
+    contents: Option<Contents>,
+}
+
+/// The parts of a review that are stored beside its record.
+struct Contents {
+    /// The plan as it is shown.
+    plan: Json,
+    request: Request,
+    marks: Json,
+    coverage: Option<Coverage>,
 }
 
 /// The effect of a stored submission.
@@ -67,7 +77,7 @@ struct Submitted {
 
 impl Reviews {
     /// Plans a change and keeps it for review. That outdates the open reviews of the same submitter, stacks and source.
-    /// If one of them has an equal plan, it stays and is returned.
+    /// If one of them has the same changes, it stays and is returned.
     ///
     /// # Errors
     /// Those of the change's preview; `VALIDATION_FAILED` for a plan without changes. If that is the plan of an apply,
@@ -80,13 +90,16 @@ impl Reviews {
     ) -> BoxFuture<'a, Result<Review, ControlError>> {
         Box::pin(async move {
             let saved_inputs = saved_inputs(&submission.proposal);
-            let (Proposed { mut planned, request, formation }, mut record) =
-                self.plan_submission(principal, submission).await?;
+            let proposal = submission.proposal.clone();
+            let (proposed, mut record) = self.plan_submission(principal, submission).await?;
+            let coverage = self.coverage(&proposal, &proposed);
+            record.doc.generations = coverage.as_ref().map(|coverage| coverage.resources.generations.clone());
+            let Proposed { mut planned, request, formation } = proposed;
             let recording = describe_recording(&planned);
             if formation.is_none() && !planned.changes_anything() && recording.is_none() {
                 let mut message = "The plan changes nothing, so there is nothing to review.".to_owned();
                 if matches!(request, Request::PlanFile(_)) {
-                    let stored = self.store_draft(principal, &Draft { record, objects: Vec::new() }).await?;
+                    let stored = self.store_draft(principal, &Draft { record, contents: None }).await?;
                     if !stored.supersedes.is_empty() {
                         message = format!("{message} It outdates {}.", stored.supersedes.join(", "));
                     }
@@ -102,6 +115,7 @@ impl Reviews {
                 .iter_mut()
                 .for_each(formwork_stacks::forma::stacks::settings::SettingChange::hide_users);
             let marks = serde_json::json!(planned.object_marks);
+            let steps = std::sync::Arc::clone(&planned.plan);
             let plan = render(planned);
             // A saved plan is encrypted anew each time. Its hash covers its secrets by their digests.
             let inputs = match &request {
@@ -121,26 +135,10 @@ impl Reviews {
                 inputs
             ]);
             record.doc.content = Some(digest_of(&self.key, &content));
-            // The request may contain secrets, so it is stored encrypted.
-            let text = serde_json::to_vec(&request).map_err(|_| crate::proposal::unreadable())?;
-            let sealed = self.key.seal(aad(&record.id).as_bytes(), &text);
-            let insertion = |id: String, type_name: &str, doc: Json| {
-                ObjectWrite::Insert(NewObject {
-                    id,
-                    type_name: type_name.to_owned(),
-                    project: Some(record.project.clone()),
-                    doc,
-                    keys: Vec::new(),
-                    links: Vec::new(),
-                })
-            };
-            let request = serde_json::json!({ "sealed": sealed, "object_marks": marks });
-            let objects = vec![
-                insertion(ReviewRecord::plan_id(&record.id), "review_plan", plan.clone()),
-                insertion(ReviewRecord::request_id(&record.id), "review_request", request),
-            ];
+            record.doc.notes = self.notes(&record.doc, &steps).await?;
+            let contents = Some(Contents { plan: plan.clone(), request, marks, coverage });
             let Submitted { record, supersedes } =
-                self.store_draft(principal, &Draft { record, objects }).await?;
+                self.store_draft(principal, &Draft { record, contents }).await?;
             let required = Requirements::load(&*self.reader, &record.project).await?;
             Ok(Review { plan: Some(plan), supersedes, ..view(principal, record, &required) })
         })
@@ -165,7 +163,7 @@ impl Reviews {
                 }
             }
             let (_, record) = self.plan_submission(principal, submission).await?;
-            Ok(self.store_draft(principal, &Draft { record, objects: Vec::new() }).await?.supersedes)
+            Ok(self.store_draft(principal, &Draft { record, contents: None }).await?.supersedes)
         })
     }
 
@@ -264,23 +262,24 @@ impl Reviews {
         let mut superseded = existing.superseded_by(&record.doc);
         let mut writes = existing.tidy_up();
         let mut reason = "A later plan of its source has no changes.".to_owned();
-        if !draft.objects.is_empty() {
+        if let Some(contents) = &draft.contents {
             let required = Requirements::load(&*self.reader, &record.project).await?;
             record.doc.triggered_by = self.triggerers(principal, &record.project, &record.doc).await?;
             record.doc.approvals_required = Some(record.doc.requirement(&required).approvers());
-            let equal = superseded.iter().position(|review| review.stored.doc.content == record.doc.content);
-            if let Some(index) = equal {
+            if let Some(index) = self.repeated(&superseded, &record.doc, contents).await? {
                 let earlier = superseded.remove(index).stored.clone();
                 record = resubmitted(earlier, record);
+                let replaced = [ReviewRecord::plan_id(&record.id), ReviewRecord::request_id(&record.id)];
+                writes.extend(replaced.map(|id| ObjectWrite::Delete { id }));
                 // The person who triggered this submission may be one of its approvers.
                 self.pipeline.approvals.tally(&mut record, &required).await?;
             } else {
                 if let Some((oldest, reason)) = existing.crowded_out_by(&record.doc, &required) {
                     writes.extend(oldest.outdate(reason));
                 }
-                writes.extend(draft.objects.iter().cloned());
                 writes.extend(self.announce(&record, &required).await?);
             }
+            writes.extend(self.insertions(&record, contents)?);
             writes.extend(record.writes());
             reason = format!("`{}` has a later plan of its source.", record.id);
         }
@@ -294,6 +293,60 @@ impl Reviews {
         Ok((Submitted { record, supersedes }, writes))
     }
 
+    /// The index of the open review whose changes a submission repeats.
+    async fn repeated(
+        &self,
+        open: &[&ExistingReview],
+        new: &ReviewDoc,
+        contents: &Contents,
+    ) -> Result<Option<usize>, ControlError> {
+        for (index, review) in open.iter().enumerate() {
+            let old = &review.stored.doc;
+            if old.content == new.content {
+                return Ok(Some(index));
+            }
+            // A template is stored whole, so only a merge of other changes may explain that it differs.
+            let may_differ = old.formation.is_none() || old.after != new.after;
+            if may_differ
+                && old.formation == new.formation
+                && old.environment == new.environment
+                && old.affected == new.affected
+                && let Some(later) = &contents.coverage
+                && let Some(earlier) = self.stored_coverage(&review.stored.id).await?
+                && earlier.is_repeated_by(later)
+            {
+                return Ok(Some(index));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The writes that store the plan and the request of a review.
+    fn insertions(
+        &self,
+        record: &ReviewRecord,
+        contents: &Contents,
+    ) -> Result<[ObjectWrite; 2], ControlError> {
+        // The request may contain secrets, so it is stored encrypted.
+        let text = serde_json::to_vec(&contents.request).map_err(|_| crate::proposal::unreadable())?;
+        let sealed = self.key.seal(aad(&record.id).as_bytes(), &text);
+        let insertion = |id: String, type_name: &str, doc: Json| {
+            ObjectWrite::Insert(NewObject {
+                id,
+                type_name: type_name.to_owned(),
+                project: Some(record.project.clone()),
+                doc,
+                keys: Vec::new(),
+                links: Vec::new(),
+            })
+        };
+        let request = serde_json::json!({ "sealed": sealed, "object_marks": contents.marks, COVERAGE: contents.coverage });
+        Ok([
+            insertion(ReviewRecord::plan_id(&record.id), "review_plan", contents.plan.clone()),
+            insertion(ReviewRecord::request_id(&record.id), "review_request", request),
+        ])
+    }
+
     /// The audit record of a submission, unless it has neither made nor outdated a review.
     fn submission_record(
         &self,
@@ -302,7 +355,7 @@ impl Reviews {
         stored: &Submitted,
     ) -> Option<AuditRecord> {
         let ReviewRecord { id, project, doc, .. } = &stored.record;
-        let has_review = !draft.objects.is_empty();
+        let has_review = draft.contents.is_some();
         let subject = if has_review { id } else { stored.supersedes.first()? };
         let event = if has_review { "submitted" } else { "outdated" };
         let mut detail = serde_json::json!({ "review": event, "plan_hash": doc.plan_hash });
@@ -341,13 +394,18 @@ impl Reviews {
                 sees(principal, record).then(|| view(principal, record.clone(), required))?;
             let plan = described(&command, &stacks, &changes);
             let person = submitter.name;
-            Some(serde_json::json!({
-                "summary": format!("Waiting for approval: {plan}, by {person}"),
+            let origin = match &record.doc.report.pull_request {
+                Some(request) => format!("{} in {}", request.author.as_ref().unwrap_or(&person), request.url),
+                None => person.clone(),
+            };
+            let data = serde_json::json!({
+                "summary": format!("Waiting for approval: {plan}, by {origin}"),
                 "command": command,
                 "stacks": stacks,
                 "changes": changes,
                 "person": person,
-            }))
+            });
+            Some(with_pull_request(data, record))
         }))
     }
 
@@ -360,7 +418,7 @@ impl Reviews {
     ) -> Result<ReviewDoc, ControlError> {
         let plan = &*planned.plan;
         let AffectedStacks { changed, guarded } = &planned.stacks;
-        // Any later operation on one of these stacks outdates the review.
+        // Any later operation on one of these stacks outdates the stored plan.
         let mut after = BTreeMap::new();
         for stack in changed {
             after.insert(stack.clone(), self.last_operation(&plan.project, stack).await?);
@@ -390,6 +448,9 @@ impl Reviews {
             resubmitted_at: None,
             pruned_operation: None,
             after,
+            generations: None,
+            overtaken: None,
+            notes: Vec::new(),
             parts: Some(parts),
             confirmations,
             affected,
@@ -450,14 +511,18 @@ fn describe_recording(planned: &PlannedForma) -> Option<Diagnostic> {
     )
 }
 
-/// An open review after the submission of an equal plan. It keeps its approvals, and names the latest commit and
-/// message.
-fn resubmitted(mut earlier: ReviewRecord, later: ReviewRecord) -> ReviewRecord {
-    earlier.doc.resubmitted_at = Some(later.created_at);
-    earlier.doc.submitter = later.doc.submitter;
-    earlier.doc.triggered_by = later.doc.triggered_by;
-    earlier.doc.report = later.doc.report;
-    earlier
+/// An open review after another submission of its changes. It keeps its id, age and approvals, and has the later plan.
+fn resubmitted(earlier: ReviewRecord, later: ReviewRecord) -> ReviewRecord {
+    let mut doc = later.doc;
+    doc.resubmitted_at = Some(later.created_at);
+    doc.approvals = earlier.doc.approvals;
+    for triggerer in earlier.doc.triggered_by {
+        match doc.triggered_by.iter_mut().find(|known| known.person == triggerer.person) {
+            Some(known) => known.since = known.since.min(triggerer.since),
+            None => doc.triggered_by.push(triggerer),
+        }
+    }
+    ReviewRecord { doc, ..earlier }
 }
 
 /// The inputs that are saved with the plan of a forma or a template, although its hash does not cover them.

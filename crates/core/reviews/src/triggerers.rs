@@ -1,7 +1,7 @@
 //! Finds the people who triggered the CI jobs that submitted a plan.
 
 use crate::Reviews;
-use crate::rivals::LIFT;
+use crate::rivals::is_same_plan;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::records::damaged::reported;
 use formwork_core_model::{ProjectId, WireCode};
@@ -23,13 +23,7 @@ impl Reviews {
         let mut all = Vec::new();
         for object in self.reader.objects(&ReviewRecord::all_of(project)).await?.items {
             let earlier = ReviewRecord::read(object)?.doc;
-            // All lifts have one hash. A new comment in a source changes the hash, and not the steps.
-            let is_same_plan = if new.command == LIFT {
-                earlier.content == new.content
-            } else {
-                earlier.plan_hash == new.plan_hash || (new.steps.is_some() && earlier.steps == new.steps)
-            };
-            if is_same_plan && earlier.affected == new.affected && earlier.status != ReviewStatus::Applied {
+            if is_same_plan(&earlier, new) && earlier.status != ReviewStatus::Applied {
                 all.extend(earlier.triggered_by);
             }
         }

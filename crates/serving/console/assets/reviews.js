@@ -50,13 +50,26 @@ const approvalCount = ({ status: state, approvals = [], approvals_required: requ
 const titleOf = ({ message, command, stacks }) =>
   clean(message || `${command === "review lift" ? "Relax the approval of" : words(command)} ${stacks.join(", ")}`);
 
+/** The key of its source, unless its pull request says that better. @param {Review} review */
+const sourceOf = (review) => (review.pull_request_url ? "" : (review.source ?? ""));
+
+/** The author is only the submitter's claim, so both are named. @param {Review} review */
+const authorOf = ({ author, submitted_by: submitter }) => clean(author ? `${author} via ${submitter}` : submitter);
+
+/** @param {Review} review */
+function pullRequestLink({ pull_request_url: address = "" }) {
+  if (!/^https?:\/\//.test(address) || !URL.canParse(address)) return "";
+  const url = new URL(address);
+  return html`<a href=${url.href} target="_blank" rel="noreferrer">${url.host}${url.pathname}</a>`;
+}
+
 /** @param {Review} review */
 const reviewRow = (review) => [
   html`<a class="name" href=${to.review(review.id)}>${titleOf(review)}</a>
-    <div class="quiet">${clean([review.command, review.stacks.join(", "), review.environment, review.source].filter(Boolean).join(" · "))}</div>`,
+    <div class="quiet">${clean([review.command, review.stacks.join(", "), review.environment, sourceOf(review)].filter(Boolean).join(" · "))}</div>`,
   html`${status(stateOf(review))}<div class="quiet unbroken">${approvalCount(review)}</div>`,
   changeCounts(review.changes),
-  html`${clean(review.submitted_by)}<div class="quiet">${ago(review.submitted_at)}</div>`,
+  html`${authorOf(review)}<div class="quiet">${ago(review.submitted_at)}</div>`,
   commit(review) || none,
 ];
 
@@ -112,7 +125,7 @@ function factsOf(review) {
     ["Submitted", html`${ago(review.submitted_at)} by ${clean(review.submitted_by)}`],
     ["Submitted again", review.resubmitted_at && ago(review.resubmitted_at)],
     ["Triggered by", clean(review.triggered_by?.join(", ") ?? "")],
-    ["Source", review.source && html`<code>${clean(review.source)}</code>`],
+    ["Source", sourceOf(review) && html`<code>${clean(sourceOf(review))}</code>`],
     ["Commit", commit(review)],
     ["Approved", approvals.length && approvals.map(decisionView)],
     [by === review.submitted_by ? "Withdrawn" : "Rejected", review.status === "rejected" && at && decisionView({ by, at, comment })],
@@ -162,6 +175,8 @@ export async function reviewScreen(visit) {
   }
 
   async function apply() {
+    const early = html`<p>The merge of ${pullRequestLink(review)} applies this review. Until it is merged, every other pull request will plan to undo these changes.</p>`;
+    if (review.is_for_merge && !(await confirmed("Apply before the merge?", early, "Apply now"))) return;
     if (losses.length && !(await confirmed("Apply this plan?", destructionView(losses), confirmationOf(losses)))) return;
     await action.run(async () => {
       await send("apply");
@@ -188,12 +203,18 @@ export async function reviewScreen(visit) {
           </div>
         </form>`;
     }
+    if (review.status === "approved" && review.needs_source) {
+      const how = review.is_for_merge ? "The merge applies them." : `Update the source, and run \`formwork apply --review ${review.id}\`.`;
+      return html`
+        <p>${prose(`The stack was applied since, and the approval holds for the same changes. ${how}`)}</p>
+        <form class="buttons" @submit=${decide}>${reject}</form>`;
+    }
     if (review.status === "approved") {
       return html`
-        <p>Applying runs exactly this plan, once.</p>
+        <p>${review.is_for_merge ? "The merge of its pull request applies these changes." : "Applying runs exactly this plan, once."}</p>
         ${warning}
         <form class="buttons" @submit=${decide}>
-          <button class="primary" type="button" aria-disabled=${action.busy} aria-describedby=${described} @click=${apply}>${action.busy ? "Working…" : "Apply"}</button>${reject}
+          <button class=${review.is_for_merge ? "" : "primary"} type="button" aria-disabled=${action.busy} aria-describedby=${described} @click=${apply}>${action.busy ? "Working…" : "Apply"}</button>${reject}
         </form>`;
     }
     if (review.operation_id) return html`<a class="button" href=${to.progress(review.operation_id)}>See the operation</a>`;
@@ -202,7 +223,9 @@ export async function reviewScreen(visit) {
 
   const view = () => html`
     ${heading(titleOf(review), { parent: ["Reviews", href("reviews")], beside: status(stateOf(review)) })}
+    <p class="text quiet">By ${authorOf(review)}${review.pull_request_url ? html` in ${pullRequestLink(review)}` : nothing}</p>
     ${problemOf(review)}
+    ${review.notes?.map((note) => notice("orange", "Note for approvers", prose(note)))}
     <div class="columns review">
       <div class="flow">${plan ? plan.view() : empty("The plan is not available")}</div>
       <div class="side">

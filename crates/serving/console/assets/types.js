@@ -71,6 +71,7 @@
  * @typedef {{id: string, project_id: string, status: string, reason?: string, command: string, plan_hash: string,
  *   stacks: string[], changes: Record<string, number>, submitted_by: string, submitted_at: string, commit?: string,
  *   dirty?: boolean, message?: string, decided_by?: string, decided_at?: string, comment?: string,
+ *   pull_request_url?: string, author?: string, is_for_merge?: boolean, needs_source?: boolean, notes?: string[],
  *   commit_url?: string, source?: string, environment?: string, triggered_by?: string[], outcome?: string,
  *   approvals?: {by: string, at: string, comment?: string}[], approvals_required?: number, resubmitted_at?: string,
  *   operation_id?: string, cannot_approve?: string, answer?: Answer}} Review

@@ -9,21 +9,26 @@ const GITHUB_ISSUER: &str = "https://token.actions.";
 const GITHUB_SERVER_ISSUER: &str = "/_services/token";
 
 impl ClientReport {
-    /// Whether a text is safe to show as the link to a commit: `http` or `https`, a host, and a path that ends with a
-    /// hash. Only plain ASCII is accepted, so that it has no credentials or query, and a browser finds the host that a
-    /// reader sees.
+    /// Whether a text is safe to show as the link to a commit: a [plain URL](Self::is_plain_url) that ends with a hash.
     pub fn is_commit_url(url: &str) -> bool {
+        let hash = url.rsplit('/').next().unwrap_or_default();
+        Self::is_plain_url(url)
+            && (4..=64).contains(&hash.len())
+            && hash.bytes().all(|byte| byte.is_ascii_hexdigit())
+    }
+
+    /// Whether a text is safe to show as a link: `http` or `https`, a host, and a path. Only plain ASCII is accepted, so
+    /// that it has no credentials or query, and a browser finds the host that a reader sees.
+    pub fn is_plain_url(url: &str) -> bool {
         let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
         let Some((host, path)) = rest.and_then(|rest| rest.split_once('/')) else { return false };
-        let Some((_, hash)) = path.rsplit_once('/') else { return false };
         let is_plain = |text: &str, signs: &str| {
             text.chars().all(|letter| letter.is_ascii_alphanumeric() || signs.contains(letter))
         };
         host.starts_with(|letter: char| letter.is_ascii_alphanumeric())
             && is_plain(host, ".-_:")
             && is_plain(path, "/.-_~%+")
-            && (4..=64).contains(&hash.len())
-            && hash.bytes().all(|byte| byte.is_ascii_hexdigit())
+            && path.contains('/')
     }
 }
 

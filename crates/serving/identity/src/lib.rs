@@ -22,7 +22,9 @@ pub use authenticate::{ApiKey, Authenticator, Directory};
 pub use chain::Standing;
 pub use error::IdentityError;
 pub use logins::{IssuedLogin, LoginRecord, Proof};
-pub use principal::{CREDENTIAL_ACTIONS, ClientReport, Cutoff, EnvironmentSelection, Principal, Role, Via};
+pub use principal::{
+    CREDENTIAL_ACTIONS, ClientReport, Cutoff, EnvironmentSelection, Principal, PullRequest, Role, Via,
+};
 pub use tokens::{NewToken, TokenRecord};
 pub use users::{Login, NewUser, Person, UserKind, UserView};
 

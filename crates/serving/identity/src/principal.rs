@@ -98,6 +98,9 @@ pub struct ClientReport {
     /// The commit's page. Only the submission of a review reports it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commit_url: Option<String>,
+    /// The pull request. Only the submission of a review reports it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pull_request: Option<Box<PullRequest>>,
     /// Whether the working tree differed from that commit.
     pub dirty: Option<bool>,
     /// The source file: a forma (a Pkl file that declares resources) or a template.
@@ -113,6 +116,17 @@ pub struct ClientReport {
     /// The selected environment of that project.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub environment: Option<String>,
+}
+
+/// The pull request that a review is submitted for, according to the client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PullRequest {
+    /// Its page.
+    pub url: String,
+    /// Its author's name there.
+    pub author: Option<String>,
+    /// The commit that was planned, and has the review's status; `None` if the pull request was already merged.
+    pub commit: Option<String>,
 }
 
 /// A flag that all copies of one request's principal share.

@@ -3,7 +3,7 @@
 use crate::query::Query;
 use axum::http::{HeaderMap, Uri};
 use formwork_api::{MAX_SOURCE_TEXT, SOURCE_HEADER};
-use formwork_control::ClientReport;
+use formwork_control::{ClientReport, PullRequest};
 
 /// The report in a request's headers. A malformed one counts as none, since no permission depends on it.
 pub(crate) fn read(headers: &HeaderMap) -> Option<ClientReport> {
@@ -12,11 +12,21 @@ pub(crate) fn read(headers: &HeaderMap) -> Option<ClientReport> {
     let values = Query::parse_any(&uri).ok()?;
     let text =
         |name: &str| values.text(name).map(|text| text.chars().take(MAX_SOURCE_TEXT).collect::<String>());
+    let commit = |name: &str| {
+        text(name).filter(|hash| hash.len() <= 64 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    };
+    let pull_request = text("pull_request").filter(|url| ClientReport::is_plain_url(url)).map(|url| {
+        Box::new(PullRequest {
+            url,
+            author: text("pull_request_author"),
+            commit: commit("pull_request_commit"),
+        })
+    });
     Some(ClientReport {
         host: text("host"),
         account: text("account"),
-        commit: text("commit")
-            .filter(|hash| hash.len() <= 64 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())),
+        commit: commit("commit"),
+        pull_request,
         commit_url: text("commit_url").filter(|url| ClientReport::is_commit_url(url)),
         dirty: values.text("dirty").and_then(|flag| flag.parse().ok()),
         file: text("file"),

@@ -78,6 +78,12 @@ variables! {
         "Set by GitHub Actions in a job with `id-token: write`. Without a bearer token or `FORMWORK_ID_TOKEN`, the CLI requests the job's token there.";
     ACTIONS_TOKEN = "ACTIONS_ID_TOKEN_REQUEST_TOKEN", default "none", Secret,
         "Set by GitHub Actions: the bearer token for that request.";
+    PULL_REQUEST = "FORMWORK_PULL_REQUEST", default "none", Public,
+        "The URL of the pull request that a submitted review links to. The CI action sets it, and the next two.";
+    PULL_REQUEST_AUTHOR = "FORMWORK_PULL_REQUEST_AUTHOR", default "none", Public,
+        "That pull request's author.";
+    PULL_REQUEST_COMMIT = "FORMWORK_PULL_REQUEST_COMMIT", default "none", Public,
+        "Until that pull request is merged: the commit whose status an approval turns green.";
     CA_CERT = "FORMWORK_CA_CERT", default "the profile's `caCert`, else the system's authorities", Public,
         "A PEM file of the certificate authorities to trust for the server. It affects no other connection.";
     PROFILE = "FORMWORK_PROFILE", default "`default`", Public,

@@ -1,6 +1,7 @@
 //! Sends webhook deliveries, and schedules their retries. A delivery is the record of one event for one webhook. The
 //! worker holds a lease, an exclusive claim on the delivery, while it sends.
 
+use super::commit_status::Forge;
 use super::lease::{Lease, after};
 use super::{limits, set, signature, slack};
 use crate::egress::Outbound;
@@ -64,6 +65,8 @@ struct Attempts {
 enum Format {
     Json,
     Slack,
+    Github,
+    Gitlab,
 }
 
 /// The properties of a webhook, without its URL.
@@ -178,6 +181,19 @@ async fn send(
             return Err(Error::wire(formwork_model::WireCode::Forbidden, message));
         }
     };
+    let forge = match format {
+        Some(Format::Github) => Some(Forge::GitHub),
+        Some(Format::Gitlab) => Some(Forge::GitLab),
+        _ => None,
+    };
+    if let Some(forge) = forge {
+        // Anyone can emit an event with a review's name, but only the server's own has a private body.
+        let event = if is_private { payload } else { &Json::Null };
+        return forge
+            .update_status(runtime, url, event, timeout)
+            .await
+            .map_err(|error| error.redacted(&secrets));
+    }
     let message = (format == Some(Format::Slack))
         .then(|| slack::message(payload, is_private, runtime.variable(PUBLIC_URL).as_deref()));
     let request = Outbound::new(Method::POST, url).json(message.as_ref().unwrap_or(payload));

@@ -4,6 +4,7 @@
 //! write of the work checks that claim. An agent process claims whatever is due; a request with `wait` claims its own.
 
 mod audit_feed;
+mod commit_status;
 mod deliveries;
 mod evals;
 mod examples;

@@ -69,7 +69,9 @@ impl PlatformType for Webhook {
                 ),
                 (
                     "format",
-                    text("The form of the body; `json` if not set.").one_of(&["json", "slack"]).nullable(),
+                    text("The form of the body; `json` if not set.")
+                        .one_of(&["json", "slack", "github", "gitlab"])
+                        .nullable(),
                 ),
             ],
             // Nothing of it is fixed, so the rule never applies.
@@ -145,6 +147,12 @@ impl PlatformType for Webhook {
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         if let Some(problem) = properties.member("url").and_then(url_problem) {
             findings.error(DiagnosticCode::InvalidValue, Path::of(["url"]), format!("`url` {problem}"));
+        }
+        if let Some(example) = webhook_url::expected_form(properties) {
+            let message = format!(
+                "with this `format`, `url` must have a token and name one repository, as in `{example}`"
+            );
+            findings.error(DiagnosticCode::InvalidValue, Path::of(["url"]), message);
         }
         let Some(events) = properties.member("events").filter(|events| events.is_array()) else { return };
         let at = Path::of(["events"]);

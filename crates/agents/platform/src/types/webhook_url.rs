@@ -17,6 +17,21 @@ pub(super) fn is_secret(webhook: Node<'_>) -> bool {
     may_be_slack || text.is_some_and(|text| has_credential(&text))
 }
 
+/// An example of the URL that a webhook for commit statuses needs, if its own does not have that form.
+pub(super) fn expected_form(webhook: Node<'_>) -> Option<&'static str> {
+    let (route, example) = match webhook.member("format")?.text()? {
+        "github" => ("/repos/", "https://token:TOKEN@api.github.com/repos/OWNER/NAME"),
+        "gitlab" => ("/projects/", "https://token:TOKEN@gitlab.com/api/v4/projects/GROUP%2FNAME"),
+        _ => return None,
+    };
+    let url = webhook.member("url")?;
+    let (_, rest) = url.text()?.split_once("://")?;
+    let is_complete = rest.split_once('@').is_some_and(|(credential, address)| {
+        credential.split_once(':').is_some_and(|(_, token)| !token.is_empty()) && address.contains(route)
+    });
+    (!is_complete).then_some(example)
+}
+
 /// Whether a URL has a user, a query, the host of a service for incoming hooks, or a token in its path.
 fn has_credential(url: &str) -> bool {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);

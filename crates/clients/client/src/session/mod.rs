@@ -242,11 +242,13 @@ impl Session {
         self.client = self.client.clone().with_source(&self.report());
     }
 
-    /// A client for submitting a review, which also reports the page of its commit. An older server ignores that.
+    /// A client for submitting a review, which also reports its commit's page and its pull request.
     pub fn submitting_client(&self) -> Client {
         let mut report = self.report();
         let url = crate::source_report::commit_url(&report);
         report.extend(url.as_deref().map(|url| ("commit_url", url)));
+        let pull_request = crate::source_report::pull_request();
+        report.extend(pull_request.iter().map(|(key, value)| (*key, value.as_str())));
         self.client.clone().with_source(&report)
     }
 

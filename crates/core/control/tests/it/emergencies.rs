@@ -3,7 +3,9 @@
 use crate::Paused;
 use crate::effects::{allow, site, with};
 use crate::world::{Cloud, World};
-use formwork_control::{ApplyForma, ClientReport, EmergencyReason, Principal, RequestOptions, Requirement};
+use formwork_control::{
+    ApplyForma, ClientReport, EmergencyReason, Principal, Proposal, RequestOptions, Requirement, Submission,
+};
 use formwork_core_model::{ErrorCode, Json, WireCode};
 use formwork_store::{ListQuery, MemOptions, MemStore, Store as _};
 use serde_json::json;
@@ -127,4 +129,19 @@ async fn an_emergency_lifts_no_rule_and_no_requirement() {
     let error = world.apply(renamed("later")).await.unwrap_err();
     assert_eq!(error.registered, Some(ErrorCode::ApprovalRequired), "{error}");
     assert!(error.message.contains("`live`"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_review_says_that_it_undoes_an_emergency() {
+    let (world, _) = guarded().await;
+    let notes = async |value: &str| {
+        let proposal = Proposal::Apply(world.request(hotfix(value)));
+        let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
+        world.control.reviews().submit(&world.admin, submission, |_| Json::Null).await.unwrap().notes
+    };
+    assert!(notes("planned").await.is_empty());
+    let request = urgent(&world, hotfix("fixed"));
+    let fixed = world.control.formae().apply(&responder(&world, "prod"), request).await.unwrap();
+    world.succeeds(&fixed.operation.unwrap()).await;
+    assert!(notes("declared").await[0].contains("an emergency's change"));
 }

@@ -3,7 +3,7 @@
 use crate::world::{Cloud, World, forma};
 use formwork_control::{
     ApplyForma, ControlError, EnvironmentName, ObservePolicy, PlanFormation, Proposal, RequestOptions,
-    Review, Submission, TemplateInput,
+    Review, ReviewStatus, Submission, TemplateInput,
 };
 use formwork_core_model::{Json, OnFailure, WireCode};
 use serde_json::json;
@@ -123,4 +123,82 @@ async fn drift_is_not_blamed_on_the_source() {
     world.put("a0", "hotfix");
     assert_differs(apply(&world, &id, same).await, "outside Formwork");
     assert!(world.cloud().objects.values().all(|object| object["value"] == "hotfix"));
+}
+
+/// The stack `a`, with one resource for each of these values.
+fn valued(values: &[&str]) -> Json {
+    let mut source = forma("a", values.len());
+    for (index, value) in values.iter().enumerate() {
+        source["Resources"][index]["Properties"]["value"] = (*value).into();
+    }
+    source
+}
+
+fn proposing(world: &World, values: &[&str]) -> Proposal {
+    Proposal::Apply(world.request(valued(values)))
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_approval_outlives_an_operation_on_other_resources_but_its_stored_plan_does_not() {
+    let world = World::with(Cloud::default(), valued(&["old", "old", "old"])).await;
+    let id = approved(&world, proposing(&world, &["old", "new"])).await;
+    world.apply(valued(&["theirs", "old", "old"])).await.unwrap();
+    let stored = world.control.reviews().apply(&world.admin, &id, &RequestOptions::default()).await;
+    assert_differs(stored, "stored plan is outdated");
+    assert_differs(apply(&world, &id, proposing(&world, &["old", "new"])).await, "also changes `a0`");
+
+    let merged = proposing(&world, &["theirs", "new"]);
+    world.succeeds(&apply(&world, &id, merged.clone()).await.unwrap().operation.unwrap()).await;
+    let values: Vec<Json> = world.cloud().objects.values().map(|object| object["value"].clone()).collect();
+    assert_eq!(values, ["theirs", "new"]);
+    assert_differs(apply(&world, &id, merged).await, "already applied");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_operation_on_its_own_resource_ends_an_approval_for_good() {
+    let world = World::with(Cloud::default(), valued(&["old", "old"])).await;
+    let deletion = proposing(&world, &["old"]);
+    let id = approved(&world, deletion.clone()).await;
+    for value in ["theirs", "old"] {
+        world.apply(valued(&["old", value])).await.unwrap();
+        assert_differs(apply(&world, &id, deletion.clone()).await, "The review is outdated");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn force_does_not_extend_an_approved_delete_to_later_drift() {
+    let world = World::with(Cloud::default(), valued(&["old", "old"])).await;
+    let id = approved(&world, proposing(&world, &["old"])).await;
+    world.put("a1", "hotfix");
+    let mut forced = world.request(valued(&["old"]));
+    forced.options.force = true;
+    assert_differs(apply(&world, &id, Proposal::Apply(forced)).await, "`a1`");
+    assert_eq!(world.cloud().objects.len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_approved_create_does_not_follow_its_target_to_another_place() {
+    let at = |region: &str, count: usize| {
+        let mut source = forma("a", count);
+        source["Targets"][0]["Config"]["Region"] = region.into();
+        source
+    };
+    let world = World::with(Cloud::default(), at("east", 0)).await;
+    let id = approved(&world, Proposal::Apply(world.request(at("east", 1)))).await;
+    world.apply(at("west", 0)).await.unwrap();
+    assert_differs(apply(&world, &id, Proposal::Apply(world.request(at("west", 1)))).await, "`a0`");
+}
+
+#[tokio::test(start_paused = true)]
+async fn submitting_the_same_changes_again_keeps_the_approval_and_renews_the_stored_plan() {
+    let world = World::with(Cloud::default(), valued(&["old", "old"])).await;
+    let reviews = world.control.reviews();
+    let id = approved(&world, proposing(&world, &["old", "new"])).await;
+    world.apply(valued(&["theirs", "old"])).await.unwrap();
+    let proposal = proposing(&world, &["theirs", "new"]);
+    let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
+    let again = reviews.submit(&world.admin, submission, |_| Json::Null).await.unwrap();
+    assert_eq!((&again.id, again.status), (&id, ReviewStatus::Approved));
+    let applied = reviews.apply(&world.admin, &id, &RequestOptions::default()).await.unwrap();
+    world.succeeds(&applied.operation.unwrap()).await;
 }

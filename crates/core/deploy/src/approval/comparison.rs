@@ -4,42 +4,152 @@
 //! are, and a merge changes those.
 
 use super::changes_state;
-use formwork_core_model::group::is_declaration;
-use formwork_core_model::{Action, Digest, InstanceKey, Json, Patch, PatchOp, Plan, Step, digest_of};
+use crate::assess::GuardContext;
+use crate::locate::scopes::is_target_named;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::group::{GroupChanges, is_declaration};
+use formwork_core_model::{
+    Action, Condition, Digest, Guard, InstanceKey, Json, Patch, PatchOp, Plan, Row, RowId, RowRef, StackId,
+    Step, digest_of,
+};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The stack, the type and the label of a resource.
 type Address<'p> = (&'p str, &'p str, &'p str);
 
-/// Describes the first difference in the steps of two plans, or in their response to a failure. It names no value.
-pub fn first_difference(approved: &Plan, planned: &Plan) -> Option<String> {
-    let approved_steps = steps_by_resource(approved);
-    let planned_steps = steps_by_resource(planned);
-    let addresses: BTreeSet<&Address<'_>> = approved_steps.keys().chain(planned_steps.keys()).collect();
-    for address in addresses {
-        let (_, _, label) = address;
-        match (approved_steps.get(address), planned_steps.get(address)) {
-            (Some(old), Some(new)) => {
-                let old = old.iter().map(|step| effect(approved, step));
-                if !old.eq(new.iter().map(|step| effect(planned, step))) {
-                    return Some(format!("it changes `{label}` in another way"));
+/// The generations of rows, by stack. A generation counts the effects on a row's objects, and so never returns.
+pub type Generations = BTreeMap<StackId, BTreeMap<RowId, u64>>;
+
+/// The changes of resources that an approval covers. It has digests in place of values.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ResourceChanges {
+    /// By address.
+    resources: BTreeMap<String, ResourceChange>,
+    /// The rows whose objects they change.
+    pub generations: Generations,
+    /// Whether their author was allowed to ask providers with a target's new settings.
+    pub may_connect: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct ResourceChange {
+    label: String,
+    effect: Digest,
+    /// Of the object and its earlier values.
+    origin: Digest,
+    /// Of the place that its target leads to.
+    place: Digest,
+}
+
+impl ResourceChanges {
+    pub(crate) async fn of(context: &GuardContext<'_>) -> Result<Self, ControlError> {
+        let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
+        let rows: BTreeMap<&RowId, &Row> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
+        let places = places_of_targets(context).await?;
+        let row_of = |name: &RowRef| rows.get(name.existing()?).copied();
+        let mut changes = Self { may_connect: clearance.may_connect(), ..Self::default() };
+        for (address, mut steps) in steps_by_resource(plan) {
+            steps.retain(|step| !row_of(&step.row).is_some_and(|row| only_reorders(plan, step, row)));
+            let Some(first) = steps.first() else { continue };
+            let mut effects = Vec::new();
+            let mut origins = Vec::new();
+            for step in &steps {
+                // The call of a module pins no version of its providers.
+                let versions = GroupChanges::of(plan, step).map(|_| assessor.catalog.provider_versions());
+                let references: BTreeSet<&RowRef> = step.references.iter().collect();
+                effects.push(json!([
+                    effect(plan, step),
+                    step.when == Condition::Always,
+                    references,
+                    versions
+                ]));
+                if let Some(row) = row_of(&step.row)
+                    && !plan.kind_of(&step.type_name).only_passes_values()
+                {
+                    origins.push(origin(step, row));
+                    changes
+                        .generations
+                        .entry(row.stack.clone())
+                        .or_default()
+                        .insert(row.id.clone(), row.generation.0);
                 }
             }
-            (Some(_), None) => return Some(format!("it does not change `{label}`")),
-            (None, _) => return Some(format!("it also changes `{label}`")),
+            let place: Json = steps.iter().map(|step| json!(places.get(target_of(step)))).collect();
+            let change = ResourceChange {
+                label: first.label.to_string(),
+                effect: digest_of(&assessor.key, &Json::Array(effects)),
+                origin: digest_of(&assessor.key, &Json::Array(origins)),
+                place: digest_of(&assessor.key, &place),
+            };
+            changes.resources.insert(json!(address).to_string(), change);
         }
+        Ok(changes)
     }
-    for old in &approved.stacks {
-        let Some(new) = planned.stacks.iter().find(|stack| stack.id == old.id) else { continue };
-        if old.on_failure != new.on_failure || approved.restore != planned.restore {
-            return Some("it has another `--on-failure`".to_owned());
+
+    /// Describes the first difference of `planned` from these approved changes. It names no value.
+    pub fn first_difference(&self, planned: &Self) -> Option<String> {
+        for (address, old) in &self.resources {
+            let label = &old.label;
+            return Some(match planned.resources.get(address) {
+                None => format!("it does not change `{label}`"),
+                Some(new) if new.effect != old.effect => format!("it changes `{label}` in another way"),
+                Some(new) if new.origin != old.origin => {
+                    format!("`{label}` has another object or other values by now")
+                }
+                Some(new) if new.place != old.place => format!("the target of `{label}` has changed"),
+                Some(_) => continue,
+            });
         }
-        if json!(old.outputs) != json!(new.outputs) {
-            return Some("it has other outputs".to_owned());
-        }
+        let (_, added) =
+            planned.resources.iter().find(|(address, _)| !self.resources.contains_key(*address))?;
+        Some(format!("it also changes `{}`", added.label))
     }
-    None
+}
+
+/// The stored places of the targets that a plan uses or changes, by name.
+async fn places_of_targets(context: &GuardContext<'_>) -> Result<BTreeMap<String, Json>, ControlError> {
+    let names: BTreeSet<&str> = context.plan.steps.iter().map(target_of).collect();
+    let mut places = BTreeMap::new();
+    for name in names {
+        let Some(target) = context.prepared.rows.iter().find(|row| is_target_named(row, name)) else {
+            continue;
+        };
+        let place = context.assessor.approvals.stored_place(target).await?;
+        places.insert(name.to_owned(), json!(place.without_credentials()));
+    }
+    Ok(places)
+}
+
+fn target_of(step: &Step) -> &str {
+    if step.is_target() { step.label.as_str() } else { step.target.name.as_str() }
+}
+
+/// Whether a step only records a resource's new position in a template, as a resource that is added above causes.
+fn only_reorders(plan: &Plan, step: &Step, row: &Row) -> bool {
+    let references: BTreeSet<Option<&RowId>> = step.references.iter().map(RowRef::existing).collect();
+    step.action == Action::Record
+        && step.position != row.position
+        && !step.has_inputs()
+        && !plan.is_data_source(&step.type_name)
+        && step.metadata == *row.declared_metadata()
+        && row.current.as_ref().is_some_and(|object| object.deletion_policy == step.deletion_policy)
+        && references == row.references.iter().map(Some).collect::<BTreeSet<_>>()
+}
+
+/// The object that a step starts from, with its values.
+fn origin(step: &Step, row: &Row) -> Json {
+    let live_values = match (&step.action, &step.patch, &step.guard) {
+        // The patch has each earlier value that is overwritten.
+        (Action::Update, Patch::Final(_), _) => None,
+        (_, _, Guard::Unchanged { baseline, .. }) => baseline.as_deref(),
+        _ => None,
+    };
+    let object = row.current.as_ref().map(|object| {
+        json!([object.native_id, object.target.name, object.deletion_policy, object.sent.comparable()])
+    });
+    json!([row.id, row.declared_metadata(), object, live_values])
 }
 
 /// A digest that two plans share if their steps have the same effects; `None` for a plan that has no such step.
@@ -67,8 +177,6 @@ fn is_data_read(plan: &Plan, step: &Step) -> bool {
 }
 
 /// A step's effect as JSON, without its position in the source or the plan. Secrets appear as their keyed digests.
-///
-/// The state that it starts from is left out, since the run of the approved plan checks that.
 fn effect(plan: &Plan, step: &Step) -> Json {
     let mut effect = json!({
         "action": step.action,

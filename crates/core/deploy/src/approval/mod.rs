@@ -12,7 +12,7 @@ mod requirements;
 mod review;
 mod tally;
 
-pub use comparison::{digest_of_steps, first_difference};
+pub use comparison::{Generations, ResourceChanges, digest_of_steps};
 pub use emergency::EmergencyReason;
 pub(crate) use guarded_places::{GuardedPlace, PlaceInventory, PlaceRecord};
 pub use objects::RefusedChange;

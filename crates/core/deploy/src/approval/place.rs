@@ -78,6 +78,15 @@ impl Place {
         Self { namespace, scope: None, settings, nested: Vec::new() }
     }
 
+    /// The place without its secrets, so that a new password leaves it equal. Without a scope they stay, since one of
+    /// them may be the address.
+    pub(crate) fn without_credentials(mut self) -> Self {
+        if self.scope.is_some() {
+            self.settings.retain(|_, setting| !matches!(setting, Setting::Secret(_)));
+        }
+        self
+    }
+
     /// Whether it has no scope, and a part of its configuration is known only during the run.
     pub(crate) fn is_open(&self) -> bool {
         self.scope.is_none()

@@ -2,7 +2,7 @@
 //!
 //! The plan and the encrypted request are stored as separate objects, since they can be large.
 
-use super::Triggerer;
+use super::{Generations, Triggerer};
 use crate::confirmations::{LatestConfirmations, PartsByStack, StackParts};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
@@ -103,6 +103,14 @@ pub struct ReviewDoc {
     pub resubmitted_at: Option<Timestamp>,
     /// The stacks that it changes, each with its last operation at the time of submission.
     pub after: BTreeMap<String, Option<OperationId>>,
+    /// The rows whose objects it changes. With them, it outlives operations on other resources; only an apply has them.
+    pub generations: Option<Generations>,
+    /// Why its stored plan is outdated, if the review is still open for a source that plans the same changes.
+    #[serde(skip)]
+    pub overtaken: Option<String>,
+    /// Facts from the past that its approvers should know.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
     /// The parts of stacks that it changes; `None` in a review of release 0.2.0.
     pub parts: Option<PartsByStack>,
     /// The latest confirmations of those stacks at the time of submission.

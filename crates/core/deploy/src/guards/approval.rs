@@ -134,7 +134,8 @@ async fn approved_review(
     let mut record = found.ok_or_else(|| ControlError::not_found("Review", id))?;
     context.assessor.approvals.tally(&mut record, required).await?;
     record.check_approved()?;
-    if record.project != context.plan.project || record.doc.plan_hash != context.prepared.hash {
+    let covered = context.options.equivalent_plan.unwrap_or(record.doc.plan_hash);
+    if record.project != context.plan.project || covered != context.prepared.hash {
         let message = "The approval does not cover this plan, which has changed. Submit it again.";
         return Err(ControlError::new(WireCode::PlanOutdated, message));
     }

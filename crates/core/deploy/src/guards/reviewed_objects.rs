@@ -8,7 +8,7 @@
 //! A *mark* says whether an object exists, with a digest of its drift.
 
 use super::changed_objects::{changed_targets, redirected_rows};
-use crate::approval::ReviewRecord;
+use crate::approval::{ResourceChanges, ReviewRecord};
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent, RefusalKind};
 use crate::describe::drift::DriftFound;
@@ -43,6 +43,25 @@ pub struct ObjectMarks {
     owned: BTreeMap<StepId, Mark>,
     /// Those of the objects that steps create or import.
     unowned: BTreeMap<StepId, Mark>,
+    /// The names of those steps, by which another plan of the same changes has them.
+    names: BTreeMap<StepId, String>,
+    /// At a submission: the changes of these objects. The review stores them with the rest of what it covers.
+    #[serde(skip)]
+    pub changes: ResourceChanges,
+}
+
+impl ObjectMarks {
+    /// The marks in a form that does not depend on the numbers of the steps.
+    pub fn by_name(&self) -> Json {
+        let marks = |id: &StepId| serde_json::json!([self.owned.get(id), self.unowned.get(id)]);
+        Json::Object(self.names.iter().map(|(id, name)| (name.clone(), marks(id))).collect())
+    }
+}
+
+fn name_of(plan: &Plan, step: &Step) -> String {
+    // A new formation has its name at the submission, but not its id.
+    let stack = plan.stacks.iter().find(|stack| stack.id == step.stack).map(|stack| &*stack.key.name);
+    serde_json::json!([stack, step.type_name, step.label, step.target.name, step.action]).to_string()
 }
 
 /// At a submission, records the marks. When the review is applied, rejects it for each object whose mark has changed.
@@ -52,6 +71,7 @@ pub(super) async fn check(
 ) -> Result<(), ControlError> {
     if context.intent == Intent::Review {
         assessment.object_marks = marks(context, &context.prepared.observed).await?;
+        assessment.object_marks.changes = ResourceChanges::of(context).await?;
         return Ok(());
     }
     let Some(id) = &context.options.review_id else { return Ok(()) };
@@ -64,8 +84,14 @@ pub(super) async fn check(
         ControlError::new(WireCode::PlanOutdated, "Its objects cannot be compared. Submit the plan again.")
     })?;
     let present = marks(context, &BTreeMap::new()).await?;
+    let ids: BTreeMap<&String, &StepId> = present.names.iter().map(|(id, name)| (name, id)).collect();
     for (before, now) in [(&submitted.owned, &present.owned), (&submitted.unowned, &present.unowned)] {
         for (id, before) in before {
+            let id = match context.options.equivalent_plan {
+                Some(_) => submitted.names.get(id).and_then(|name| ids.get(name).copied()),
+                None => Some(id),
+            };
+            let Some(id) = id else { continue };
             let (Some(step), Some(now)) = (context.plan.step(*id), now.get(id)) else { continue };
             if let Some(change) = change(step, before, now) {
                 let message = format!(
@@ -98,7 +124,11 @@ async fn marks(
     known: &BTreeMap<RowId, Observation>,
 ) -> Result<ObjectMarks, ControlError> {
     let _phase = progress::enter(Phase::Reading);
-    Ok(ObjectMarks { owned: owned_marks(context, known).await?, unowned: unowned_marks(context).await? })
+    let owned = owned_marks(context, known).await?;
+    let unowned = unowned_marks(context).await?;
+    let steps = owned.keys().chain(unowned.keys()).filter_map(|id| context.plan.step(*id));
+    let names = steps.map(|step| (step.id, name_of(context.plan, step))).collect();
+    Ok(ObjectMarks { owned, unowned, names, changes: ResourceChanges::default() })
 }
 
 /// The marks of the managed objects that the plan depends on.

@@ -75,6 +75,14 @@ impl Provenance {
             report =
                 ClientReport { host, account, message, mcp_client, project, environment, ..source.clone() };
         }
+        // A review that is applied from its merged source has the files and lines of that commit.
+        if let Some(planned) = notes.planned_from.as_ref()
+            && review.is_some_and(|review| review.doc.plan_hash != prepared.hash)
+        {
+            report.commit.clone_from(&planned.commit);
+            report.commit_url = None;
+            report.dirty = planned.dirty;
+        }
         let is_own = own.project == report.project && own.environment == report.environment;
         Self {
             person,

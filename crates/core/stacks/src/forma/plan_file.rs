@@ -27,7 +27,6 @@ use formwork_deploy::saved_plan::{Saved, SavedInputs};
 use formwork_engine::progress::{self, Phase};
 use formwork_identity::Principal;
 use formwork_secret::KeyId;
-use formwork_store_core::ObjectWrite;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -115,15 +114,6 @@ struct PlanFile {
     concealed: Option<Plan>,
 }
 
-/// The changes of a plan file, for a comparison.
-pub(super) struct SavedChanges {
-    pub(super) plan: Plan,
-    /// The writes to the records of stacks and policies.
-    pub(super) records: Vec<ObjectWrite>,
-    /// Whether its author was allowed to ask providers with a target's new settings.
-    pub(super) may_connect: bool,
-}
-
 impl Formae {
     /// Plans a forma and returns the contents of a plan file for [`apply_plan_file`](Self::apply_plan_file). Nothing
     /// is changed.
@@ -150,6 +140,9 @@ impl Formae {
         Box::pin(async move {
             let project = formwork_access::authorise::project_of(p, request.project_id.as_ref())?;
             let p = &self.planner.authorise(p, &project, Purpose::Plan, &request.forma).await?;
+            if request.options.forgoes_connecting {
+                p.forgo_connecting();
+            }
             let after_operation = SavedAt::latest_operation(&*self.reader, &project).await?;
             let preview = self.assess_forma(p, &project, request, intent).await?.preview();
             if !ModuleDecisions::are_all_planned(&preview.prepared, &request.options.decisions) {
@@ -356,12 +349,6 @@ impl Formae {
                 ..planned
             })
         })
-    }
-
-    /// Opens a plan file, and returns the parts that a comparison with a new plan needs.
-    pub(super) fn saved_changes(&self, text: &str) -> Result<SavedChanges, ControlError> {
-        let PlanFile { public, inputs, .. } = self.decode_plan_file(text)?;
-        Ok(SavedChanges { plan: public.plan, records: inputs.records, may_connect: inputs.may_connect })
     }
 
     /// Parses a plan file, checks its version, instance and integrity, and decrypts its secret parts.

@@ -115,8 +115,6 @@ enum PlanUse<'a> {
     Preview,
     /// Its hash will approve a deploy.
     Approve,
-    /// It is compared with a plan whose author was not allowed to ask providers with a target's new settings.
-    CompareUnconnected,
     /// It is saved.
     Save,
     /// It is saved and submitted for review. A new formation has its name by then.
@@ -215,17 +213,6 @@ impl Formations {
         Box::pin(async move { self.plan_for_purpose(p, request, PlanUse::Review { new_name }).await })
     }
 
-    /// Plans a deploy. Without `may_connect`, the plan is that of a caller who may only plan.
-    pub(super) async fn plan_for_comparison(
-        &self,
-        p: &Principal,
-        request: PlanFormation,
-        may_connect: bool,
-    ) -> Result<Arc<Plan>, ControlError> {
-        let purpose = if may_connect { PlanUse::Approve } else { PlanUse::CompareUnconnected };
-        Ok(Box::pin(self.plan_for_purpose(p, request, purpose)).await?.plan)
-    }
-
     /// Authorises, plans and assesses a deploy. Saves the plan too, if it is to be applied or reviewed later.
     async fn plan_for_purpose(
         &self,
@@ -235,7 +222,7 @@ impl Formations {
     ) -> Result<ShownPlan, ControlError> {
         let options = &request.options;
         let (intent, new_name) = match purpose {
-            PlanUse::Preview | PlanUse::Approve | PlanUse::CompareUnconnected => (Intent::Preview, None),
+            PlanUse::Preview | PlanUse::Approve => (Intent::Preview, None),
             PlanUse::Save => (Intent::Save, None),
             PlanUse::Review { new_name } => (Intent::Review, new_name),
         };
@@ -255,7 +242,7 @@ impl Formations {
         }
         let p =
             &self.authorise(p, &project, Purpose::Plan, existing.as_ref().map(|record| &record.id)).await?;
-        if purpose == PlanUse::CompareUnconnected {
+        if options.forgoes_connecting {
             p.forgo_connecting();
         }
         self.pipeline

@@ -7,7 +7,7 @@ use super::plan::{PLACEHOLDER_ID, rebind};
 use super::record::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
 };
-use super::{Formations, ObservePolicy, PlanFormation};
+use super::{Formations, ObservePolicy};
 use formwork_access::authorise::{self, Permit};
 use formwork_control_core::error::ControlError;
 use formwork_control_core::records::ids;
@@ -17,7 +17,6 @@ use formwork_core_model::{
     Diagnostic, Digest, ErrorCode, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, Sealed,
     Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of, read_stored,
 };
-use formwork_deploy::approval::first_difference;
 use formwork_deploy::assess::assessment::Intent;
 use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::assess::{AssessRequest, SavedFindings};
@@ -284,32 +283,6 @@ impl Formations {
         hash: PlanHash,
     ) -> BoxFuture<'a, Result<Json, ControlError>> {
         Box::pin(async move { Ok(self.saved(p, hash).await?.request) })
-    }
-
-    /// Plans a deploy, and describes the first difference from a saved plan with these [inputs](Self::saved_inputs).
-    pub fn difference_from_saved<'a>(
-        &'a self,
-        p: &'a Principal,
-        request: PlanFormation,
-        hash: PlanHash,
-        inputs: &'a Json,
-    ) -> BoxFuture<'a, Result<Option<String>, ControlError>> {
-        Box::pin(async move {
-            let saved = self.saved(p, hash).await?;
-            let compare = |planned: Arc<Plan>| {
-                let metadata =
-                    |plan: &Plan| serde_json::json!(plan.stacks.first().map(|stack| &stack.metadata));
-                let is_same = metadata(&saved.plan) == metadata(&planned);
-                first_difference(&saved.plan, &planned)
-                    .or_else(|| (!is_same).then(|| "it has other metadata".to_owned()))
-            };
-            let difference = compare(self.plan_for_comparison(p, request.clone(), true).await?);
-            if difference.is_none() || self.open_inputs(hash, inputs)?.inputs.may_connect {
-                return Ok(difference);
-            }
-            // The plan's author could only plan, and so had fewer answers from providers. Plan again with as few.
-            Ok(self.plan_for_comparison(p, request, false).await.map_or(difference, compare))
-        })
     }
 
     /// The present template of a saved plan's formation, or null, and the plan's own. `inputs` is the result of

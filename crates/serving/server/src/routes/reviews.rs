@@ -386,6 +386,13 @@ fn view(app: &App, review: control::Review) -> wire::Review {
     view.supersedes = review.supersedes;
     view.outcome = review.outcome.map(|outcome| outcome.as_str().to_owned());
     view.commit_url = review.report.commit_url;
+    if let Some(pull_request) = review.report.pull_request {
+        view.is_for_merge = pull_request.commit.is_some();
+        view.pull_request_url = Some(pull_request.url);
+        view.author = pull_request.author;
+    }
+    view.needs_source = review.needs_source;
+    view.notes = review.notes;
     view.submitted_by = review.submitter.name;
     view.submitted_at = review.submitted_at.into();
     view.commit = review.report.commit;

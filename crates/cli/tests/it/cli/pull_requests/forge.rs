@@ -31,6 +31,8 @@ pub(super) struct Repository {
     pub(super) pulls: BTreeMap<u64, Pull>,
     /// The last commit of `main`.
     pub(super) main: String,
+    /// The number of further requests for which a merged commit has no pull request yet.
+    pub(super) lag: usize,
     /// The statuses of each commit that exists, oldest first.
     statuses: BTreeMap<String, Vec<Value>>,
     /// A comment's id is its index.
@@ -97,6 +99,11 @@ impl Repository {
         commit
     }
 
+    /// Learns of a commit of a real repository.
+    pub(super) fn add_commit(&mut self, commit: &str) {
+        self.statuses.entry(commit.to_owned()).or_default();
+    }
+
     /// Adds comments of people.
     pub(super) fn discuss(&mut self, pull: u64, count: usize) {
         self.comments.extend((0..count).map(|_| Comment {
@@ -139,7 +146,9 @@ impl Repository {
             ["user"] => Some(refusal(403, "Resource not accessible by integration")),
             ["repos", "acme", "shop", rest @ ..] => self.github(method, rest, query, &body),
             ["api", "v4", "user"] => Some(reply(200, &json!({ "id": BOT }))),
-            ["api", "v4", "projects", "20", rest @ ..] => self.gitlab(method, rest, query, &body),
+            ["api", "v4", "projects", "20" | "acme%2Flab", rest @ ..] => {
+                self.gitlab(method, rest, query, &body)
+            }
             _ => None,
         };
         answer.unwrap_or_else(|| refusal(404, "Not Found"))
@@ -187,6 +196,13 @@ impl Repository {
             ("GET", ["pulls", number]) => {
                 self.pull(number).map(|(number, pull)| reply(200, &github_pull(number, pull)))
             }
+            ("GET", ["commits", commit, "status"]) => {
+                Some(reply(200, &json!({ "statuses": Vec::from_iter(self.statuses.get(*commit)?.last()) })))
+            }
+            ("GET", ["commits", _, "pulls"]) if self.lag > 0 => {
+                self.lag -= 1;
+                Some(page(&[], query))
+            }
             ("GET", ["commits", commit, "pulls"]) => {
                 Some(page(&self.pulls_of(commit, github_listed_pull), query))
             }
@@ -219,6 +235,9 @@ impl Repository {
             }
             ("GET", ["repository", "commits", commit, "merge_requests"]) => {
                 Some(page(&self.pulls_of(commit, merge_request), query))
+            }
+            ("GET", ["repository", "commits", commit, "statuses"]) => {
+                Some(reply(200, &self.statuses.get(*commit)?.last().into_iter().cloned().collect()))
             }
             ("GET", ["merge_requests", number]) => {
                 self.pull(number).map(|(number, pull)| reply(200, &merge_request(number, pull)))
@@ -260,6 +279,7 @@ fn github_listed_pull(number: u64, pull: &Pull) -> Value {
         "title": "-x $(touch title) `touch title`\n::error::@all",
         "merged_at": pull.merged_as.as_ref().map(|_| "2026-01-01T00:00:00Z"),
         "head": { "ref": "$(touch${IFS}branch)", "sha": pull.head, "repo": { "full_name": "acme/shop" } },
+        "user": { "login": format!("developer{}", number % 3) },
         "base": { "ref": "main" },
     })
 }

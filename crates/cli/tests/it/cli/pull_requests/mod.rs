@@ -1,6 +1,7 @@
 //! From a pull request to the result: the scripts of the action, the binary and its server, against a stand-in for GitHub
 //! and GitLab.
 
+mod busy_week;
 mod forge;
 mod runner;
 
@@ -12,6 +13,7 @@ use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 const PASSWORD: &[u8] = b"a long password";
 
@@ -40,8 +42,13 @@ impl Team {
         let home = Home::new();
         let run = |line: &str| home.run(&line.split(' ').collect::<Vec<_>>()).ok();
         fs::create_dir(home.path().join("out")).expect("created");
-        let admin = [("FORMWORK_ADMIN_USERNAME", "ada"), ("FORMWORK_ADMIN_PASSWORD", "a long password")];
-        let agent = home.agent_with(&["--listen", "127.0.0.1:0"], &admin);
+        let forge = Forge::start();
+        let variables = [
+            ("FORMWORK_ADMIN_USERNAME", "ada"),
+            ("FORMWORK_ADMIN_PASSWORD", "a long password"),
+            ("TOOL_EGRESS_ALLOWED_HOSTS", forge.url().trim_start_matches("http://")),
+        ];
+        let agent = home.agent_with(&["--listen", "127.0.0.1:0"], &variables);
         let login = home.run_fed(&["login", "--username", "ada"], PASSWORD).ok().json();
         let approver = text(&login, "token").to_owned();
         let project = text(&home.json(&["list-projects"])["data"][0], "id").to_owned();
@@ -65,15 +72,7 @@ impl Team {
         };
         let planner = runner("pull", &["stacks:ListStacks", "stacks:PlanStack"]);
         let applier = runner("merged", &["stacks:ListStacks", "stacks:PlanStack", "stacks:ApplyStack"]);
-        let team = Self {
-            url: home.agent_url(),
-            home,
-            _agent: agent,
-            forge: Forge::start(),
-            planner,
-            applier,
-            approver,
-        };
+        let team = Self { url: home.agent_url(), home, _agent: agent, forge, planner, applier, approver };
         team.check_out(&team.applier, &[("a", "zero")]);
         team.home.run(&["--environment", "prod", "apply", "merged/infra", "--yes"]).ok();
         team.home.run(&["review", "require", "--stack", "site"]).ok();
@@ -108,6 +107,25 @@ impl Team {
 
     fn review(&self, verb: &str, id: &str) -> Value {
         self.home.run_with(&["review", verb, id, "--json"], &[("FORMWORK_TOKEN", &self.approver)]).ok().json()
+    }
+
+    /// Stores the token with which the server sets the statuses of the repository at this path of the API.
+    fn store_token(&self, format: &str, path: &str) {
+        let url = self.forge.url().replace("://", &format!("://token:{TOKEN}@")) + path;
+        let events = r#"["stacks.review.*"]"#;
+        let line =
+            ["create-webhook", "--name", "status", "--format", format, "--events", events, "--url", &url];
+        assert!(!self.home.run(&line).ok().stdout.contains(TOKEN));
+    }
+
+    /// Waits for the server to give a commit's status this state.
+    #[track_caller]
+    fn await_status(&self, commit: &str, state: &str) {
+        let deadline = Instant::now() + Duration::from_secs(90);
+        while self.forge.repository().status(commit)["state"] != state {
+            assert!(Instant::now() < deadline, "{}", self.home.json(&["list-webhook-deliveries"]));
+            std::thread::sleep(Duration::from_millis(50));
+        }
     }
 
     fn bash(&self, runner: &Runner) -> Command {
@@ -236,6 +254,8 @@ fn a_pull_request_drives_its_review_from_the_push_to_the_result() {
     the_review_of_another_account_blocks_a_push_only_if_it_is_approved(&team);
     a_fork_is_reviewed_after_the_merge_and_a_failure_is_red(&team);
     gitlab_has_the_same_flow(&team);
+    an_apply_before_the_merge_warns_and_a_close_reports_it(&team);
+    only_the_status_of_the_planned_commit_follows_a_decision(&team);
 }
 
 fn an_approved_plan_is_applied_by_the_merge(team: &Team) {
@@ -352,7 +372,9 @@ fn gitlab_has_the_same_flow(team: &Team) {
     let [review, same] =
         [(); 2].map(|()| team.expect(&team.gitlab_job("submit", 5, &head), true, &head, "pending", "waits"));
     assert_eq!(review, same);
+    team.store_token("gitlab", "/api/v4/projects/acme%2Flab");
     team.review("approve", &review);
+    team.await_status(&head, "success");
     let merged = team.merge(5, &[("a", "five")]);
     assert!(team.gitlab_job("withdraw", 5, &head).is_green);
     team.expect(&team.gitlab_job("apply", 5, &merged), true, &head, "success", "Applied");
@@ -364,4 +386,43 @@ fn gitlab_has_the_same_flow(team: &Team) {
     team.close(6);
     team.expect(&team.gitlab_job("withdraw", 6, &head), true, &head, "canceled", "withdrawn");
     assert_eq!(team.review("show", &review)["status"], "rejected");
+}
+
+fn an_apply_before_the_merge_warns_and_a_close_reports_it(team: &Team) {
+    let head = team.push(8, &[("a", "\\(properties.review)")]);
+    let inputs =
+        json!({ "file": "infra", "environment": "prod", "submit": "true", "arguments": "--review '$(a) b'" });
+    let job = team.workflow(&team.planner, &inputs, &team.event(8, "opened"), &head);
+    let review = team.expect(&job, true, &head, "pending", "waits");
+    assert_eq!(team.review("approve", &review)["author"], "developer2");
+    let applied = team.home.run(&["review", "apply", &review]).ok();
+    assert!(applied.stderr.contains("https://example.org/acme/shop/pull/8"), "{}", applied.stderr);
+    assert_eq!(team.content("a").as_deref(), Some("$(a) b"));
+    team.close(8);
+    team.expect(&team.plan_job(&team.event(8, "closed")), false, &head, "failure", "its review was applied");
+}
+
+fn only_the_status_of_the_planned_commit_follows_a_decision(team: &Team) {
+    team.store_token("github", "/repos/acme/shop");
+    let (head, review) = team.propose(9, &[("a", "nine")]);
+    team.check_out(&team.applier, &[("a", "harmless")]);
+    let claims = [
+        ("FORMWORK_TOKEN", team.applier.key.as_str()),
+        ("FORMWORK_PULL_REQUEST", "https://example.org/acme/shop/pull/9"),
+        ("FORMWORK_PULL_REQUEST_COMMIT", head.as_str()),
+    ];
+    let submit =
+        ["--environment", "prod", "plan", "merged/infra", "--submit", "--output-consumer", "machine"];
+    team.review("approve", text(&team.home.run_with(&submit, &claims).ok().json(), "id"));
+    let deadline = Instant::now() + Duration::from_secs(90);
+    while !team.home.json(&["list-webhook-deliveries"]).to_string().contains("no status that links") {
+        assert!(Instant::now() < deadline, "the delivery was not refused");
+        std::thread::sleep(Duration::from_millis(200));
+    }
+    assert_eq!(team.forge.repository().status(&head)["state"], "pending");
+
+    team.review("reject", &review);
+    team.await_status(&head, "failure");
+    team.propose(9, &[("a", "nine")]);
+    assert!(team.forge.repository().comments(9)[0].contains("rejected before, by ada"));
 }

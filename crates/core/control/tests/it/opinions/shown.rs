@@ -5,7 +5,7 @@ use super::{Scene, forma, to};
 use crate::world::World;
 use formwork_control::{PlanChange, PlannedForma, Requirement, ShownAction};
 use formwork_core_model::{Json, Planned, Stored};
-use formwork_deploy::approval::first_difference;
+use formwork_deploy::approval::digest_of_steps;
 use serde_json::json;
 
 fn change<'a>(planned: &'a PlannedForma, label: &str) -> &'a PlanChange {
@@ -111,7 +111,8 @@ async fn an_approved_plan_does_not_match_one_that_reads_with_other_arguments() {
     let approved = plan("get").await;
     let other = plan("pass").await;
     assert_ne!(approved.hash(), other.hash());
-    assert_eq!(first_difference(&approved, &other).as_deref(), Some("it changes `d` in another way"));
+    let key = formwork_core_model::InstanceKey::from_bytes([1; 32]);
+    assert_ne!(digest_of_steps(&approved, &key), digest_of_steps(&other, &key));
 }
 
 #[tokio::test(start_paused = true)]

@@ -8,7 +8,6 @@ pub mod api_versions;
 pub(crate) mod cascade;
 pub(crate) mod checks;
 pub mod command;
-mod comparison;
 mod create_options;
 mod delete_first;
 mod desired_state;

@@ -1,0 +1,117 @@
+//! The changes that the approval of an apply covers, in a form that a merge of other changes leaves equal.
+
+use crate::Reviews;
+use crate::proposal::{Proposal, Proposed, unreadable};
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{Digest, Json, digest_of, is_target_stack};
+use formwork_deploy::approval::{ResourceChanges, ReviewRecord};
+use formwork_forma_model::wire::write_value;
+use formwork_stacks::forma::stacks::settings::SettingChange;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::collections::BTreeSet;
+
+/// The member of a review's stored request that has its [`Coverage`].
+pub(crate) const COVERAGE: &str = "coverage";
+
+/// All that two plans must share for one approval to hold for both.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Coverage {
+    pub(crate) resources: ResourceChanges,
+    on_failure: BTreeSet<String>,
+    /// Of a template's outputs and metadata, with the values of its parameters.
+    template_results: Digest,
+    settings: Digest,
+    /// The outputs of a forma that change, by name. A setting has only a mask for a secret one.
+    outputs: Vec<(String, Digest)>,
+    /// Of the marks of its objects. A run compares them by itself.
+    objects: Digest,
+    force: bool,
+    cascade: bool,
+}
+
+impl Coverage {
+    /// Describes the first difference of a plan from the approved one.
+    pub(crate) fn first_difference(&self, planned: &Self) -> Option<String> {
+        if let Some(difference) = self.resources.first_difference(&planned.resources) {
+            return Some(difference);
+        }
+        if self.on_failure != planned.on_failure {
+            return Some("it has another `--on-failure`".to_owned());
+        }
+        if self.template_results != planned.template_results {
+            return Some("it has other outputs or metadata".to_owned());
+        }
+        if self.settings != planned.settings {
+            return Some("it changes other settings or outputs of a stack".to_owned());
+        }
+        let (name, _) = planned.outputs.iter().find(|output| !self.outputs.contains(output))?;
+        Some(format!("it gives the output `{name}` another value"))
+    }
+
+    /// Whether a later submission can take this one's place, and keep its approvals.
+    pub(crate) fn is_repeated_by(&self, later: &Self) -> bool {
+        self.first_difference(later).is_none()
+            && self.objects == later.objects
+            && self.force == later.force
+            && self.cascade == later.cascade
+    }
+
+    /// Makes a source plan under the conditions of the submission. Any further change that they allow is a difference.
+    pub(crate) fn impose_on(&self, source: &mut Proposal) {
+        let Some(options) = source.options_of_apply() else { return };
+        options.force |= self.force;
+        options.cascade |= self.cascade;
+        options.forgoes_connecting = !self.resources.may_connect;
+    }
+}
+
+impl Reviews {
+    /// The coverage of a planned proposal; `None` unless that applies a forma or a template.
+    pub(crate) fn coverage(&self, proposal: &Proposal, proposed: &Proposed) -> Option<Coverage> {
+        let planned = &proposed.planned;
+        let plan = &planned.plan;
+        let digest = |value: Json| digest_of(&self.key, &value);
+        let mut outputs = Vec::new();
+        let mut template_results = Json::Null;
+        let options = match proposal {
+            Proposal::Apply(request) => {
+                for output in request.forma.all_outputs() {
+                    let name: &str = output.name;
+                    if planned.settings.iter().any(|change| change.kind == "output" && change.name == name) {
+                        outputs.push((
+                            name.to_owned(),
+                            digest(json!([output.stack, write_value(output.value)])),
+                        ));
+                    }
+                }
+                &request.options
+            }
+            Proposal::Deploy { plan: request, .. } => {
+                template_results =
+                    plan.stacks.iter().map(|stack| json!([stack.outputs, stack.metadata])).collect();
+                &request.options
+            }
+            _ => return None,
+        };
+        let stacks = plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
+        let settings =
+            planned.settings.iter().map(|change| json!(SettingChange { place: None, ..change.clone() }));
+        Some(Coverage {
+            resources: planned.object_marks.changes.clone(),
+            on_failure: stacks.map(|stack| json!([stack.on_failure, plan.restore]).to_string()).collect(),
+            template_results: digest(template_results),
+            settings: digest(settings.collect()),
+            outputs,
+            objects: digest(planned.object_marks.by_name()),
+            force: options.force,
+            cascade: options.cascade,
+        })
+    }
+
+    /// The coverage of an open review; `None` for another command than an apply, and for a review of an earlier release.
+    pub(crate) async fn stored_coverage(&self, id: &str) -> Result<Option<Coverage>, ControlError> {
+        let Some(request) = self.reader.object(&ReviewRecord::request_id(id)).await? else { return Ok(None) };
+        Option::<Coverage>::deserialize(&request.doc[COVERAGE]).map_err(|_| unreadable())
+    }
+}

@@ -1,0 +1,94 @@
+//! Finds what approvers should know of a plan's past: that it was rejected, or overwrites an emergency's change.
+
+use crate::Reviews;
+use crate::rivals::is_same_plan;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::services::notifier::some_names;
+use formwork_core_model::{Action, OperationId, Plan, PlannedStack};
+use formwork_deploy::approval::{ReviewDoc, ReviewRecord, ReviewStatus, changes_state};
+use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
+use formwork_store_core::HistoryKey;
+use std::collections::BTreeSet;
+
+/// The number of a stack's latest operations that are searched for emergencies.
+const MAX_OPERATIONS: usize = 100;
+
+impl Reviews {
+    /// The notes of a new review.
+    pub(crate) async fn notes(&self, new: &ReviewDoc, plan: &Plan) -> Result<Vec<String>, ControlError> {
+        let mut notes = Vec::new();
+        for object in self.reader.objects(&ReviewRecord::all_of(&plan.project)).await?.items.into_iter().rev()
+        {
+            let ReviewRecord { id, doc, .. } = ReviewRecord::read(object)?;
+            // A submitter's own rejection is a withdrawal.
+            if doc.status == ReviewStatus::Rejected
+                && is_same_plan(&doc, new)
+                && let Some(decision) = &doc.decision
+                && decision.by.owner != doc.submitter.owner
+            {
+                notes.push(format!("The same plan was rejected before, by {} in `{id}`.", decision.by.name));
+                break;
+            }
+        }
+        for stack in &plan.stacks {
+            notes.extend(self.overwritten_emergencies(plan, stack).await?);
+        }
+        Ok(notes)
+    }
+
+    /// A note for each emergency that was the last to change one of the resources that a plan changes in a stack.
+    async fn overwritten_emergencies(
+        &self,
+        plan: &Plan,
+        stack: &PlannedStack,
+    ) -> Result<Vec<String>, ControlError> {
+        let mut remaining = changed_labels(plan, stack);
+        let mut notes = Vec::new();
+        if remaining.is_empty() {
+            return Ok(notes);
+        }
+        let key = HistoryKey::of_stack(&plan.project, &stack.key.name);
+        let about_key = HistorySubject::About(&plan.project).key();
+        // The operations since the last emergency that was found. Most stacks have none, and no plan is loaded.
+        let mut later: Vec<OperationId> = Vec::new();
+        for entry in self.reader.history(&key, None, MAX_OPERATIONS).await? {
+            let Ok(operation) = entry.operation else { continue };
+            let about = self.reader.history_of(&operation.id, &about_key).await?;
+            if about.and_then(|body| read_entry::<Provenance>(body).ok()?.emergency).is_none() {
+                later.push(operation.id);
+                continue;
+            }
+            for id in std::mem::take(&mut later) {
+                let changed = self.labels_changed_by(&id, stack).await?;
+                remaining.retain(|label| !changed.contains(label));
+            }
+            let changed = self.labels_changed_by(&operation.id, stack).await?;
+            let labels: Vec<String> =
+                remaining.intersection(&changed).map(|label| format!("`{label}`")).collect();
+            remaining.retain(|label| !changed.contains(label));
+            if !labels.is_empty() {
+                notes.push(format!(
+                    "This plan undoes or alters an emergency's change of {}. See `formwork history {}`.",
+                    some_names(&labels),
+                    operation.id
+                ));
+            }
+        }
+        Ok(notes)
+    }
+
+    async fn labels_changed_by(
+        &self,
+        operation: &OperationId,
+        stack: &PlannedStack,
+    ) -> Result<BTreeSet<String>, ControlError> {
+        let plan = self.reader.plan_outline(operation).await?;
+        Ok(plan.map(|plan| changed_labels(&plan, stack)).unwrap_or_default())
+    }
+}
+
+fn changed_labels(plan: &Plan, stack: &PlannedStack) -> BTreeSet<String> {
+    let steps = plan.steps.iter().filter(|step| step.stack == stack.id);
+    let changes = steps.filter(|step| changes_state(step) && step.action != Action::Record);
+    changes.map(|step| step.label.to_string()).collect()
+}
