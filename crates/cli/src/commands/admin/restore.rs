@@ -14,7 +14,9 @@ use formwork_client::session::restored::{self, PausedWork};
 use formwork_client::session::{DataLock, Need, keys};
 use formwork_config::Settings;
 use formwork_core_model::{InstanceKey, OperationId};
-use formwork_store::admin::{self, Access, AdminError, LaterAccess, Restored, Revocations};
+use formwork_store::admin::{
+    self, Access, AdminError, LaterAccess, LostRestriction, Restored, Restriction, Revocations,
+};
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{self, Seek as _};
@@ -39,7 +41,9 @@ pub(super) async fn run(
         Some(revocations) => print(&format_revocations(revocations)),
         None => print(
             "warning: users, tokens, API keys and passwords are as in the backup. Those that were revoked or changed since \
-             work again: revoke them again.",
+             work again: revoke them again.\n\
+             warning: requirements of approval, stored rules, policies and `protect` flags are as in the backup too. \
+             Set the later ones again; `--revocations-from` lists them.",
         ),
     }
     match done.outdated_reviews {
@@ -67,7 +71,7 @@ pub(super) async fn run(
     Ok(())
 }
 
-fn format_revocations(Revocations { revoked, changed }: &Revocations) -> String {
+fn format_revocations(Revocations { revoked, changed, lost }: &Revocations) -> String {
     let mut text = format!(
         "{} users, tokens, API keys and logins stay revoked. Passwords are as in the later backup.",
         revoked.len()
@@ -79,7 +83,40 @@ fn format_revocations(Revocations { revoked, changed }: &Revocations) -> String 
             "\nwarning: the later changes to these permissions are lost. Make them again: {ids}"
         );
     }
-    text
+    if !lost.is_empty() {
+        text.push_str(
+            "\nwarning: these later restrictions are lost. Set them again before you start a server:",
+        );
+        for restriction in lost {
+            let _ = write!(text, "\n  {}", formwork_diagnostics::clean(&format_lost(restriction)));
+        }
+    }
+    hint::with_profile(&text)
+}
+
+/// Names a lost restriction, and says how to set it again.
+fn format_lost(LostRestriction { project, name, restriction }: &LostRestriction) -> String {
+    match restriction {
+        Restriction::Approval(required) => {
+            let mut flags = format!("--stack {}", crate::ui::text::shell_word(name));
+            if let Some(approvers) = required.approvers {
+                let _ = write!(flags, " --approvers {approvers}");
+            }
+            if required.allow_self {
+                flags.push_str(" --allow-self");
+            }
+            if let Some(covers) = &required.covers {
+                let _ = write!(flags, " --covers {covers}");
+            }
+            format!("approval for `{name}`: run `formwork review require {flags} --project-id {project}`")
+        }
+        Restriction::Rule(_) => {
+            format!("the rule `{name}`: run `formwork rules add FILE --project-id {project}`")
+        }
+        Restriction::Safeguard(flag) => format!("`{flag}` on `{name}` in {project}: apply its source"),
+        Restriction::Guardrail(id) => format!("the guardrail `{id}` on `{name}`"),
+        Restriction::Object { type_name, .. } => format!("the {type_name} `{name}` in {project}"),
+    }
 }
 
 /// Lists the automation that the restore has paused, and says how to resume it.

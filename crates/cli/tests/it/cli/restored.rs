@@ -91,3 +91,41 @@ fn a_later_backup_keeps_revoked_credentials_revoked() {
         restored.run_with(&["whoami"], &[("FORMWORK_TOKEN", bearer)]).exits(code);
     }
 }
+
+#[test]
+fn a_later_backup_names_each_restriction_that_is_lost() {
+    let original = Home::new();
+    let run = |line: &str| original.run(&line.split(' ').collect::<Vec<_>>()).ok();
+    let root = original.path().join("root");
+    fs::create_dir(&root).expect("created");
+    let forma = FORMA.replace("ROOT", &root.display().to_string()).replace("1.s", "1.d");
+    run("project init . --include local");
+    original.write("main.pkl", &forma);
+    run("apply --yes");
+    run("admin backup early");
+    original.write("main.pkl", forma.replace("\"kept\"", "\"kept\"; formwork { protect = true }"));
+    run("apply --yes");
+    run("review require trial --approvers 2 --covers objects");
+    original
+        .write("freeze.pkl", "amends \"@formae/rule.pkl\"\ndescription = \"No.\"\ncheck = (_) -> \"no\"\n");
+    run("rules add freeze.pkl");
+    run("admin backup late");
+
+    let [early, late] = ["early", "late"].map(|name| original.path().join(name).display().to_string());
+    let key = original.data().join("instance.key").display().to_string();
+    let restore = |backup: &str| {
+        Home::new()
+            .run(&["admin", "restore", backup, "--key-file", &key, "--revocations-from", &late])
+            .ok()
+            .stderr
+    };
+    let said = restore(&early);
+    for lost in [
+        "review require --stack trial --approvers 2 --covers objects",
+        "the rule `freeze`",
+        "`protect` on `trial/data`",
+    ] {
+        assert!(said.contains(lost), "{said}");
+    }
+    assert!(!restore(&late).contains("are lost"));
+}

@@ -2,6 +2,7 @@
 
 use super::file::{LAYOUT, Reader, Writer};
 use super::layout::tables_of;
+use super::restrictions::Restrictions;
 use super::{AdminError, BackupHeader, BackupSummary, LaterAccess, Ledger, Revocations};
 use crate::sql::schema::creation;
 use crate::sql::{SqlTables, migrate};
@@ -108,9 +109,13 @@ impl Ledger {
             }
             let mut batch = Vec::new();
             let mut bytes = 0;
+            let mut restrictions = Restrictions::default();
             let summary = reader.records(|table, record| {
                 let is_last = record.is_none();
                 if let Some((record, size)) = record {
+                    if later.is_some() {
+                        restrictions.note(table, &record);
+                    }
                     batch.push(record);
                     bytes += size;
                 }
@@ -121,14 +126,16 @@ impl Ledger {
                 Ok(())
             })?;
             migrate(tables.tx, dialect)?;
-            let revocations =
-                later.map(|later| later.revoke(tables, summary.header.created_at)).transpose()?;
+            let revocations = later
+                .map(|later| later.revoke(tables, summary.header.created_at, &restrictions))
+                .transpose()?;
             let unfinished = tables.mark_unfinished()?;
             let outdated_reviews = tables.outdate_reviews()?;
             tables.record_restore(summary.header.created_at)?;
             let mut detail = json!({ "taken_at": summary.header.created_at, "unfinished": unfinished });
             if let Some(revocations) = &revocations {
                 detail["revoked"] = revocations.revoked.len().into();
+                detail["lost_restrictions"] = revocations.lost.len().into();
             }
             if outdated_reviews > 0 {
                 detail["outdated_reviews"] = outdated_reviews.into();

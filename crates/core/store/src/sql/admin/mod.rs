@@ -8,6 +8,7 @@ mod file;
 mod layout;
 mod lineage;
 mod prune;
+mod restrictions;
 mod reviews;
 mod revocations;
 mod rotate;
@@ -17,6 +18,7 @@ pub use backup::Restored;
 pub use file::{BackupHeader, BackupSummary, read_header, verify};
 pub use lineage::Loss;
 pub use prune::{Prune, Pruned};
+pub use restrictions::{LostRestriction, RequiredApproval, Restriction};
 pub use revocations::{LaterAccess, Revocations};
 
 use super::schema::require_known_format;

@@ -7,6 +7,7 @@ use super::AdminError;
 use super::file::Reader;
 use super::layout::{Record, Table};
 use super::lineage::Lineage;
+use super::restrictions::{LostRestriction, Restrictions};
 use crate::sql::SqlTables;
 use crate::{ListQuery, StoredObject};
 use formwork_core_model::{Json, Timestamp};
@@ -15,19 +16,21 @@ use std::collections::BTreeMap;
 use std::io::Read;
 
 const USER: &str = "user";
+const SIGN_ON_RULE: &str = "sign_on_rule";
 const TOKEN: &str = "token";
 /// The record by which an API key is found.
 const KEY_DIGEST: &str = "api_key_digest";
 /// The types of the objects that are revoked by deleting them.
 const CREDENTIALS: [&str; 5] = [USER, TOKEN, "api_key", KEY_DIGEST, "login"];
 /// The types of the objects that grant permissions.
-const GRANTS: [&str; 3] = ["policy", "sign_on_rule", "identity_provider"];
+const GRANTS: [&str; 3] = ["policy", SIGN_ON_RULE, "identity_provider"];
 /// The type of the marks that keep a data directory from registering a revoked token again.
 const MARK: &str = "revoked_token";
 
 /// The credentials and permissions that a backup has.
 pub struct LaterAccess {
     lineage: Lineage,
+    restrictions: Restrictions,
     taken_at: Timestamp,
     /// The documents, by type and id.
     objects: BTreeMap<(String, String), Json>,
@@ -40,6 +43,8 @@ pub struct Revocations {
     pub revoked: Vec<String>,
     /// The ids of the users, keys, policies, rules and providers whose later changes are lost.
     pub changed: Vec<String>,
+    /// The other restrictions that are lost or weaker.
+    pub lost: Vec<LostRestriction>,
 }
 
 impl LaterAccess {
@@ -49,15 +54,17 @@ impl LaterAccess {
     /// It is damaged or cannot be read.
     pub fn read(backup: impl Read) -> Result<Self, AdminError> {
         let mut lineage = Lineage::default();
+        let mut restrictions = Restrictions::default();
         let mut objects = BTreeMap::new();
         let summary = Reader::new(backup)?.records(|table, record| {
             if let Some((record, _)) = record {
                 lineage.note(table, &record);
+                restrictions.note(table, &record);
                 objects.extend(access_object(table, &record)?);
             }
             Ok(())
         })?;
-        Ok(Self { lineage, taken_at: summary.header.created_at, objects })
+        Ok(Self { lineage, restrictions, taken_at: summary.header.created_at, objects })
     }
 
     /// Applies its revocations to a ledger that was just filled from a backup of `taken_at`.
@@ -65,11 +72,12 @@ impl LaterAccess {
         &self,
         tables: &mut SqlTables<'_>,
         taken_at: Timestamp,
+        restored: &Restrictions,
     ) -> Result<Revocations, AdminError> {
         if self.taken_at < taken_at || self.lineage.loss(&Lineage::of_ledger(tables)?, taken_at).is_some() {
             return Err(AdminError::NotLater);
         }
-        let mut done = Revocations::default();
+        let mut done = Revocations { lost: self.restrictions.lost_in(restored), ..Revocations::default() };
         for type_name in CREDENTIALS.into_iter().chain(GRANTS) {
             let projects = Vec::new();
             let limit = usize::MAX;
@@ -87,13 +95,22 @@ impl LaterAccess {
                         done.revoked.extend((type_name != KEY_DIGEST).then_some(object.id));
                     }
                     Some(later) if type_name == USER => {
-                        let has_changed = later["policy_ids"] != object.doc["policy_ids"];
+                        // A user's CI accounts keep them from approving their own jobs' plans.
+                        let has_changed = ["policy_ids", "ci_accounts"]
+                            .into_iter()
+                            .any(|name| later[name] != object.doc[name]);
                         done.changed.extend(has_changed.then(|| object.id.clone()));
                         tables.update_object(&with_later_password(object, later))?;
                     }
                     Some(later) if type_name == TOKEN || *later == object.doc => {}
                     _ => done.changed.push(object.id),
                 }
+            }
+        }
+        // A newer sign-on rule may attach a policy that denies.
+        for (_, id) in self.objects.keys().filter(|(type_name, _)| type_name == SIGN_ON_RULE) {
+            if tables.object(id)?.is_none() {
+                done.changed.push(id.clone());
             }
         }
         // Copy the marks of revoked tokens, so that no data directory registers such a token again.
