@@ -37,7 +37,7 @@ pub struct SubmitReview {
     /// The id of a formation to delete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delete_formation: Option<String>,
-    /// The requirement to lift. With `allow_self` or `approvers`, it stays, and only those are relaxed.
+    /// The requirement to lift. With `allow_self`, `approvers` or `covers`, it stays, and only those are relaxed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lift: Option<ApprovalRequirement>,
     /// The plan that the submitter saw. Any other is rejected.
@@ -203,4 +203,14 @@ pub struct ApprovalRequirement {
     /// The number of people who must approve, from 1 to 10. If not given, it stays as it is; a new requirement has 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approvers: Option<u32>,
+    /// `place`, or `objects` for only the stack's own objects and those inside them. If not given, it stays as it is; a
+    /// new requirement covers the place.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub covers: Option<String>,
+    /// In a list for one stack: the other stacks and formations whose changes need its approval.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restricts: Option<Vec<String>>,
+    /// With `restricts`: the number of further ones, which the caller may not list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restricts_hidden: Option<usize>,
 }

@@ -55,6 +55,9 @@ pub(crate) enum Review {
         /// The number of people who must approve; without it, the number stays, and is 1 at first
         #[arg(long, requires = "stack", value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10))]
         approvers: Option<u32>,
+        /// Guard its whole account, cluster or server (at first), or only its own objects and those inside them
+        #[arg(long, requires = "stack", value_parser = ["place", "objects"])]
+        covers: Option<String>,
         #[command(flatten)]
         scope: StateScope,
     },
@@ -68,6 +71,9 @@ pub(crate) enum Review {
         /// Keep the requirement, and only lower the number of approvers to this
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10))]
         approvers: Option<u32>,
+        /// Keep the requirement, and only narrow it to the stack's own objects and those inside them
+        #[arg(long, value_parser = ["objects"])]
+        covers: Option<String>,
         /// The reason, for reviewers
         #[arg(long, short, value_name = "TEXT", value_parser = super::lock_timeout::parse_message)]
         message: Option<String>,

@@ -60,20 +60,28 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
         args::Review::Apply { review, decisions, .. } => return apply(session, review, decisions).await,
         args::Review::Require { stack, scope, .. } if stack.given().is_none() => {
             let found = get(session, REQUIREMENTS, &project_query(scope)).await?;
-            let row = |required: ApprovalRequirement| [required.stack.clone(), approvers_in_words(&required)];
+            let row = |required: ApprovalRequirement| {
+                let approvers = approvers_in_words(&required);
+                [required.stack, approvers, required.covers.unwrap_or_else(|| "place".to_owned())]
+            };
             print_decoded(&scope.output, &found, |all: Vec<ApprovalRequirement>| {
                 json::print_text(&table::of(
-                    ["Stack", "Approved by"],
+                    ["Stack", "Approved by", "Covers"],
                     all.into_iter().map(row),
                     "no stack requires approval",
                 ))
             })?;
         }
-        args::Review::Require { stack, allow_self, approvers, scope } => {
-            require(session, scope, &requirement(scope, stack.get(), *allow_self, *approvers)).await?;
+        args::Review::Require { stack, allow_self, approvers, covers, scope } => {
+            require(
+                session,
+                scope,
+                &requirement(scope, stack.get(), *allow_self, *approvers, covers.as_deref()),
+            )
+            .await?;
         }
-        args::Review::Lift { stack, allow_self, approvers, scope, .. } => {
-            // Release 0.2.0 would ignore the number, and lift the whole requirement.
+        args::Review::Lift { stack, allow_self, approvers, covers, scope, .. } => {
+            // Release 0.2.0 would ignore either flag, and lift the whole requirement.
             if approvers.is_some()
                 && stored_requirement(session, scope, stack.get())
                     .await?
@@ -84,7 +92,16 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
                         .to_owned(),
                 ));
             }
-            let lift = requirement(scope, stack.get(), *allow_self, *approvers);
+            if covers.is_some()
+                && stored_requirement(session, scope, stack.get())
+                    .await?
+                    .is_some_and(|stored| stored.covers.is_none())
+            {
+                return Err(CommandError::Argument(
+                    "the server is too old for `--covers`. Nothing was submitted".to_owned(),
+                ));
+            }
+            let lift = requirement(scope, stack.get(), *allow_self, *approvers, covers.as_deref());
             let query = session.in_environment(&[]);
             submit(session, &json!({ "lift": lift }), &query, &scope.output, &Arc::default()).await?;
         }
@@ -92,11 +109,20 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
     Ok(Exit::Done)
 }
 
-/// The body of a requirement. It has `approvers` only if that is given, since release 0.2.0 rejects the member.
-fn requirement(scope: &StateScope, stack: &str, allow_self: bool, approvers: Option<u32>) -> Value {
+/// The body of a requirement. It has `approvers` and `covers` only if they are given, since release 0.2.0 rejects them.
+fn requirement(
+    scope: &StateScope,
+    stack: &str,
+    allow_self: bool,
+    approvers: Option<u32>,
+    covers: Option<&str>,
+) -> Value {
     let mut body = json!({ "project_id": scope.project_id, "stack": stack, "allow_self": allow_self });
     if let Some(approvers) = approvers {
         body["approvers"] = approvers.into();
+    }
+    if let Some(covers) = covers {
+        body["covers"] = covers.into();
     }
     body
 }
@@ -111,7 +137,7 @@ async fn stored_requirement(
     Ok(all.into_iter().find(|required| required.stack == stack))
 }
 
-/// Sets a requirement, and prints it with the number of approvers that it has afterwards.
+/// Sets a requirement, and prints it as it is afterwards, with the stacks that it restricts.
 async fn require(session: &Session, scope: &StateScope, body: &Value) -> Result<(), CommandError> {
     let client = session.client().clone().with_timeout(None);
     let answer = client.request(HttpMethod::Post, REQUIREMENTS, &[], Some(body)).await;
@@ -123,18 +149,57 @@ async fn require(session: &Session, scope: &StateScope, body: &Value) -> Result<
     }
     let asked: ApprovalRequirement = decode(body)?;
     let stored = stored_requirement(session, scope, &asked.stack).await?.unwrap_or(asked);
-    print_output(
-        &scope.output,
-        &requirement(scope, &stored.stack, stored.allow_self, stored.approvers),
-        || {
-            let name = lines(&shell_word(&stored.stack));
-            json::print_text(&format!(
-                "Changes to {name} need the approval of {}.\n",
-                approvers_in_words(&stored)
-            ))
-        },
-    )?;
-    Ok(())
+    let mut document =
+        requirement(scope, &stored.stack, stored.allow_self, stored.approvers, stored.covers.as_deref());
+    let name = lines(&shell_word(&stored.stack));
+    // An older server has no choice of coverage, and cannot name the stacks.
+    let extent = match stored.covers.as_deref() {
+        None => String::new(),
+        Some("objects") => {
+            "So do changes to its objects, and inside them, from other stacks. To guard its whole account, \
+                            cluster or server, add `--covers place`.\n"
+                .to_owned()
+        }
+        Some(_) => format!(
+            "So do other stacks' changes in its account, cluster, server or directory. To guard only its own objects and \
+             their contents, run `{} review lift --stack {name} --covers objects`.\n",
+            hint::program()
+        ),
+    };
+    if stored.covers.is_some() {
+        // The requirement is stored, so the command has succeeded in any case.
+        match report_restricted(session, scope, &stored.stack).await {
+            Ok(names) => document["restricts"] = names.into(),
+            Err(error) => {
+                crate::ui::notice::warn(&format!("cannot tell which other stacks this restricts: {error}"))
+            }
+        }
+    }
+    print_output(&scope.output, &document, || {
+        let approvers = approvers_in_words(&stored);
+        json::print_text(&format!("Changes to {name} need the approval of {approvers}.\n{extent}"))
+    })
+}
+
+/// Warns of the other stacks whose changes need a stack's approval, and returns their names.
+async fn report_restricted(
+    session: &Session,
+    scope: &StateScope,
+    stack: &str,
+) -> Result<Vec<String>, CommandError> {
+    let mut query: Vec<(&str, &str)> = project_query(scope);
+    query.push(("stack", stack));
+    let mut found: Vec<ApprovalRequirement> = decode(&get(session, REQUIREMENTS, &query).await?)?;
+    let required = found.pop().unwrap_or_default();
+    let names = required.restricts.unwrap_or_default();
+    let mut listed: Vec<String> = names.iter().map(|name| format!("`{}`", lines(name))).collect();
+    if let Some(hidden @ 1..) = required.restricts_hidden {
+        listed.push(format!("{hidden} that you may not list"));
+    }
+    if !listed.is_empty() {
+        crate::ui::notice::warn(&format!("this also restricts other stacks: {}", listed.join(", ")));
+    }
+    Ok(names)
 }
 
 fn approvers_in_words(required: &ApprovalRequirement) -> String {
@@ -200,7 +265,7 @@ pub(super) fn is_unknown_field(error: &CommandError, field: &str) -> bool {
 
 /// Turns a server's rejection of an unknown field into advice to upgrade it. Other errors stay as they are.
 fn explain_old_server(error: CommandError) -> CommandError {
-    for (field, flag) in [(SOURCE, "--review-source"), ("approvers", "--approvers")] {
+    for (field, flag) in [(SOURCE, "--review-source"), ("approvers", "--approvers"), ("covers", "--covers")] {
         if is_unknown_field(&error, field) {
             return CommandError::Server(format!(
                 "the server is too old for `{flag}`; upgrade and restart it"

@@ -60,7 +60,9 @@ pub use formwork_control_core::request::environment::EnvironmentName;
 pub use formwork_control_core::request::input::{JsonMap, Parameters, TemplateInput};
 pub use formwork_control_core::services::notifier::Notifier;
 pub use formwork_control_core::services::tally::{Census, DriftChecks};
-pub use formwork_deploy::approval::{Decision, EmergencyReason, Participant, Requirement, ReviewStatus};
+pub use formwork_deploy::approval::{
+    Coverage, Decision, EmergencyReason, Participant, Requirement, ReviewStatus,
+};
 pub use formwork_deploy::assess::assessment::{AffectedStacks, REFUSAL_DIAGNOSTICS};
 pub use formwork_deploy::assess::decisions::Decisions;
 pub use formwork_deploy::describe::changes::{PlanChange, PlanDiff};

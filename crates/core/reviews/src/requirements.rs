@@ -7,7 +7,7 @@ use formwork_access::{authorise, projects};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{ErrorCode, Json, OperationKind, PLAN_FORMAT, Plan, ProjectId, WireCode};
 use formwork_deploy::approval::{
-    RefusedChange, Requirement, Requirements, ReviewRecord, ReviewStatus, may_name,
+    Coverage, RefusedChange, Requirement, Requirements, ReviewRecord, ReviewStatus, may_name,
 };
 use formwork_identity::Principal;
 use formwork_stacks::forma::PlannedForma;
@@ -39,27 +39,43 @@ fn relaxed(stack: &str, from: Requirement, asked: Requirement) -> Result<Require
             formwork_rules::shell_word(stack)
         )));
     }
-    Ok(Requirement { allow_self: from.allow_self || asked.allow_self, ..from }.with_approvers(approvers))
+    if asked.covers == Some(Coverage::Place) {
+        return Err(ControlError::validation(format!(
+            "Covering the place needs no review. Run `formwork review require --stack {} --covers place`.",
+            formwork_rules::shell_word(stack)
+        )));
+    }
+    let covers = asked.covers.or(from.covers);
+    Ok(Requirement { allow_self: from.allow_self || asked.allow_self, covers, ..from }
+        .with_approvers(approvers))
 }
 
 /// Describes a requirement as a JSON string, such as "by 2 other people".
 fn in_words(requirement: Requirement) -> Json {
-    match (requirement.approvers(), requirement.allow_self) {
-        (1, true) => "by a person".into(),
-        (1, false) => "by another person".into(),
-        (approvers, true) => format!("by {approvers} people").into(),
-        (approvers, false) => format!("by {approvers} other people").into(),
-    }
+    let people = match (requirement.approvers(), requirement.allow_self) {
+        (1, true) => "a person".to_owned(),
+        (1, false) => "another person".to_owned(),
+        (approvers, true) => format!("{approvers} people"),
+        (approvers, false) => format!("{approvers} other people"),
+    };
+    let extent = if requirement.is_narrow() { ", for its own objects only" } else { "" };
+    format!("by {people}{extent}").into()
 }
 
 /// The effect of a lift, as the words before the name of its stack.
 fn effect_of(from: Requirement, to: Option<Requirement>) -> String {
     let Some(to) = to else { return "allows changes without approval to".to_owned() };
-    if to.approvers() == from.approvers() {
-        return "allows self-approval for".to_owned();
+    let mut effects = Vec::new();
+    if to.allow_self != from.allow_self {
+        effects.push("allows self-approval".to_owned());
     }
-    let also = if to.allow_self == from.allow_self { "" } else { "allows self-approval and " };
-    format!("{also}lowers the approvers from {} to {} for", from.approvers(), to.approvers())
+    if to.approvers() != from.approvers() {
+        effects.push(format!("lowers the approvers from {} to {}", from.approvers(), to.approvers()));
+    }
+    if to.covers != from.covers {
+        effects.push("stops guarding the whole place".to_owned());
+    }
+    format!("{} for", effects.join(" and "))
 }
 
 /// The first few of some names, and the number of the others.
@@ -99,6 +115,27 @@ fn sharing_warning(
 }
 
 impl Reviews {
+    /// The other stacks and formations whose changes need a stack's approval: the names of those that the caller may
+    /// know, and the number of the others.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`; `FORBIDDEN` without the permission to approve the stack.
+    pub fn restricted_by<'a>(
+        &'a self,
+        principal: &'a Principal,
+        project: Option<&'a ProjectId>,
+        stack: &'a str,
+    ) -> BoxFuture<'a, Result<(Vec<String>, usize), ControlError>> {
+        Box::pin(async move {
+            let project = authorise::project_of(principal, project)?;
+            authorise::check_allowed(principal, &stack_request(APPROVE, &project, stack))?;
+            let all = self.pipeline.assessor.restricted_by(&project, stack).await?;
+            let (known, hidden): (Vec<String>, Vec<String>) =
+                all.into_iter().partition(|name| may_name(principal, &project, name));
+            Ok((known, hidden.len()))
+        })
+    }
+
     /// The stacks and formations that require approval, by name.
     ///
     /// # Errors
@@ -135,7 +172,8 @@ impl Reviews {
                 self.authoriser.permit(principal, &stack_request(APPROVE, &project, stack), stack).await?;
             let mut required = Requirements::load(&*self.reader, &project).await?;
             let approvers = approvers_of(requirement, required.stacks.get(stack).copied())?;
-            let requirement = requirement.with_approvers(approvers);
+            let covers = requirement.covers.or_else(|| required.stacks.get(stack)?.covers);
+            let requirement = Requirement { covers, ..requirement }.with_approvers(approvers);
             match required.stacks.insert(stack.to_owned(), requirement) {
                 Some(old) if approvers < old.approvers() => {
                     let message = format!(
@@ -147,6 +185,13 @@ impl Reviews {
                 Some(old) if requirement.allow_self && !old.allow_self => {
                     let message = format!(
                         "Allowing self-approval needs approval. Run `formwork review lift --stack {} --allow-self`.",
+                        formwork_rules::shell_word(stack)
+                    );
+                    return Err(self.refuse_weakening(principal, &project, stack, message).await?);
+                }
+                Some(old) if requirement.is_narrow() && !old.is_narrow() => {
+                    let message = format!(
+                        "Narrowing a requirement needs approval. Run `formwork review lift --stack {} --covers objects`.",
                         formwork_rules::shell_word(stack)
                     );
                     return Err(self.refuse_weakening(principal, &project, stack, message).await?);

@@ -62,6 +62,38 @@ impl Team {
 }
 
 #[test]
+fn a_narrow_requirement_restricts_only_the_stacks_inside_its_objects() {
+    let home = project();
+    let root = home.path().join("shared");
+    std::fs::create_dir(&root).expect("created");
+    let apply_stack = |stack: &str, class: &str, path: &str| {
+        let content = if class == "File" { "content = \"text\"" } else { "" };
+        let source = format!(
+            r#"amends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@local/fs.pkl"
+import "@local/target.pkl"
+forma {{
+  new formae.Stack {{ label = "{stack}" }}
+  new formae.Target {{ label = "{stack}"; config = new target.Config {{ root = "{}" }} }}
+  new fs.{class} {{ label = "it"; path = "{path}"; {content} }}
+}}"#,
+            root.display()
+        );
+        home.write(&format!("{stack}.pkl"), source);
+        run(&home, &format!("apply {stack}.pkl --yes"))
+    };
+    apply_stack("prod", "Directory", "www").ok();
+    apply_stack("blog", "File", "www/blog").ok();
+    golden("require_objects", &run(&home, "review require prod --covers objects").ok());
+    apply_stack("dev", "File", "www-dev").ok();
+    let refused = apply_stack("dev", "File", "www/dev").exits(5).stderr;
+    assert!(refused.contains("`it` is inside one of its objects"), "{refused}");
+    golden("require_place", &run(&home, "review require prod --covers place").ok());
+    apply_stack("dev", "File", "other").exits(5);
+}
+
+#[test]
 fn a_plan_is_approved_by_another_person_and_applied_once() {
     let team @ Team { home, ada, bob, plan_key, .. } = &Team::new();
     let secret = format!(

@@ -295,7 +295,7 @@ async fn rewrites_keep_the_members_of_a_newer_release() {
     world.apply(site("other")).await.unwrap();
     control
         .reviews()
-        .require(admin, None, "other", Requirement { allow_self: true, approvers: None })
+        .require(admin, None, "other", Requirement { allow_self: true, ..Requirement::default() })
         .await
         .unwrap();
     let (robot, _) = bench.service_account(Role::User).await;
@@ -314,7 +314,7 @@ async fn rewrites_keep_the_members_of_a_newer_release() {
     world.apply(with(declared(2_000), "/Stacks/0/Policies", json!([]))).await.unwrap();
     control
         .reviews()
-        .require(admin, None, "other", Requirement { allow_self: false, approvers: None })
+        .require(admin, None, "other", Requirement { allow_self: false, ..Requirement::default() })
         .await
         .unwrap();
     let policy_ids = vec![policy["id"].as_str().unwrap().to_owned()];

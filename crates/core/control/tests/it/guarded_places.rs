@@ -3,8 +3,8 @@
 use crate::effects::{site, with};
 use crate::world::{Cloud, World};
 use formwork_control::{
-    ControlError, DestroyForma, DestroySelector, MoveResource, PolicyTimers, Proposal, RequestOptions,
-    Requirement, Review, Submission,
+    ControlError, Coverage, DestroyForma, DestroySelector, MoveResource, PolicyTimers, Proposal,
+    RequestOptions, Requirement, Review, Submission,
 };
 use formwork_core_model::{ErrorCode, Json, as_text};
 use formwork_plugin::{PluginError, Scope};
@@ -204,4 +204,44 @@ async fn the_policy_of_another_stack_changes_nothing_there() {
         world.control.stack_policies().act_on_policies(&mut PolicyTimers::default()).await.unwrap();
     assert_refused(actions.remove(0).outcome, "`prod`");
     assert_eq!(refusals(&world).await, [json!(["policy:auto-reconcile", "prod", ["production"]])]);
+}
+
+fn covering(covers: Coverage) -> Requirement {
+    Requirement { covers: Some(covers), ..Requirement::default() }
+}
+
+async fn restricted(world: &World) -> Vec<String> {
+    world.control.reviews().restricted_by(&world.admin, None, "prod").await.unwrap().0
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_requirement_names_the_stacks_at_its_place_until_its_approvers_narrow_it() {
+    let world = unguarded().await;
+    for stack in ["production", "test"] {
+        world.apply(site(stack)).await.unwrap();
+    }
+    require(&world, "prod").await;
+    assert_eq!(restricted(&world).await, ["production"]);
+
+    let narrow = covering(Coverage::Objects);
+    let refusal = world.control.reviews().require(&world.admin, None, "prod", narrow).await.unwrap_err();
+    assert_eq!(refusal.registered, Some(ErrorCode::ApprovalRequired));
+    pass(&world, Proposal::Lift { project_id: None, stack: "prod".to_owned(), remaining: Some(narrow) })
+        .await;
+    // A request without a coverage keeps the present one.
+    require(&world, "prod").await;
+    assert_eq!(restricted(&world).await, [""; 0]);
+    world.apply(changed(site("production"))).await.unwrap();
+    assert_refused(world.apply(changed(site("prod"))).await, "`prod`");
+}
+
+#[tokio::test(start_paused = true)]
+async fn own_objects_stay_guarded_at_a_shared_target_when_the_requirement_is_widened() {
+    let world = unguarded().await;
+    for covers in [Coverage::Objects, Coverage::Place] {
+        world.control.reviews().require(&world.admin, None, "prod", covering(covers)).await.unwrap();
+        world.apply(beside(covers.as_str())).await.unwrap();
+        let twin = with(site("production"), "/Resources/0/Properties/name", "prod0".into());
+        assert_refused(world.apply(twin).await, "`prod`");
+    }
 }

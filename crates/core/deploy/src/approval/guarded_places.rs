@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The names of stacks without a requirement, by the label of a target that they share.
-type SharedTargets = BTreeMap<String, BTreeSet<String>>;
+pub(crate) type SharedTargets = BTreeMap<String, BTreeSet<String>>;
 
 /// The stored facts about the places of one stack. They end with its requirement.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -54,11 +54,15 @@ pub(crate) struct GuardedPlace {
     /// Its id, unless it is destroyed.
     pub(crate) stack: Option<StackId>,
     pub(crate) target: StackTarget,
+    /// Whether only the stack's own objects there are guarded.
+    pub(crate) is_narrow: bool,
+    /// The stack's resources there, if its requirement guards them even where it does not guard the place.
+    pub(crate) rows: Vec<Row>,
 }
 
 /// The stacks and targets of a project that has requirements.
 pub(crate) struct PlaceInventory {
-    names: BTreeMap<StackId, String>,
+    pub(crate) names: BTreeMap<StackId, String>,
     /// The rows of the project's own targets.
     pub(crate) targets: Vec<Row>,
     pub(crate) places: Vec<GuardedPlace>,
@@ -74,15 +78,24 @@ impl Approvals {
         let names = self.conventions.stack_names(&*self.reader, project).await?;
         let targets = self.reader.rows(&target_stack(project)).await?;
         let mut places = Vec::new();
-        for guardian in required.stacks.keys() {
+        for (guardian, requirement) in &required.stacks {
+            let is_narrow = requirement.is_narrow();
             let known = places.len();
             // A stack and a formation may have one name.
             for (stack, _) in names.iter().filter(|(_, name)| *name == guardian) {
-                for target in self.targets_of(stack, &targets).await? {
+                let rows = self.reader.rows(stack).await?;
+                for (label, residents) in self.rows_by_target(&rows) {
+                    let Some(target) = self.stack_target(label, &rows, &targets).await? else { continue };
+                    let rows = match requirement.covers {
+                        Some(_) => residents.into_iter().cloned().collect(),
+                        None => Vec::new(),
+                    };
                     places.push(GuardedPlace {
                         guardian: guardian.clone(),
                         stack: Some(stack.clone()),
                         target,
+                        is_narrow,
+                        rows,
                     });
                 }
             }
@@ -91,34 +104,46 @@ impl Approvals {
                 && let Some(record) = required.places.get(guardian)
             {
                 for target in record.former.iter().cloned() {
-                    places.push(GuardedPlace { guardian: guardian.clone(), stack: None, target });
+                    places.push(GuardedPlace {
+                        guardian: guardian.clone(),
+                        stack: None,
+                        target,
+                        is_narrow,
+                        rows: Vec::new(),
+                    });
                 }
             }
         }
         Ok(PlaceInventory { names, targets, places })
     }
 
-    /// The targets at which a stack has, or may have, an object.
-    async fn targets_of(&self, stack: &StackId, shared: &[Row]) -> Result<Vec<StackTarget>, ControlError> {
-        let rows = self.reader.rows(stack).await?;
-        let mut labels = BTreeSet::new();
+    /// The rows that have, or may have, an object at each target.
+    fn rows_by_target<'r>(&self, rows: &'r [Row]) -> BTreeMap<&'r str, Vec<&'r Row>> {
+        let mut by_target: BTreeMap<&str, Vec<&Row>> = BTreeMap::new();
         for row in rows.iter().filter(|row| !self.locator.is_data_source(row)) {
+            let mut labels = BTreeSet::new();
             labels.extend(row.current.iter().chain(&row.deposed).map(|object| object.target.name.as_str()));
             labels.extend(row.intent.iter().map(|intent| intent.target.name.as_str()));
-        }
-        let mut targets = Vec::new();
-        // A formation declares its targets among its own rows. Other stacks use those of the project.
-        for label in labels {
-            if let Some(own) = rows.iter().find(|row| is_target_named(row, label)) {
-                targets.push(StackTarget { label: None, place: self.stored_place(own).await? });
-            } else if let Some(row) = shared.iter().find(|row| is_target_named(row, label)) {
-                targets.push(StackTarget {
-                    label: Some(label.to_owned()),
-                    place: self.stored_place(row).await?,
-                });
+            for label in labels {
+                by_target.entry(label).or_default().push(row);
             }
         }
-        Ok(targets)
+        by_target
+    }
+
+    /// The target that a label means in a stack. A formation declares its targets among its `own` rows. Other stacks
+    /// use those of the project.
+    pub(crate) async fn stack_target(
+        &self,
+        label: &str,
+        own: &[Row],
+        of_project: &[Row],
+    ) -> Result<Option<StackTarget>, ControlError> {
+        if let Some(row) = own.iter().find(|row| is_target_named(row, label)) {
+            return Ok(Some(StackTarget { label: None, place: self.stored_place(row).await? }));
+        }
+        let Some(row) = of_project.iter().find(|row| is_target_named(row, label)) else { return Ok(None) };
+        Ok(Some(StackTarget { label: Some(label.to_owned()), place: self.stored_place(row).await? }))
     }
 
     /// The place of a stored target, with its recorded scope.
@@ -159,7 +184,7 @@ impl Approvals {
         Ok(shared)
     }
 
-    /// The shared targets among those of one stack.
+    /// The shared targets among those whose places one stack is meant to guard.
     pub async fn shared_targets_of(
         &self,
         project: &ProjectId,
@@ -167,7 +192,7 @@ impl Approvals {
         stack: &str,
     ) -> Result<SharedTargets, ControlError> {
         let inventory = self.place_inventory(project, required).await?;
-        let own = inventory.places.iter().filter(|guarded| guarded.guardian == stack);
+        let own = inventory.places.iter().filter(|guarded| guarded.guardian == stack && !guarded.is_narrow);
         let labels: BTreeSet<&String> = own.filter_map(|guarded| guarded.target.label.as_ref()).collect();
         let mut shared = self.shared_targets(&inventory, required).await?;
         shared.retain(|label, _| labels.contains(label));
@@ -176,6 +201,11 @@ impl Approvals {
 }
 
 impl GuardedPlace {
+    /// Whether every change there needs approval.
+    pub(crate) fn is_whole(&self, shared: &SharedTargets) -> bool {
+        !self.is_narrow && !self.is_among(shared)
+    }
+
     /// Whether its target is one of the [shared ones](Approvals::shared_targets).
     pub(crate) fn is_among(&self, shared: &SharedTargets) -> bool {
         self.target.label.as_ref().is_some_and(|label| shared.contains_key(label))

@@ -14,10 +14,10 @@ mod tally;
 
 pub use comparison::{Generations, ResourceChanges, digest_of_steps};
 pub use emergency::EmergencyReason;
-pub(crate) use guarded_places::{GuardedPlace, PlaceInventory, PlaceRecord};
+pub(crate) use guarded_places::{GuardedPlace, PlaceInventory, PlaceRecord, SharedTargets};
 pub use objects::RefusedChange;
 pub(crate) use place::{Place, Roots};
-pub use requirements::{Requirement, Requirements};
+pub use requirements::{Coverage, Requirement, Requirements};
 pub use review::{Decision, OperationEnd, Participant, ReviewDoc, ReviewRecord, ReviewStatus};
 pub use tally::Triggerer;
 

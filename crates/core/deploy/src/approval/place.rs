@@ -100,6 +100,13 @@ impl Place {
         self.scope.clone().map(Scope::new).filter(|scope| !scope.is_only_place())
     }
 
+    /// Its part of a larger place, such as the region of an account, if the other place is known to be another part.
+    pub(crate) fn part_apart_from(&self, other: &Self) -> Option<&str> {
+        let (_, own) = self.scope.as_ref()?.split_once(" > ")?;
+        let (_, theirs) = other.scope.as_ref()?.split_once(" > ")?;
+        (own != theirs).then_some(own)
+    }
+
     /// The directories that its settings name as roots.
     pub(crate) fn roots<'h>(&self, hints: &'h PluginHints) -> Roots<'h> {
         let mut roots = Roots::default();

@@ -8,6 +8,36 @@ use formwork_store_core::{ObjectWrite, Original, Reader, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The changes of other stacks that need a stack's approval too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Coverage {
+    /// All changes in its account, cluster, server or directory. At a shared target that falls back to its objects, so
+    /// widening a requirement never weakens it.
+    Place,
+    /// The changes of its own objects, and of the objects inside those.
+    Objects,
+}
+
+impl Coverage {
+    /// Its name in requests.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Place => "place",
+            Self::Objects => "objects",
+        }
+    }
+
+    /// The coverage with a name.
+    ///
+    /// # Errors
+    /// There is none.
+    pub fn parse(name: &str) -> Result<Self, ControlError> {
+        let found = [Self::Place, Self::Objects].into_iter().find(|coverage| coverage.as_str() == name);
+        found.ok_or_else(|| ControlError::validation("`covers` must be `place` or `objects`"))
+    }
+}
+
 /// The approval that a change of a stack needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Requirement {
@@ -16,9 +46,17 @@ pub struct Requirement {
     /// The number of people who must approve. In a request, `None` keeps the present number; otherwise it is 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approvers: Option<u32>,
+    /// In a request, `None` keeps the present coverage. Otherwise it covers the place, and nothing at a shared target.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub covers: Option<Coverage>,
 }
 
 impl Requirement {
+    /// Whether it leaves the rest of the stack's places to other stacks.
+    pub fn is_narrow(self) -> bool {
+        self.covers == Some(Coverage::Objects)
+    }
+
     /// The number of people who must approve.
     pub fn approvers(self) -> u32 {
         self.approvers.unwrap_or(1)
@@ -32,7 +70,8 @@ impl Requirement {
 
     /// Combines two requirements, taking the stricter value of each setting.
     pub(crate) fn and(self, other: Self) -> Self {
-        let both = Self { allow_self: self.allow_self && other.allow_self, approvers: None };
+        let covers = if self.covers == other.covers { self.covers } else { Some(Coverage::Place) };
+        let both = Self { allow_self: self.allow_self && other.allow_self, approvers: None, covers };
         both.with_approvers(self.approvers().max(other.approvers()))
     }
 }

@@ -60,7 +60,7 @@ impl Triggerer {
 impl ReviewDoc {
     /// The strictest requirement of the stacks that it affects. Without any, one person's approval is enough.
     pub fn requirement(&self, required: &Requirements) -> Requirement {
-        let weakest = Requirement { allow_self: true, approvers: None };
+        let weakest = Requirement { allow_self: true, ..Requirement::default() };
         self.affected
             .iter()
             .filter_map(|name| required.stacks.get(name).copied())

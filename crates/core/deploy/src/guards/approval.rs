@@ -4,7 +4,10 @@
 //! The review is marked as applied in the transaction that begins its operation.
 
 mod destinations;
+mod own_objects;
 mod places;
+mod properties;
+mod restricted;
 mod touched;
 
 use crate::approval::emergency::{Emergency, may_skip_approval};

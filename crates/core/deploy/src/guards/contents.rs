@@ -10,7 +10,7 @@
 mod ask;
 mod inventory;
 mod judge;
-mod parents;
+pub(super) mod parents;
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};

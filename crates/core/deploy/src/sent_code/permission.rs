@@ -175,7 +175,8 @@ impl SentCode {
         }
         Ok(inventory.places.iter().any(|guarded| {
             guarded.target.label.as_deref() == Some(code.target)
-                || places.iter().any(|place| place.leads_to(&guarded.target.place, catalog))
+                || !guarded.is_narrow
+                    && places.iter().any(|place| place.leads_to(&guarded.target.place, catalog))
         }))
     }
 }

@@ -18,7 +18,7 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderValue, Method, StatusCode};
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_control::{Principal, Proposal, Requirement};
+use formwork_control::{Coverage, Principal, Proposal, Requirement};
 use formwork_core_model::ProjectId;
 
 const STATUS: Parameter = Parameter {
@@ -29,6 +29,12 @@ const STATUS: Parameter = Parameter {
 
 const STACK: Parameter =
     Parameter { name: "stack", kind: "string", doc: "Only those that affect this stack or formation." };
+
+const GUARDIAN: Parameter = Parameter {
+    name: "stack",
+    kind: "string",
+    doc: "Only this stack's, with the stacks that it restricts. That needs `stacks:ApprovePlan`.",
+};
 
 const SOURCE: Parameter =
     Parameter { name: "source", kind: "string", doc: "Only those of this source, which may be empty." };
@@ -114,7 +120,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "List the stacks that require approval",
             get(required),
         )
-        .query([PROJECT])
+        .query([PROJECT, GUARDIAN])
         .answers(200, list_of("ApprovalRequirement"))
         .refuses(&[400, 401, 403]),
         route(Method::POST, requirements, "requireApproval", "Make a stack require approval", post(require))
@@ -201,7 +207,7 @@ fn proposal(
         body.delete_formation.map(|id| Ok(Proposal::DeleteFormation { id: id.into(), options })),
         body.lift.map(|lift| {
             // A lift removes a stack's requirement of approval, or with these settings only relaxes it.
-            let relaxed = Requirement { allow_self: lift.allow_self, approvers: lift.approvers };
+            let relaxed = requirement_of(&lift)?;
             let remaining = (relaxed != Requirement::default()).then_some(relaxed);
             Ok(Proposal::Lift {
                 project_id: lift.project_id.map(ProjectId::from),
@@ -315,18 +321,34 @@ async fn required(State(app): State<App>, Caller(principal): Caller, query: Quer
         view.stack = stack;
         view.allow_self = requirement.allow_self;
         view.approvers = Some(requirement.approvers());
+        view.covers = Some(requirement.covers.unwrap_or(Coverage::Place).as_str().to_owned());
         view
     };
     let found = app.control.reviews().requirements(&principal, project.as_ref()).await?;
-    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+    let mut views: Vec<wire::ApprovalRequirement> = found.into_iter().map(view).collect();
+    if let Some(stack) = query.text(GUARDIAN.name) {
+        views.retain(|view| view.stack == stack);
+        if let Some(view) = views.first_mut() {
+            let (known, hidden) =
+                app.control.reviews().restricted_by(&principal, project.as_ref(), &view.stack).await?;
+            view.restricts = Some(known);
+            view.restricts_hidden = Some(hidden);
+        }
+    }
+    json(StatusCode::OK, &views)
+}
+
+fn requirement_of(body: &wire::ApprovalRequirement) -> Result<Requirement, ApiFailure> {
+    let covers = body.covers.as_deref().map(Coverage::parse).transpose()?;
+    Ok(Requirement { allow_self: body.allow_self, approvers: body.approvers, covers })
 }
 
 /// Makes a stack require approval. A warning from the use case is sent in a header.
 async fn require(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let body: wire::ApprovalRequirement =
         BodyReader::open(app.options.body).read(&app, &principal, request).await?;
+    let requirement = requirement_of(&body)?;
     let project = body.project_id.map(ProjectId::from);
-    let requirement = Requirement { allow_self: body.allow_self, approvers: body.approvers };
     let warning =
         app.control.reviews().require(&principal, project.as_ref(), &body.stack, requirement).await?;
     let mut response = axum::response::IntoResponse::into_response(StatusCode::NO_CONTENT);

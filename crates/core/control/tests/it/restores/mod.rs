@@ -452,7 +452,7 @@ async fn a_plan_file_and_a_review_keep_the_restore_and_the_approval_covers_it() 
 
     control
         .reviews()
-        .require(admin, None, "app", Requirement { allow_self: true, approvers: None })
+        .require(admin, None, "app", Requirement { allow_self: true, ..Requirement::default() })
         .await
         .unwrap();
     let submission = Submission {

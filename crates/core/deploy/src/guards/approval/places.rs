@@ -1,30 +1,36 @@
 //! Finds the guarded stacks whose places a plan changes, from any stack and through any target.
 
 use super::destinations::{Destination, Destinations};
+use super::own_objects::OwnObjects;
 use super::touched::{TouchedObject, TouchedObjects, UsedTarget};
-use crate::approval::{GuardedPlace, PlaceInventory, RefusedChange, Requirements, Roots, changes_state};
+use crate::approval::{
+    GuardedPlace, PlaceInventory, RefusedChange, Requirements, Roots, SharedTargets, changes_state,
+};
 use crate::assess::GuardContext;
 use crate::assess::assessment::{GuardFacts, Intent};
 use crate::locate::roots::Root;
+use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{Action, Catalog as _, Step, TypeName};
+use formwork_core_model::{Action, Catalog as _, ProjectId, Step, TypeName};
 use formwork_engine::ClosedScope;
 use formwork_plugin::Scope;
 use formwork_store_core::AuditRecord;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A target of the plan, with the objects that are changed through it.
-struct LocatedTarget<'a> {
-    target: &'a UsedTarget,
-    objects: &'a [TouchedObject],
-    destination: Destination,
-    roots: Roots<'a>,
+pub(super) struct LocatedTarget<'a> {
+    pub(super) target: &'a UsedTarget,
+    pub(super) objects: &'a [TouchedObject],
+    pub(super) destination: Destination,
+    pub(super) roots: Roots<'a>,
+    /// Whether only the run shows where one of its roots is.
+    pub(super) has_open_root: bool,
 }
 
 /// A change at a guarded place.
-struct GuardedChange<'a> {
+pub(super) struct GuardedChange<'a> {
     guarded: &'a GuardedPlace,
-    target: &'a UsedTarget,
+    located: &'a LocatedTarget<'a>,
     /// The sentence that explains it.
     reason: String,
 }
@@ -51,7 +57,7 @@ pub(super) async fn guardians(
     let mut touched = TouchedObjects::of(context, &facts.decided_steps);
     add_redirected(context, &destinations, &taken_over, &mut touched).await?;
     let located_targets = locate_targets(context, &inventory, &mut destinations, &touched).await?;
-    let mut changes = guarded_changes(context, &inventory, &located_targets);
+    let changes = guarded_changes(context.assessor, &inventory, &located_targets);
 
     let shrinking = shrinking_stacks(context, required);
     let mut shared = BTreeMap::new();
@@ -59,12 +65,11 @@ pub(super) async fn guardians(
     let has_unverified = is_run && located_targets.iter().any(|located| located.destination.is_unverified);
     if has_unverified
         || !shrinking.is_empty()
-        || changes.iter().any(|change| change.guarded.target.label.is_some())
+        || changes.iter().any(|change| !change.guarded.is_narrow && change.guarded.target.label.is_some())
     {
         shared = approvals.shared_targets(&inventory, required).await?;
     }
-    // A target that a stack without a requirement also uses is not guarded.
-    changes.retain(|change| !change.guarded.is_among(&shared));
+    let changes = covered_changes(context.assessor, &plan.project, changes, &shared).await;
 
     // A stack that may become empty keeps guarding its present places.
     for name in shrinking {
@@ -76,15 +81,16 @@ pub(super) async fn guardians(
     if is_run {
         let mut others: Vec<&GuardedPlace> = inventory.places.iter().collect();
         others.retain(|guarded| {
-            !guarded.is_among(&shared)
+            (guarded.is_whole(&shared) || !guarded.rows.is_empty())
                 && changes.iter().all(|change| change.guarded.guardian != guarded.guardian)
         });
-        close_other_places(context, &located_targets, &others, facts);
+        close_other_places(context, &located_targets, &others, &shared, facts).await;
     }
     let mut guardians = BTreeMap::new();
-    for GuardedChange { guarded, target, reason } in changes {
+    for GuardedChange { guarded, located, reason } in changes {
+        let target = located.target;
         // Record the admission, so that the stack's presence does not make the target count as shared later.
-        if is_arrival(context, target) {
+        if guarded.is_whole(&shared) && is_arrival(context, target) {
             let record = required.places.entry(guarded.guardian.clone()).or_default();
             record.admitted.entry(target.stack.clone()).or_default().insert(target.label.to_string());
         }
@@ -93,19 +99,52 @@ pub(super) async fn guardians(
     Ok(guardians)
 }
 
+/// Keeps the changes that need approval: all at a place that is guarded as a whole, and elsewhere those that reach the
+/// guarded stack's own objects.
+pub(super) async fn covered_changes<'a>(
+    assessor: &Assessor,
+    project: &ProjectId,
+    changes: Vec<GuardedChange<'a>>,
+    shared: &SharedTargets,
+) -> Vec<GuardedChange<'a>> {
+    let mut covered = Vec::new();
+    for change in changes {
+        if change.guarded.is_whole(shared) {
+            covered.push(change);
+        } else if !change.guarded.rows.is_empty()
+            && let Some(reason) =
+                OwnObjects::of(assessor, change.guarded).reached_by(project, change.located).await
+        {
+            covered.push(GuardedChange { reason, ..change });
+        }
+    }
+    covered
+}
+
 /// Makes the run refuse the guarded places that the plan was not found to change. A symbolic link may change meanwhile,
 /// and a target that has not responded may do so later.
-fn close_other_places(
+async fn close_other_places(
     context: &GuardContext<'_>,
     located_targets: &[LocatedTarget<'_>],
     others: &[&GuardedPlace],
+    shared: &SharedTargets,
     facts: &mut GuardFacts,
 ) {
-    for LocatedTarget { target, destination, .. } in located_targets {
-        for guarded in others.iter().filter(|guarded| guarded.stack.as_ref() != Some(&target.stack)) {
+    for located in located_targets {
+        let LocatedTarget { target, destination, .. } = located;
+        for guarded in others {
+            if guarded.stack.as_ref() == Some(&target.stack) {
+                continue;
+            }
             if destination.is_unverified
                 && let Some(scope) = guarded.target.place.distinguishing_scope()
             {
+                if !guarded.is_whole(shared) {
+                    let own = OwnObjects::of(context.assessor, guarded);
+                    if own.reached_by(&context.plan.project, located).await.is_none() {
+                        continue;
+                    }
+                }
                 for closed in closed_scopes(context, &guarded.guardian, &scope) {
                     facts.closed_scopes.close(target.label.as_str(), closed);
                 }
@@ -180,28 +219,37 @@ async fn locate_targets<'a>(
         }
         if let Some(destination) = destinations.of(target).await? {
             let roots = destination.place.roots(context.assessor.catalog.hints());
-            located_targets.push(LocatedTarget { target, objects, destination, roots });
+            located_targets.push(LocatedTarget {
+                target,
+                objects,
+                destination,
+                has_open_root: roots.has_unknown,
+                roots,
+            });
         }
+    }
+    for index in 0..located_targets.len() {
+        let roots = &located_targets[index].roots.known;
+        let has_relinked_root = roots.iter().any(|root| is_relinked(context, root, &located_targets));
+        located_targets[index].has_open_root |= has_relinked_root;
     }
     Ok(located_targets)
 }
 
 /// Compares each of the plan's targets with each guarded place of another stack.
-fn guarded_changes<'a>(
-    context: &GuardContext<'_>,
+pub(super) fn guarded_changes<'a>(
+    assessor: &Assessor,
     inventory: &'a PlaceInventory,
-    located_targets: &[LocatedTarget<'a>],
+    located_targets: &'a [LocatedTarget<'a>],
 ) -> Vec<GuardedChange<'a>> {
-    let catalog = &*context.assessor.catalog;
+    let catalog = &*assessor.catalog;
     let guarded_roots: Vec<Roots<'_>> =
         inventory.places.iter().map(|guarded| guarded.target.place.roots(catalog.hints())).collect();
     let mut changes = Vec::new();
     for located in located_targets {
-        let LocatedTarget { target, objects, destination, roots } = located;
+        let LocatedTarget { target, objects, destination, roots, has_open_root } = located;
         let Some(first) = objects.first() else { continue };
         let label = target.label.as_str();
-        let has_open_root =
-            roots.has_unknown || roots.known.iter().any(|root| is_relinked(context, root, located_targets));
         let is_at = |object: &TouchedObject| match &object.label {
             Some(name) => format!("`{name}` would change the same place, through the target `{label}`."),
             None => format!("The resources of the target `{label}` would be at the same place."),
@@ -230,12 +278,12 @@ fn guarded_changes<'a>(
                 if destination.place.is_open() { is_open() } else { is_at(first) }
             } else if let Some(object) = objects.iter().find(is_in_their_roots) {
                 is_at(object)
-            } else if has_open_root && !theirs.known.is_empty() {
+            } else if *has_open_root && !theirs.known.is_empty() {
                 is_open()
             } else {
                 continue;
             };
-            changes.push(GuardedChange { guarded, target: located.target, reason });
+            changes.push(GuardedChange { guarded, located, reason });
         }
     }
     changes
@@ -243,19 +291,22 @@ fn guarded_changes<'a>(
 
 /// Whether the plan writes an object that is on the path to a root, and that may be a symbolic link.
 fn is_relinked(context: &GuardContext<'_>, root: &Root<'_>, located_targets: &[LocatedTarget<'_>]) -> bool {
-    let catalog = &context.assessor.catalog;
-    // A directory is the parent of the other types under its root.
-    let is_directory = |own: &Root<'_>, type_name: &TypeName| {
-        let names = catalog.names();
-        let mut types = names.iter().filter(|name| own.holds(name)).filter_map(|name| catalog.get(name));
-        types.any(|rules| rules.parent().is_some_and(|parent| parent.type_name == *type_name))
-    };
     located_targets.iter().any(|located| {
         located.roots.known.iter().any(|own| {
             let mut written = located.objects.iter().filter(|object| object.is_written);
-            written.any(|object| object.is_on_route(own, root) && !is_directory(own, &object.type_name))
+            written.any(|object| {
+                object.is_on_route(own, root) && !is_directory(context.assessor, own, &object.type_name)
+            })
         })
     })
+}
+
+/// Whether a type is that of directories: the parent of other types under a root.
+pub(super) fn is_directory(assessor: &Assessor, root: &Root<'_>, type_name: &TypeName) -> bool {
+    let names = assessor.catalog.names();
+    let mut types =
+        names.iter().filter(|name| root.holds(name)).filter_map(|name| assessor.catalog.get(name));
+    types.any(|rules| rules.parent().is_some_and(|parent| parent.type_name == *type_name))
 }
 
 /// Whether a stack has no object at a target yet.

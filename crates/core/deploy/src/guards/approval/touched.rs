@@ -1,5 +1,6 @@
 //! The objects that a plan changes, by the target through which it reaches them. No I/O.
 
+use super::properties::Properties;
 use crate::approval::changes_state;
 use crate::assess::GuardContext;
 use crate::locate::roots::Root;
@@ -27,6 +28,7 @@ pub(super) struct TouchedObject {
     pub(super) id: ObjectId,
     /// Whether the plan gives it new properties.
     pub(super) is_written: bool,
+    pub(super) properties: Properties,
 }
 
 /// A native id, as far as it is known before the run.
@@ -38,6 +40,14 @@ pub(super) enum ObjectId {
 }
 
 impl TouchedObject {
+    /// Its native id, if that is known before the run.
+    pub(super) fn known_id(&self) -> Option<&str> {
+        match &self.id {
+            ObjectId::Known(id) => Some(id),
+            ObjectId::Below(_) => None,
+        }
+    }
+
     /// Whether the object, whose root is `own`, may be one of the directories and links on the path to the root
     /// `other`.
     pub(super) fn is_on_route(&self, own: &Root<'_>, other: &Root<'_>) -> bool {
@@ -101,6 +111,7 @@ impl TouchedObjects {
                         type_name: step.type_name.clone(),
                         id,
                         is_written,
+                        properties: Properties::planned(context.plan, step),
                     },
                 );
             }
@@ -113,7 +124,12 @@ impl TouchedObjects {
     pub(super) fn add_row(&mut self, locator: &Locator, row: &Row, is_redirected: bool) -> Vec<ObjectId> {
         let mut objects = Vec::new();
         for object in row.current.iter().chain(&row.deposed) {
-            objects.push((&object.target, &object.type_name, ObjectId::Known(object.native_id.to_string())));
+            objects.push((
+                &object.target,
+                &object.type_name,
+                ObjectId::Known(object.native_id.to_string()),
+                Properties::stored(&[&object.sent, &object.echo]),
+            ));
         }
         // An unfinished call may have created an object. Without an id, that could be anywhere under the root.
         if let Some(intent) = &row.intent {
@@ -123,10 +139,11 @@ impl TouchedObjects {
                 &intent.target,
                 &intent.type_name,
                 id.map_or(ObjectId::Below(String::new()), ObjectId::Known),
+                Properties::stored(&[&intent.sent]),
             ));
         }
         let mut ids = Vec::new();
-        for (target, type_name, id) in objects {
+        for (target, type_name, id, properties) in objects {
             ids.push(id.clone());
             let target = UsedTarget {
                 stack: row.stack.clone(),
@@ -140,6 +157,7 @@ impl TouchedObjects {
                     type_name: type_name.clone(),
                     id,
                     is_written: false,
+                    properties,
                 },
             );
         }

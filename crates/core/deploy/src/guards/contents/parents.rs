@@ -15,9 +15,9 @@ const MAX_DEPTH: usize = 8;
 
 /// An object that contains another: its type, and the values of the properties that identify it.
 #[derive(Debug, PartialEq)]
-struct Container {
-    type_name: TypeName,
-    identity: Vec<(Arc<str>, Json)>,
+pub(in crate::guards) struct Container {
+    pub(in crate::guards) type_name: TypeName,
+    pub(in crate::guards) identity: Vec<(Arc<str>, Json)>,
 }
 
 impl Container {
@@ -69,7 +69,7 @@ pub(super) fn inside(
 }
 
 /// The containers of an object of a type, innermost first, as far as its own properties identify them.
-fn containers(
+pub(in crate::guards) fn containers(
     type_name: &TypeName,
     property: impl Fn(&str) -> Option<Json>,
     parent_of: impl Fn(&TypeName) -> Option<Parent>,
@@ -111,7 +111,7 @@ fn stored(echo: Option<&Stored>, sent: Option<&Stored>, name: &str) -> Option<Js
 }
 
 /// Parses a dotted property name as a path.
-fn dotted(name: &str) -> Path {
+pub(in crate::guards) fn dotted(name: &str) -> Path {
     name.split('.').map(|key| Segment::Key(key.into())).collect()
 }
 
