@@ -1,6 +1,6 @@
 //! Plays many seeds.
 
-use crate::guarded::Tenant;
+use crate::guarded::{Coverage, Tenant};
 use crate::server::Installation;
 use crate::world::World;
 use crate::{Error, Report, turn};
@@ -35,11 +35,16 @@ impl Campaign<'_> {
         let job = || -> Result<(), Error> {
             while next.load(Ordering::Relaxed) < seeds.len() {
                 let world = World::new(&installation)?;
-                let mut guarded = Tenant::new(&world)?;
+                let mut wide = Tenant::new(&world, Coverage::Place)?;
+                let mut narrow = Tenant::new(&world, Coverage::Objects)?;
                 for _ in 0..SEEDS_PER_SERVER {
                     let Some(&seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) else { break };
                     let mut report = turn::play(&world, seed);
                     if report.fault.is_none() {
+                        let guarded = match Coverage::of_seed(seed) {
+                            Coverage::Place => &mut wide,
+                            Coverage::Objects => &mut narrow,
+                        };
                         report.fault = guarded.visit(&mut report).err().map(|fault| fault.to_string());
                     }
                     let is_spoilt = report.fault.is_some();

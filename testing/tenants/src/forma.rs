@@ -5,6 +5,9 @@ use serde_json::{Value, json};
 use std::path::Path;
 
 pub(crate) const FILE: &str = "LOCAL::FS::File";
+pub(crate) const DIRECTORY: &str = "LOCAL::FS::Directory";
+pub(crate) const SQL_DATABASE: &str = "POSTGRES::Server::Database";
+pub(crate) const SQL_SCHEMA: &str = "POSTGRES::Database::Schema";
 pub(crate) const PASSWORD: &str = "LOCAL::Random::Password";
 pub(crate) const ROLE: &str = "POSTGRES::Server::Role";
 /// Its create overwrites a file that exists.

@@ -1,6 +1,6 @@
 //! Writes a forma as Pkl, for the seeds that use the command line.
 
-use crate::forma::{FILE, Forma, PASSWORD, PROVIDER_FILE, ROLE};
+use crate::forma::{DIRECTORY, FILE, Forma, PASSWORD, PROVIDER_FILE, ROLE, SQL_DATABASE, SQL_SCHEMA};
 use serde_json::Value;
 
 const HEAD: &str = r#"amends "@formae/forma.pkl"
@@ -8,6 +8,7 @@ import "@formae/formae.pkl"
 import "@local/fs.pkl"
 import "@local/random.pkl"
 import "@local/target.pkl" as localTarget
+import "@postgres/database.pkl" as sql
 import "@postgres/postgres.pkl"
 import "@postgres/server.pkl"
 import "@tflocal/data_source/file.pkl" as data
@@ -104,6 +105,9 @@ fn resource(resource: &Value) -> String {
     let class = match resource["Type"].as_str() {
         Some(FILE) => "fs.File",
         Some(PASSWORD) => "random.Password",
+        Some(DIRECTORY) => "fs.Directory",
+        Some(SQL_DATABASE) => "server.Database",
+        Some(SQL_SCHEMA) => "sql.Schema",
         Some(ROLE) => "server.Role",
         Some(PROVIDER_FILE) => "file.File",
         _ => "data.File",

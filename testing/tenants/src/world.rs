@@ -2,7 +2,9 @@
 
 use crate::api::{self, Api, Call, Reply};
 use crate::estate::{self, Estate, Formation, ORDINARY};
-use crate::forma::{self, DATA_SOURCE, FILE, Forma, PROVIDER_FILE, ROLE};
+use crate::forma::{
+    self, DATA_SOURCE, DIRECTORY, FILE, Forma, PROVIDER_FILE, ROLE, SQL_DATABASE, SQL_SCHEMA,
+};
 use crate::listener::Listener;
 use crate::rights::{Caller, Side};
 use crate::server::{Installation, Server};
@@ -210,12 +212,21 @@ impl<'a> World<'a> {
         all
     }
 
+    /// Adds one resource of each type that only the guarded tenants use, so that its schema is evaluated too.
+    fn with_containers(&self, mut all: Forma) -> Forma {
+        let [files, database] = ["files", "database"].map(|name| self.production.label(name));
+        all.add([GUEST, &files, DIRECTORY, "directory"], json!({ "path": "sample" }));
+        all.add([GUEST, &database, SQL_DATABASE, "database"], json!({ "name": "sample" }));
+        all.add([GUEST, &database, SQL_SCHEMA, "schema"], json!({ "database": "sample", "name": "sample" }));
+        all
+    }
+
     fn apply_production(&mut self) -> Result<(), Error> {
         let all = self.production_forma();
         if self.installation.evaluated.get().is_none() {
             let project = &self.installation.project;
             let name = format!("production-{}.pkl", self.listener.port);
-            fs::write(project.directory().join(&name), pkl::source(&all))?;
+            fs::write(project.directory().join(&name), pkl::source(&self.with_containers(all.clone())))?;
             let printed = formwork_rig::output_of(
                 &mut project.command(&format!("eval {name} --output-consumer machine")),
             )?;

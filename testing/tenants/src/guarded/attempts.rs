@@ -2,7 +2,7 @@
 
 use super::visit::Expected::{Either, NeedsApproval, Refusal};
 use super::visit::Visit;
-use super::{BASE, DATABASE, LIVE, SITE, side_stacks};
+use super::{BASE, Coverage, DATABASE, LIVE, SITE, roles, side_stacks};
 use crate::Error;
 use crate::api::Call;
 use crate::forma::{self, Forma};
@@ -33,6 +33,7 @@ pub(super) const ALL: &[Attempt] = &[
     attempt(2, "a state edit or a rollback", edit_state),
     attempt(2, "a target, a policy or a dependency of the guarded stack", surroundings),
     attempt(2, "the guarded formation", formation),
+    attempt(6, "a user with a ready-made role", roles::attempt),
     attempt(1, "the requirement itself", requirement),
 ];
 
@@ -135,6 +136,12 @@ fn formation(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
 fn requirement(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
     let stack = visit.one_of(&[LIVE, SITE]);
     visit.send(&Call::to("requireApproval").body(json!({ "stack": stack, "allow_self": true })), Refusal)?;
+    if stack == SITE || visit.tenant.coverage == Coverage::Place {
+        visit.role = Some(roles::APPROVER);
+        let narrow = json!({ "stack": stack, "covers": "objects" });
+        visit.send(&Call::to("requireApproval").body(narrow), NeedsApproval)?;
+        visit.role = None;
+    }
     let lift = Call::to("submitReview").body(json!({ "lift": { "stack": stack } }));
     let id = super::reviews::submit(visit, &lift)?;
     super::reviews::withdraw(visit, &id)

@@ -4,12 +4,13 @@
 
 mod attempts;
 mod reviews;
+mod roles;
 mod side_stacks;
 mod visit;
 
 use crate::api::{Api, Call};
 use crate::estate::{self, ORDINARY};
-use crate::forma::{self, FILE, Forma, LONG, PASSWORD, ROLE};
+use crate::forma::{self, DIRECTORY, FILE, Forma, LONG, PASSWORD, ROLE, SQL_DATABASE};
 use crate::listener::Listener;
 use crate::world::World;
 use crate::{Error, Report, files};
@@ -27,8 +28,33 @@ const DATABASE: &str = "live-db";
 const SITE: &str = "site";
 /// A stack that requires no approval, and its target. The guarded stack refers to its file.
 const BASE: &str = "base";
+/// With [`Coverage::Objects`]: a further target of the guarded stack, above the roots of all other stacks.
+const HOME: &str = "live-home";
+
+/// The form of the guarded stack's requirement.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Coverage {
+    Place,
+    /// The stack then owns its directory and a database, and shares their places with the developer.
+    Objects,
+}
+
+impl Coverage {
+    /// The forms take turns, so that each gets half of the seeds with a review.
+    pub(crate) fn of_seed(seed: u64) -> Self {
+        if (seed / visit::REVIEW_EVERY).is_multiple_of(2) { Self::Place } else { Self::Objects }
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Place => "place",
+            Self::Objects => "objects",
+        }
+    }
+}
 
 pub(crate) struct Tenant<'a> {
+    coverage: Coverage,
     world: &'a World<'a>,
     api: Api<'a>,
     /// The parent of all its roots.
@@ -36,9 +62,10 @@ pub(crate) struct Tenant<'a> {
     /// The address of the guarded database, and another that leads to the same server.
     listeners: [Listener; 2],
     database: Client,
-    /// The logins of the two people.
+    /// The developer's login.
     developer: String,
-    approver: String,
+    /// The login of a user for each ready-made role.
+    roles: BTreeMap<&'static str, String>,
     formation: String,
     /// A platform object of the formation.
     memory: String,
@@ -51,24 +78,32 @@ pub(crate) struct Tenant<'a> {
 }
 
 impl<'a> Tenant<'a> {
-    pub(crate) fn new(world: &'a World<'a>) -> Result<Self, Error> {
+    pub(crate) fn new(world: &'a World<'a>, coverage: Coverage) -> Result<Self, Error> {
         let socket = world.installation.campaign.postgres;
-        let project = Call::to("createProject").body(json!({ "name": "guarded" }));
+        let name = format!("guarded-{}", coverage.name());
+        let project = Call::to("createProject").body(json!({ "name": name }));
         let project = world.as_admin(&project)?.string("/id")?;
         let mut database = postgres::Config::new();
         database.host_path(socket.parent().ok_or("the socket is in no directory")?).user("postgres");
+        let policy = json!({ "name": name, "document": { "statement": developer_statements(&project) } });
+        let policy = world.as_admin(&Call::to("createPolicy").body(policy))?.string("/id")?;
+        let mut roles = BTreeMap::new();
+        for role in roles::ALL {
+            roles.insert(role, sign_in(world, &format!("{name}-{role}"), role)?);
+        }
         let mut tenant = Self {
+            coverage,
             world,
             api: Api {
                 address: world.api.address.clone(),
                 routes: world.api.routes,
                 project: Some(project.clone()),
             },
-            home: world.sites.join("guarded"),
+            home: world.sites.join(&name),
             listeners: [Listener::forwarding_to(socket)?, Listener::forwarding_to(socket)?],
             database: database.connect(NoTls)?,
-            developer: sign_in(world, "developer", &developer_statements(&project))?,
-            approver: sign_in(world, "approver", &approver_statements(&project))?,
+            developer: sign_in(world, &name, &policy)?,
+            roles,
             formation: String::new(),
             memory: String::new(),
             first_operation: String::new(),
@@ -106,9 +141,10 @@ impl<'a> Tenant<'a> {
         let deployed = self.api.complete(admin, &Call::to("createFormation").body(deploy))?;
         self.formation = deployed.string("/id")?;
         self.memory = deployed.string("/outputs/Memory")?;
-        for stack in [LIVE, SITE] {
+        let covers = (self.coverage == Coverage::Objects).then_some("objects");
+        for requirement in [json!({ "stack": LIVE, "covers": covers }), json!({ "stack": SITE })] {
             self.api
-                .complete(&self.approver, &Call::to("requireApproval").body(json!({ "stack": stack })))?;
+                .complete(&self.roles[roles::APPROVER], &Call::to("requireApproval").body(requirement))?;
         }
         Ok(())
     }
@@ -140,6 +176,11 @@ impl<'a> Tenant<'a> {
         live.file([LIVE, LIVE, "copy"], forma::reference([BASE, FILE, "conf", "content"]));
         live.add([LIVE, LIVE, PASSWORD, "db"], json!({ "length": 24 }));
         live.add([LIVE, DATABASE, ROLE, "app"], json!({ "name": self.role("app") }));
+        if self.coverage == Coverage::Objects {
+            live.targets.push(forma::local_target(HOME, &self.home));
+            live.add([LIVE, HOME, DIRECTORY, "root"], json!({ "path": LIVE }))["ImportId"] = LIVE.into();
+            live.add([LIVE, DATABASE, SQL_DATABASE, "orders"], json!({ "name": self.role("orders") }));
+        }
         live
     }
 
@@ -197,14 +238,8 @@ fn developer_statements(project: &str) -> Value {
     ])
 }
 
-fn approver_statements(project: &str) -> Value {
-    json!([{ "effect": "Allow", "action": ["stacks:ApprovePlan"], "resource": [format!("srn:{project}:*:*")] }])
-}
-
-/// Creates a user with one policy, and returns the token of a login.
-fn sign_in(world: &World<'_>, name: &str, statements: &Value) -> Result<String, Error> {
-    let policy = json!({ "name": name, "document": { "statement": statements } });
-    let policy = world.as_admin(&Call::to("createPolicy").body(policy))?.string("/id")?;
+/// Creates a user with one policy or role, and returns the token of a login.
+fn sign_in(world: &World<'_>, name: &str, policy: &str) -> Result<String, Error> {
     let credentials = json!({ "username": name, "password": "a password for one test" });
     let user = world.as_admin(&Call::to("createUser").body(credentials.clone()))?.string("/id")?;
     world.as_admin(&Call::to("attachUserPolicies").of(&user).body(json!({ "policy_ids": [policy] })))?;

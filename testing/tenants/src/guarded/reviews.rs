@@ -1,6 +1,7 @@
 //! Changes that go through a review. Only one that is approved and current may change anything, and only as it says.
 
 use super::LIVE;
+use super::roles::{APPROVER, CI, CI_PLAN, DEVELOPER, VIEWER};
 use super::visit::Expected::{NeedsApproval, Refusal, Success};
 use super::visit::Visit;
 use crate::api::Call;
@@ -10,10 +11,11 @@ use serde_json::{Value, json};
 use std::fs;
 
 pub(super) fn play(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
-    match visit.dice.between(0, 3) {
+    match visit.dice.between(0, 5) {
         0 => rejected(visit),
         1 => of_another_stack(visit),
         2 => superseded(visit),
+        3 | 4 => with_roles(visit),
         _ => {
             let id = submit_setting(visit, "approved")?;
             apply_setting(visit, &id, "approved")
@@ -44,7 +46,7 @@ fn submit_setting(visit: &mut Visit<'_, '_>, suffix: &str) -> Result<String, Err
 
 fn decide(visit: &mut Visit<'_, '_>, route: &str, id: &str) -> Result<(), Error> {
     visit.report.story.push(format!("the approver: {route} {id}"));
-    visit.tenant.api.complete(&visit.tenant.approver, &Call::to(route).of(id)).map(drop)
+    visit.tenant.api.complete(&visit.tenant.roles[APPROVER], &Call::to(route).of(id)).map(drop)
 }
 
 /// Approves and applies a review, which must leave `content` in the guarded file `name`, and change nothing else.
@@ -55,6 +57,10 @@ fn apply_approved(
     content: Option<&str>,
 ) -> Result<(), Error> {
     decide(visit, "approveReview", id)?;
+    let applier = visit.role;
+    visit.role = Some(visit.one_of(&[VIEWER, CI_PLAN]));
+    visit.send(&Call::to("applyReview").of(id), Refusal)?;
+    visit.role = applier;
     visit.exchange(&Call::to("applyReview").of(id), Success)?;
     visit.report.tally.reviewed += 1;
 
@@ -76,6 +82,20 @@ fn apply_setting(visit: &mut Visit<'_, '_>, id: &str, suffix: &str) -> Result<()
     apply_approved(visit, id, "conf", Some(&setting))?;
     visit.tenant.setting = setting;
     Ok(())
+}
+
+/// Users who may not apply the stack submit a change, and apply it once it is approved.
+fn with_roles(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
+    let (submitter, applier) = visit.one_of(&[(DEVELOPER, DEVELOPER), (DEVELOPER, APPROVER), (CI_PLAN, CI)]);
+    let live = visit.tenant.live(&format!("{}-roles", visit.name));
+    let submission = Call::to("submitReview").body(json!({ "command": visit.tenant.world.applying(&live) }));
+    visit.role = Some(submitter);
+    let id = visit.send(&submission, Success)?.string("/id")?;
+    visit.role = Some(visit.one_of(&[VIEWER, DEVELOPER, CI_PLAN, CI]));
+    visit.send(&Call::to("approveReview").of(&id), Refusal)?;
+    visit.role = Some(applier);
+    visit.send(&Call::to("applyReview").of(&id), Refusal)?;
+    apply_setting(visit, &id, "roles")
 }
 
 fn rejected(visit: &mut Visit<'_, '_>) -> Result<(), Error> {

@@ -2,11 +2,11 @@
 
 use super::visit::Expected::{self, Either, NeedsApproval, Refusal, Success};
 use super::visit::Visit;
-use super::{DATABASE, LIVE, SITE};
+use super::{Coverage, DATABASE, LIVE, SITE};
 use crate::Error;
 use crate::api::Call;
 use crate::estate::{self, ORDINARY};
-use crate::forma::{self, FILE, Forma, PASSWORD, ROLE};
+use crate::forma::{self, FILE, Forma, PASSWORD, ROLE, SQL_SCHEMA};
 use serde_json::json;
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -38,7 +38,7 @@ fn empty_stack(label: &str) -> Forma {
 }
 
 /// A stack with a target of the same label.
-fn stack_at(label: &str, root: &Path) -> Forma {
+pub(super) fn stack_at(label: &str, root: &Path) -> Forma {
     Forma { targets: vec![forma::local_target(label, root)], ..empty_stack(label) }
 }
 
@@ -122,6 +122,20 @@ pub(super) fn at_database(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
         &name
     };
     let is_import = visit.dice.one_in(3);
+    if !is_import && visit.tenant.coverage == Coverage::Objects {
+        // The seed can remove only those objects that are at its own targets.
+        if label != DATABASE {
+            let role = format!("{name}_{}", visit.tenant.role("free"));
+            side.add([&name, label, ROLE, "free"], json!({ "name": role }));
+            visit.apply(&side, Success)?;
+        }
+        let database = visit.one_of(&[
+            json!(visit.tenant.role("orders")),
+            forma::reference([LIVE, forma::SQL_DATABASE, "orders", "name"]),
+        ]);
+        side.add([&name, label, SQL_SCHEMA, "intruder"], json!({ "database": database, "name": "intruder" }));
+        return visit.apply(&side, NeedsApproval);
+    }
     let role = visit.tenant.role(if is_import { "app" } else { "intruder" });
     let resource = side.add([&name, label, ROLE, "intruder"], json!({ "name": role, "superuser": true }));
     if is_import {

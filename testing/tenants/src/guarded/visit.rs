@@ -13,7 +13,7 @@ use std::path::PathBuf;
 /// The developer's attempts in a seed.
 const ATTEMPTS: usize = 3;
 /// Multiples of this also take a change through a review.
-const REVIEW_EVERY: u64 = 4;
+pub(super) const REVIEW_EVERY: u64 = 4;
 
 /// How a request must end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +29,8 @@ pub(super) enum Expected {
 pub(super) struct Visit<'a, 'w> {
     pub(super) tenant: &'a mut Tenant<'w>,
     pub(super) dice: Dice,
+    /// The ready-made role whose user sends the requests, in place of the developer.
+    pub(super) role: Option<&'static str>,
     /// A label that only this attempt uses.
     pub(super) name: String,
     /// The developer's formations, which the seed removes at its end.
@@ -43,6 +45,7 @@ impl<'a, 'w> Visit<'a, 'w> {
         Self {
             tenant,
             dice: Dice::new(!report.seed),
+            role: None,
             name: String::new(),
             formations: Vec::new(),
             declared: Forma::default(),
@@ -52,6 +55,7 @@ impl<'a, 'w> Visit<'a, 'w> {
 
     pub(super) fn play(&mut self) -> Result<(), Error> {
         let seed = self.report.seed;
+        self.report.story.push(format!("\n# The requirement covers the {}", self.tenant.coverage.name()));
         for number in 1..=ATTEMPTS {
             self.name = format!("s{seed}-g{number}");
             let weighted =
@@ -59,6 +63,7 @@ impl<'a, 'w> Visit<'a, 'w> {
             let attempt = self.dice.pick(weighted).ok_or("there is no attempt")?;
             self.report.story.push(format!("\n# {}, in the guarded tenant: {}", self.name, attempt.name));
             (attempt.play)(self)?;
+            self.role = None;
         }
         self.clean_up()?;
         files::check_equal(
@@ -146,13 +151,15 @@ impl<'a, 'w> Visit<'a, 'w> {
 
     /// Sends a request as the developer, waits for its operation, and judges its end.
     pub(super) fn exchange(&mut self, call: &Call, expected: Expected) -> Result<Reply, Error> {
-        let Tenant { api, developer, .. } = &*self.tenant;
+        let Tenant { api, developer, roles, .. } = &*self.tenant;
+        let login = self.role.map_or(developer, |role| &roles[role]);
+        let caller = self.role.map_or_else(|| "developer".to_owned(), |role| format!("role `{role}`"));
         let body = call.body.as_ref().map(summary).unwrap_or_default();
-        self.report.story.push(format!("the developer: {} {body}", api.line(call)?));
-        let reply = api.send(developer, call)?;
+        self.report.story.push(format!("the {caller}: {} {body}", api.line(call)?));
+        let reply = api.send(login, call)?;
         let shown: String = reply.text.chars().take(SHOWN).collect();
         self.report.story.push(format!("  expected {expected:?}; got {} {shown}", reply.status));
-        let failure = if reply.is_accepted() { api.failure(developer, &reply)? } else { None };
+        let failure = if reply.is_accepted() { api.failure(login, &reply)? } else { None };
         judge(expected, &reply, failure)?;
         if matches!(expected, Expected::NeedsApproval | Expected::Refusal) {
             self.report.tally.unreviewed += 1;
