@@ -137,9 +137,9 @@ impl Restrictions {
                 self.stacks.insert(id.to_owned(), (project.to_owned(), name.to_owned()));
             }
             "project" | "agent" | "tool" => {
-                for guardrail in
-                    doc()["guardrail_ids"].as_array().into_iter().flatten().filter_map(Json::as_str)
-                {
+                let doc = doc();
+                let used = &doc.get("properties").unwrap_or(&doc)["guardrail_ids"];
+                for guardrail in used.as_array().into_iter().flatten().filter_map(Json::as_str) {
                     add(guardrail, id, Restriction::Guardrail(guardrail.to_owned()));
                 }
             }
