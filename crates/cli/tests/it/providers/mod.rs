@@ -22,4 +22,6 @@ mod provider_versions;
 #[cfg(feature = "terraform")]
 mod real_servers;
 #[cfg(feature = "terraform")]
+mod shared_places;
+#[cfg(feature = "terraform")]
 mod terraform_import;
