@@ -86,26 +86,25 @@ terraform {
     local = { source = "registry.terraform.io/hashicorp/local" }
   }
 }
-resource "terraform_data" "one" {}
+resource "local_file" "page" {
+  filename = "page"
+  content  = "x"
+}
 "#;
     let Some(applied) = Applied::of(main) else { return };
     applied.run(&format!("{IMPORT} --as-is --source tf")).ok();
-    let file = applied.home.path().join("page");
-    let code = format!(
-        "resource \"local_file\" \"page\" {{\n  filename = \"{}\"\n  content = \"x\"\n}}\n\
-         output \"page\" {{ value = tobool(local_file.page.id) }}\n",
-        file.display()
-    );
-    applied.home.write("tf/more.tf", &code);
+    let code =
+        "resource \"terraform_data\" \"new\" {}\noutput \"id\" { value = tobool(terraform_data.new.id) }\n";
+    applied.home.write("tf/more.tf", code);
     applied.run("apply site/main.pkl --yes").exits(1);
     assert!(applied.run("plan site/main.pkl").exits(1).stderr.contains("more.tf"));
 
-    applied.home.write("tf/more.tf", &code.replace("tobool", "upper"));
-    std::fs::remove_file(&file).expect("the failed apply has created it");
+    applied.home.write("tf/more.tf", code.replace("tobool", "upper"));
+    std::fs::remove_file(applied.home.path().join("tf/page")).expect("removed");
     let drift = applied.run("drift").shown();
     assert!(drift.contains("local_file.page"), "{drift}");
 
-    applied.home.write("page", "x");
+    applied.home.write("tf/page", "x");
     applied.run("apply site/main.pkl --yes").ok();
     applied.run("plan site/main.pkl --detailed-exitcode").ok();
 }
