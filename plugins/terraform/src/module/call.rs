@@ -12,7 +12,7 @@ use serde_json::Map;
 
 /// The properties that hold the values of variables.
 pub(super) const INPUTS: [&str; 2] = ["inputs", "secretInputs"];
-/// Those that only a root has. All but the first are secret.
+/// Those that only a root has. All are secret, since a credential often lacks `sensitive`.
 pub(super) const ROOT_INPUTS: [&str; 3] = ["environmentInputs", "secretEnvironmentInputs", "variableFiles"];
 /// The arguments of a `module` block that are not variables.
 const RESERVED: [&str; 8] =
@@ -153,8 +153,8 @@ pub(super) fn problem(path: Path, message: &str) -> Failure {
 }
 
 /// The properties that are secret as a whole.
-fn secret_groups() -> [Path; 3] {
-    [INPUTS[1], ROOT_INPUTS[1], ROOT_INPUTS[2]].map(|group| Path::of([group]))
+fn secret_groups() -> [Path; 4] {
+    [INPUTS[1], ROOT_INPUTS[0], ROOT_INPUTS[1], ROOT_INPUTS[2]].map(|group| Path::of([group]))
 }
 
 #[cfg(test)]

@@ -76,7 +76,7 @@ pub fn types() -> Vec<ResourceDescriptor> {
         json!({
             "CreateOnly": false, "WriteOnly": false, "Required": name == "source" || name == "checksum",
             "RequiredOnCreate": false, "RequiredOnUpdate": false, "HasProviderDefault": false,
-            "Opaque": matches!(name, "secretInputs" | "secretEnvironmentInputs" | "variableFiles"),
+            "Opaque": name == "secretInputs" || super::call::ROOT_INPUTS.contains(&name),
             "AttachesTo": false, "EdgeKind": "default", "IndexField": "",
             "UpdateMethod": "Atomic", "Format": "",
         })

@@ -143,9 +143,16 @@ impl Variables {
 
     /// The properties that carry the values.
     pub(super) fn described(&self) -> RootDescription {
-        let environment = self.environment.iter().map(|(name, value)| (name.clone(), value.expose().clone()));
-        let (secret_environment_inputs, environment_inputs) =
-            environment.partition(|(name, _)| self.is_secret(name));
+        let mut environment_inputs = BTreeMap::new();
+        let mut secret_environment_inputs = BTreeMap::new();
+        for (name, value) in &self.environment {
+            if self.is_secret(name) {
+                secret_environment_inputs.insert(name.clone(), value.expose().clone());
+            } else {
+                environment_inputs
+                    .insert(name.clone(), STANDARD.encode(format!("{name}={}", value.expose())));
+            }
+        }
         RootDescription {
             environment_inputs,
             secret_environment_inputs,

@@ -41,7 +41,13 @@ impl Variables {
         let mut variables = Self::default();
         for group in [public, secret] {
             for (name, value) in members(group) {
-                let text = value.as_str().filter(|_| is_identifier(name));
+                let assignment = decoded(value).unwrap_or_default();
+                let text = if group == public {
+                    assignment.strip_prefix(&format!("{name}="))
+                } else {
+                    value.as_str()
+                };
+                let text = text.filter(|_| is_identifier(name));
                 let text =
                     text.ok_or_else(|| problem(Path::of([group, name]), "must be the text of a variable"))?;
                 variables.environment.push((format!("TF_VAR_{name}"), text.to_owned()));
@@ -51,9 +57,8 @@ impl Variables {
         let mut given: Vec<_> = members(files).collect();
         given.sort_by_key(|&(key, _)| precedence(key));
         for (key, encoded) in given {
-            let text =
-                encoded.as_str().and_then(|encoded| String::from_utf8(STANDARD.decode(encoded).ok()?).ok());
-            let text = text.ok_or_else(|| problem(Path::of([files, key]), "must be UTF-8 text in Base64"))?;
+            let text = decoded(encoded)
+                .ok_or_else(|| problem(Path::of([files, key]), "must be UTF-8 text in Base64"))?;
             variables.add_secrets(&assignments(&text), sensitive);
             variables.add_file(precedence(key).2, text);
         }
@@ -76,6 +81,11 @@ impl Variables {
     pub(in crate::module) fn with_own_names(&self, message: String) -> String {
         self.files.iter().fold(message, |message, file| message.replace(&file.name, &file.shown))
     }
+}
+
+/// The text in a Base64 string. The encoding keeps its public parts from being masked wherever they occur.
+fn decoded(encoded: &Json) -> Option<String> {
+    String::from_utf8(STANDARD.decode(encoded.as_str()?).ok()?).ok()
 }
 
 /// The place of a variable file in Terraform's order, which ends with its name.
