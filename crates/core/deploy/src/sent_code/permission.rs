@@ -6,7 +6,7 @@
 
 use super::CodeUse;
 use super::packages::PackageDoc;
-use super::uses::stored_checksums;
+use super::uses::{root_checksum, stored_checksums};
 use crate::approval::{Place, Requirements};
 use crate::locate::scopes::is_target_named;
 use crate::stages::SentCode;
@@ -47,6 +47,9 @@ impl SentCode {
         uses: &[CodeUse<'_>],
     ) -> Result<(), ControlError> {
         let is_operator = !sender.is_some_and(is_limited);
+        if !is_operator {
+            self.check_installed_roots(uses).await?;
+        }
         let Some(access) = &self.access else {
             return if is_operator { Ok(()) } else { self.refuse_unaccepted(uses) };
         };
@@ -94,6 +97,25 @@ impl SentCode {
 
     pub(super) fn is_unaccepted(&self, checksum: &str) -> bool {
         self.modules.as_ref().is_some_and(|modules| modules.is_unaccepted(checksum))
+    }
+
+    /// Fails for an installed root where no admin has applied one. Its own `provider` blocks get the server's credentials,
+    /// so the right to use some target is not enough.
+    async fn check_installed_roots(&self, uses: &[CodeUse<'_>]) -> Result<(), ControlError> {
+        for code in uses.iter().filter(|code| code.is_root) {
+            if !self.is_accepted(plain_checksum(code)?) {
+                continue;
+            }
+            let rows = self.reader.rows(code.stack).await?;
+            let at_target =
+                rows.iter().filter(|row| row.target().is_some_and(|name| name.as_str() == code.target));
+            if !at_target.filter_map(root_checksum).any(|stored| self.is_accepted(&stored)) {
+                let message = "This version of the root module is installed on the server, and would run with the server's \
+                               credentials. Have an admin apply it to this stack first.";
+                return Err(ControlError::new(WireCode::Forbidden, message));
+            }
+        }
+        Ok(())
     }
 
     /// Fails for an edit that the operator has only planned. The plugin would run it like an installed module.

@@ -13,11 +13,14 @@ use formwork_plugin::ImportSource;
 
 /// The property of a call that names its code.
 const CHECKSUM: &str = "checksum";
+/// The property that only the call of a root module has.
+const WORKSPACE: &str = "workspace";
 
 /// One call of a module.
 pub(crate) struct CodeUse<'a> {
     /// `None` unless it is a plain string.
     pub(super) checksum: Option<String>,
+    pub(super) is_root: bool,
     pub(super) stack: &'a StackId,
     pub(super) target: &'a str,
     /// The target's properties, if they may differ from the stored ones.
@@ -37,6 +40,7 @@ impl<'a> CodeUse<'a> {
             let declared = plan.steps.iter().find(configures_it).and_then(|other| other.after.as_ref());
             uses.push(Self {
                 checksum: planned_checksum(after),
+                is_root: declares_root(after),
                 stack: &step.stack,
                 target,
                 declared: declared.map(Config::planned),
@@ -58,6 +62,7 @@ impl SentCode {
         for question in questions.iter().filter(|question| may_borrow_target(&question.type_name)) {
             uses.push(CodeUse {
                 checksum: planned_checksum(&question.properties.planned),
+                is_root: declares_root(&question.properties.planned),
                 stack: &question.stack,
                 target: question.target.name.as_str(),
                 declared: question
@@ -86,10 +91,28 @@ impl SentCode {
             let object =
                 targets.iter().find(|row| is_target_named(row, target)).and_then(|row| row.current.as_ref());
             let declared = object.map(|object| Config::stored(&object.sent));
-            uses.push(CodeUse { checksum: Some(checksum.to_owned()), stack: &row.stack, target, declared });
+            let is_root = !instance.expose()["call"]["properties"][WORKSPACE].is_null();
+            uses.push(CodeUse {
+                checksum: Some(checksum.to_owned()),
+                is_root,
+                stack: &row.stack,
+                target,
+                declared,
+            });
         }
         self.check(Some(caller), project, &uses).await
     }
+}
+
+fn declares_root(properties: &Planned) -> bool {
+    properties.at(&Path::of([WORKSPACE])).is_some()
+}
+
+/// The checksum of the root module that a row has, if it has one.
+pub(super) fn root_checksum(row: &Row) -> Option<String> {
+    let object = row.current.as_ref().filter(|_| row.is_live() && may_borrow_target(&row.type_name))?;
+    let sent = Config::stored(&object.sent);
+    sent.text(&[WORKSPACE]).and(sent.text(&[CHECKSUM]))
 }
 
 fn planned_checksum(properties: &Planned) -> Option<String> {
