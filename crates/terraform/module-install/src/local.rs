@@ -154,7 +154,7 @@ pub(crate) fn lexical(path: &Path) -> PathBuf {
 }
 
 /// The path from one absolute directory to another, beginning with a dot.
-fn relative(from: &Path, to: &Path) -> String {
+pub(crate) fn relative(from: &Path, to: &Path) -> String {
     let shared = from.components().zip(to.components()).take_while(|(left, right)| left == right).count();
     let up = from.components().count() - shared;
     let mut parts = if up == 0 { vec![".".to_owned()] } else { vec!["..".to_owned(); up] };

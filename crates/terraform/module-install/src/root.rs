@@ -33,7 +33,7 @@ pub struct RootOptions {
 
 impl Fetcher {
     /// Bundles a root module, whose path from `project` is `source`. Also returns the paths that it names, but that are
-    /// too large for a package.
+    /// too large for a package or lead out of its repository.
     ///
     /// # Errors
     /// It cannot be read, or one of its modules cannot be fetched.
@@ -90,6 +90,10 @@ impl RootOptions {
             let Ok(directory) = self.directory.join(directory).canonicalize() else { continue };
             let top = self.directory.join(INSTALLED).join(key).canonicalize().ok();
             let top = top.filter(|top| directory.starts_with(top)).unwrap_or_else(|| directory.clone());
+            // Such a package would have the root's variable files, or a whole home directory.
+            if self.directory.starts_with(&top) {
+                continue;
+            }
             let package = Package::read(&top, Links::Inside).map_err(ModuleError::invalid(&call.source))?;
             let within = directory.strip_prefix(&top).unwrap_or(&directory).to_string_lossy().into_owned();
             return Ok(Some(at_hand(package, within, Some(version).filter(|version| !version.is_empty()))));

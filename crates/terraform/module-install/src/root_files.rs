@@ -2,9 +2,10 @@
 //!
 //! A root's directory also has states, variable files and plans, and may be a whole repository, so it is not copied whole.
 
-use crate::local::{NeededDirectories, lexical, needed_directories, real};
+use crate::local::{NeededDirectories, lexical, needed_directories, real, relative};
 use crate::{ModuleError, RootOptions};
 use formwork_hcl::{Configuration, Dialect, File, NamedPath, Package, is_leftover};
+use formwork_plugin_terraform::module::manifest::LEFT_OUT_FILE;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
@@ -27,13 +28,25 @@ const PRIVATE_STARTS: [&str; 7] = [
 ];
 /// The endings of variable files and saved plans.
 const PRIVATE_ENDINGS: [&str; 4] = [".tfvars", ".tfvars.json", "tfplan", ".plan"];
+/// The names of files and directories that often have credentials.
+const CREDENTIALS: [&str; 9] = [
+    ".aws",
+    ".kube",
+    ".netrc",
+    ".ssh",
+    ".terraformrc",
+    "backend.hcl",
+    "id_ed25519",
+    "id_rsa",
+    "terragrunt.hcl",
+];
 
 /// The local files of a root.
 pub(crate) struct RootFiles {
     pub(crate) package: Package,
     /// The root's directory in the package.
     pub(crate) directory: String,
-    /// The paths that were too large for it.
+    /// The paths that were too large for it, and the links that lead out of the repository.
     pub(crate) left_out: Vec<PathBuf>,
 }
 
@@ -58,8 +71,16 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
     }
     named.extend(options.inputs.values().flatten().flat_map(paths_in).map(|path| (&root, path)));
 
-    let repository = root.ancestors().filter(|above| above.join(".git").exists()).last().map(Path::to_owned);
-    let mut chosen = Chosen { files: configuration_files(&modules), bytes: 0, repository };
+    let repository = repository_of(&root, &project, &modules);
+    let files = configuration_files(&modules);
+    for file in &files {
+        let target = real(file)?;
+        if !target.starts_with(&repository) && !Configuration::is_file(name_of(&target)) {
+            let reason = "it links to a file outside the repository that is not configuration. Replace the link with a copy";
+            return Err(ModuleError::unusable(&file.display().to_string(), reason));
+        }
+    }
+    let mut chosen = Chosen { files, bytes: 0, repository, outside_links: BTreeSet::new() };
     let mut left_out = BTreeSet::new();
     // Terragrunt's cache has a copy of all that its root may read.
     let cache = root.ancestors().take_while(|above| !is_leftover(name_of(above))).last().unwrap_or(&root);
@@ -94,15 +115,32 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
             package.files.insert(within(path), File { content, is_program });
         }
     }
+    left_out.extend(chosen.outside_links);
+    if !left_out.is_empty() {
+        let names: Vec<String> = left_out.iter().map(|path| relative(&root, path)).collect();
+        let list = File { content: names.join("\n").into_bytes(), is_program: false };
+        package.files.insert(within(&root.join(LEFT_OUT_FILE)), list);
+    }
     Ok(RootFiles { package, directory: within(&root), left_out: Vec::from_iter(left_out) })
+}
+
+/// The git repository of a root. Without one, it is the nearest directory that has the project and all local modules.
+fn repository_of(root: &Path, project: &Path, modules: &[(PathBuf, Configuration)]) -> PathBuf {
+    let has_all = |above: &&Path| {
+        project.starts_with(above) && modules.iter().all(|(directory, _)| directory.starts_with(above))
+    };
+    let outermost = root.ancestors().filter(|above| above.join(".git").exists()).last();
+    outermost.or_else(|| root.ancestors().find(has_all)).unwrap_or(root).to_owned()
 }
 
 /// The files that a package has so far.
 struct Chosen {
     files: BTreeSet<PathBuf>,
     bytes: u64,
-    /// The git repository of the root. An edit must not make a plan send the other files of this machine.
-    repository: Option<PathBuf>,
+    /// The repository of the root. An edit must not make a plan send the other files of this machine.
+    repository: PathBuf,
+    /// The paths in it that were skipped because they lead out of it.
+    outside_links: BTreeSet<PathBuf>,
 }
 
 impl Chosen {
@@ -114,15 +152,19 @@ impl Chosen {
         let mut open = vec![top.to_owned()];
         while let Some(path) = open.pop() {
             let (Ok(found), Ok(target)) = (fs::metadata(&path), path.canonicalize()) else { continue };
-            let is_foreign =
-                self.repository.as_ref().is_some_and(|repository| !target.starts_with(repository))
-                    || target.iter().any(|name| name == ".git")
-                    || excluded.iter().any(|other| target.starts_with(other));
+            let is_foreign = target.iter().any(|name| name == ".git")
+                || excluded.iter().any(|other| target.starts_with(other));
             if is_foreign
                 || is_private(name_of(&path))
                 || is_private(name_of(&target))
                 || self.files.contains(&path)
             {
+                continue;
+            }
+            if !target.starts_with(&self.repository) {
+                if path.starts_with(&self.repository) {
+                    self.outside_links.insert(path);
+                }
                 continue;
             }
             count += 1;
@@ -190,7 +232,10 @@ fn is_private(name: &str) -> bool {
 /// Whether a file often has secrets, and so is taken only if the code spells out its name.
 fn is_only_by_name(path: &Path) -> bool {
     let name = name_of(path);
-    name.starts_with(".env") || name == "terragrunt.hcl"
+    name.starts_with(".env")
+        || name.starts_with("gha-creds-")
+        || name.ends_with(".tfbackend")
+        || CREDENTIALS.contains(&name)
 }
 
 /// Whether a file of any name is a state, or a plan in either of Terraform's formats.

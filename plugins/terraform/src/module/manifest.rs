@@ -11,6 +11,8 @@ pub const MANIFEST_FILE: &str = "module.json";
 pub const FILES: &str = "files";
 /// The file that marks an edit which was only evaluated or planned. The operator accepts it by installing or applying it.
 pub const UNACCEPTED_FILE: &str = "unaccepted";
+/// The file, in a root's directory in its package, that lists the named paths which the package lacks.
+pub const LEFT_OUT_FILE: &str = ".formwork-left-out";
 /// The version of this layout.
 pub const FORMAT: u32 = 1;
 

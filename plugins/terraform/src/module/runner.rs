@@ -506,6 +506,9 @@ impl Runner {
         call: &Call,
         reuses: bool,
     ) -> Result<Arc<ModulePlan>, Failure> {
+        if call.workspace().is_some() && resolved.checkout.is_none() {
+            super::as_is::files::check_copy(&self.module(resolved, call)?, &resolved.stored)?;
+        }
         let key = resolved.plan_key(call);
         let read_key = resolved.key_in_request(&key);
         let kept = {

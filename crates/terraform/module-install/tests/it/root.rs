@@ -44,9 +44,16 @@ async fn a_whole_directory_comes_without_states_variable_files_and_the_project()
         ("site/index.html", ""),
         ("pulled.json", r#"{"version": 4, "terraform_version": "1.9.0", "serial": 3}"#),
     ]);
-    for name in
-        ["env/prod.tfvars", "terraform.tfstate", ".env", "main.pkl", "formwork.lock", ".formwork-schemas/a"]
-    {
+    for name in [
+        "env/prod.tfvars",
+        "terraform.tfstate",
+        ".env",
+        ".ssh/key",
+        "gha-creds-1.json",
+        "main.pkl",
+        "formwork.lock",
+        ".formwork-schemas/a",
+    ] {
         write(top.path(), &[(name, "")]);
     }
     assert_eq!(files(top.path()).await, ["main/main.tf", "main/site/index.html"]);
@@ -60,6 +67,18 @@ async fn a_file_outside_the_repository_is_not_packaged() {
         ("key", ""),
     ]);
     assert_eq!(files(&top.path().join("repo")).await, ["main/main.tf"]);
+}
+
+#[tokio::test]
+async fn without_git_no_path_or_link_leads_out_of_the_project() {
+    let top =
+        directory(&[("own/main.tf", r#"locals { keys = [file("../key"), file("link")] }"#), ("key", "{}")]);
+    let root = top.path().join("own");
+    std::os::unix::fs::symlink("../key", root.join("link")).expect("linked");
+    assert_eq!(files(&root).await, ["main/.formwork-left-out", "main/main.tf"]);
+
+    std::os::unix::fs::symlink("../key", root.join("key.tf.json")).expect("linked");
+    assert!(bundle(&root).await.expect_err("refused").to_string().contains("outside the repository"));
 }
 
 #[tokio::test]

@@ -2,10 +2,14 @@
 
 use super::AsIs;
 use super::layout::{FETCHED, check_names, cleaned, is_remote};
+use crate::failure::Failure;
 use crate::local_files;
 use crate::module::copies;
+use crate::module::manifest::LEFT_OUT_FILE;
 use crate::module::root::{Module, Root, RootInputs};
+use crate::module::stored::CallState;
 use crate::module::workspace::MODULES;
+use crate::provider::printable;
 use formwork_files::{Flush, Mode};
 use formwork_hcl::{File, Links, Package};
 use formwork_model::module_call::type_in;
@@ -90,6 +94,27 @@ impl AsIs {
             None => write_all(),
         }
     }
+}
+
+/// Fails if a root's copy lacks files, and its code would take that for their deletion.
+pub(in crate::module) fn check_copy(module: &Module, stored: &CallState) -> Result<(), Failure> {
+    if !module.mentions(&["fileset", "fileexists", "source_dir"]) {
+        return Ok(());
+    }
+    let list = fs::read_to_string(module.files.join(&module.manifest.directory).join(LEFT_OUT_FILE));
+    if let Some(path) = list.unwrap_or_default().lines().next() {
+        return Err(Failure::rejected(format!(
+            "the root's package lacks `{}`, so its files would seem to be gone. A package takes 32 MiB, and no link out of \
+             the repository. Remove the large files or the link, or run the root without a server",
+            printable(path)
+        )));
+    }
+    if module.unpacked.is_some() && stored.files.keys().any(|path| !module.files.join(path).exists()) {
+        return Err(Failure::rejected(
+            "this machine lacks some of the root's files, so they would seem to be gone. Run `formwork apply` in a checkout",
+        ));
+    }
+    Ok(())
 }
 
 /// The files of the remote modules that use `path.module`, by the paths at which `init` puts them.

@@ -5,7 +5,7 @@
 
 pub(super) mod addresses;
 mod backend;
-mod files;
+pub(super) mod files;
 mod kept_code;
 pub(super) mod layout;
 pub(super) mod moves;

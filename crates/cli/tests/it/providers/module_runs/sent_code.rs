@@ -520,3 +520,29 @@ fn a_sent_root_has_only_its_grant_and_keeps_its_files_through_an_edit() {
     let refusal = team.run(0, &developer, "plan").exits(1).stderr;
     assert!(refusal.contains("`fileset` names a directory"), "{refusal}");
 }
+
+#[test]
+fn a_sent_root_that_lists_files_is_refused_if_some_are_too_large_to_send() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &[&DEVELOPER[..], &[SEND]].concat());
+    team.checkout.0.declare(ROOT_FORMA).expect("written");
+    team.edit("main.tf", &each_of(r#"fileset(path.module, "*.txt")"#));
+    team.edit("large.txt", &"x".repeat(33 << 20));
+    let refusal = team.run(0, &developer, "plan").exits(1).stderr;
+    assert!(refusal.contains("would seem to be gone"), "{refusal}");
+}
+
+#[test]
+fn a_root_that_the_operator_applied_runs_for_others_only_in_its_stack() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &DEVELOPER);
+    team.checkout.0.declare(ROOT_FORMA).expect("written");
+    team.edit("main.tf", &each_of("{ key = 1 }"));
+    let mut apply = piped(team.machines[0].0.command("apply --yes"));
+    finish(apply.current_dir(team.checkout.0.directory()).spawn().expect("it starts")).ok();
+    team.run(0, &developer, "plan").ok();
+
+    team.checkout.0.declare(&ROOT_FORMA.replace(r#""s""#, r#""mine""#)).expect("written");
+    let refusal = team.run(0, &developer, "plan").exits(5).stderr;
+    assert!(refusal.contains("apply it to this stack first"), "{refusal}");
+}
