@@ -346,6 +346,8 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             };
             let Evaluated { forma, drawn } =
                 lookups::as_applied(session, arguments.project_id.as_ref(), arguments.take_over, load)?;
+            #[cfg(feature = "terraform")]
+            super::root::check_workspaces(&forma, false)?;
             if let Some(name) = &arguments.stack_property {
                 super::stacks::check_property(session, name, &forma, arguments.project_id.as_deref()).await?;
             }

@@ -3,6 +3,7 @@
 use super::Root;
 use crate::args::FormaApply;
 use crate::commands::answer::send_request;
+use crate::context::context;
 use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::text::shell_word;
@@ -84,17 +85,14 @@ pub(crate) async fn check_backends(
     file: &Path,
     forma: &Forma,
 ) -> Result<(), CommandError> {
+    let only_plans = arguments.simulate && !arguments.submit && arguments.plan_out.is_none();
+    check_workspaces(forma, only_plans)?;
     for call in forma.resources.iter().filter(|resource| resource.type_name.as_str() == MODULE_TYPE) {
         let (Some(workspace), Some(source)) = (property(call, "workspace"), property(call, "source")) else {
             continue;
         };
         let project = std::path::absolute(file).ok().and_then(|file| nearest_project(file.parent()?));
         let Some(project) = project.filter(|project| project.join(&source).is_dir()) else { continue };
-        if std::env::var("TF_WORKSPACE").is_ok_and(|named| !named.is_empty() && named != workspace) {
-            notice::warn(&format!(
-                "`TF_WORKSPACE` is ignored: the workspace is `{workspace}`. Choose another with `--environment`"
-            ));
-        }
         let root = Root::read(&project, &project.join(&source))?;
         let Some(backend) = Backend::of(&root, &workspace) else { continue };
         let stack = &call.stack;
@@ -117,12 +115,28 @@ pub(crate) async fn check_backends(
             hint::program(),
             shell_word(stack),
         );
-        if !arguments.simulate || arguments.submit || arguments.plan_out.is_some() {
+        if !only_plans {
             return Err(CommandError::Unavailable(message));
         }
         notice::warn(&message);
     }
     Ok(())
+}
+
+/// Refuses to change one workspace while `TF_WORKSPACE` names another, unless the user has chosen among environments.
+pub(crate) fn check_workspaces(forma: &Forma, only_plans: bool) -> Result<(), CommandError> {
+    let named = std::env::var("TF_WORKSPACE").unwrap_or_default();
+    let calls = forma.resources.iter().filter(|resource| resource.type_name.as_str() == MODULE_TYPE);
+    let mut workspaces = calls.filter_map(|call| property(call, "workspace"));
+    let Some(other) = workspaces.find(|own| !named.is_empty() && *own != named) else { return Ok(()) };
+    let message = format!(
+        "`TF_WORKSPACE` does not choose the workspace, which is `{other}`. Unset it, or import that workspace and pass `--environment`"
+    );
+    if only_plans || context().project()?.is_some_and(|project| project.environments().len() > 1) {
+        notice::warn(&message);
+        return Ok(());
+    }
+    Err(CommandError::Argument(message))
 }
 
 /// A property of a call that is a plain string.

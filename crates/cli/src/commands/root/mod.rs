@@ -4,7 +4,7 @@ mod backend;
 mod providers;
 mod variables;
 
-pub(super) use backend::{Backend, check_backends, is_managed, property};
+pub(super) use backend::{Backend, check_backends, check_workspaces, is_managed, property};
 pub(super) use providers::{missing_providers, prepare};
 pub(super) use variables::automatic_files;
 
@@ -142,7 +142,7 @@ fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandErro
         }
         for path in left_out {
             notice::warn(&format!(
-                "`{}` is too large to package, so a run on a server would not find it",
+                "`{}` is too large to package or leads out of the repository, so a run on a server would not find it",
                 path.display()
             ));
         }

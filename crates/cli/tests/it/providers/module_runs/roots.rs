@@ -186,6 +186,34 @@ fn an_object_moves_out_of_a_root_and_back() {
     life.run(0, "plan --detailed-exitcode");
 }
 
+#[test]
+fn a_variable_of_the_environment_is_shown_only_where_the_code_uses_it() {
+    let root = "variable \"key\" {}\nvariable \"name\" {}\noutput \"name\" { value = var.name }\n";
+    let Some(Checkout { life, .. }) = Checkout::new(Program::OpenTofu, root) else { return };
+    let run = |line: &str| {
+        let variables = [("TF_VAR_key", "open sesame"), ("TF_VAR_name", "storefront")];
+        let ran = life.0.command(line).envs(variables).output().expect("it runs");
+        let said = String::from_utf8_lossy(&[ran.stdout, ran.stderr].concat()).into_owned();
+        assert!(ran.status.success() && !said.contains("open sesame"), "{said}");
+        said
+    };
+    run(IMPORT);
+    assert!(run("apply --yes").contains("storefront"));
+    run("plan --detailed-exitcode");
+    assert!(!life.stores("open sesame"));
+}
+
+#[test]
+fn a_root_is_not_changed_while_tf_workspace_names_another_workspace() {
+    let Some(Checkout { life, .. }) = Checkout::new(Program::OpenTofu, PAGE) else { return };
+    life.run(0, IMPORT);
+    for line in ["apply --yes", "destroy --yes"] {
+        let ran = life.0.command(line).env("TF_WORKSPACE", "dev").output().expect("it runs");
+        assert_eq!(ran.status.code(), Some(2));
+        assert!(String::from_utf8_lossy(&ran.stderr).contains("TF_WORKSPACE"));
+    }
+}
+
 const KILLED: &str = r#"resource "local_file" "first" {
   filename = "first.txt"
   content  = "first"
