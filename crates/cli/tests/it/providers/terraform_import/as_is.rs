@@ -79,7 +79,7 @@ fn a_root_without_providers_runs_on_a_machine_that_has_none() {
 }
 
 #[test]
-fn an_edit_repairs_applied_code_that_no_longer_plans_and_drift_is_still_seen() {
+fn an_edit_repairs_applied_code_that_no_longer_plans() {
     let main = r#"
 terraform {
   required_providers {
@@ -100,11 +100,25 @@ resource "local_file" "page" {
     assert!(applied.run("plan site/main.pkl").exits(1).stderr.contains("more.tf"));
 
     applied.home.write("tf/more.tf", code.replace("tobool", "upper"));
-    std::fs::remove_file(applied.home.path().join("tf/page")).expect("removed");
-    let drift = applied.run("drift").shown();
-    assert!(drift.contains("local_file.page"), "{drift}");
+    applied.home.write(
+        "tf/data.tf",
+        format!(
+            "data \"local_file\" \"input\" {{ filename = \"{}/input\" }}\n",
+            applied.home.path().display()
+        ),
+    );
+    applied.home.write("input", "x");
+    applied.run("apply site/main.pkl --yes").ok();
+
+    // The objects are still read when a data source has lost its own.
+    let remove = |name: &str| std::fs::remove_file(applied.home.path().join(name)).expect("removed");
+    remove("input");
+    applied.run("drift").ok();
+    remove("tf/page");
+    applied.run("drift").exits(1);
 
     applied.home.write("tf/page", "x");
+    remove("tf/data.tf");
     applied.run("apply site/main.pkl --yes").ok();
     applied.run("plan site/main.pkl --detailed-exitcode").ok();
 }
