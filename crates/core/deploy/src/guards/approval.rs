@@ -4,6 +4,7 @@
 //! The review is marked as applied in the transaction that begins its operation.
 
 mod destinations;
+mod other_types;
 mod own_objects;
 mod places;
 mod properties;

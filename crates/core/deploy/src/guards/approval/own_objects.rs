@@ -3,6 +3,7 @@
 //! Objects are compared by value, so it does not matter whether a declaration refers to its container or spells its
 //! name. A new object whose own name is not known yet counts as another one: the engine refuses a namesake.
 
+use super::other_types::TypedId;
 use super::places::{LocatedTarget, is_directory};
 use super::properties::UNKNOWN;
 use super::touched::{ObjectId, TouchedObject, TouchedObjects};
@@ -149,8 +150,10 @@ impl<'a> OwnObjects<'a> {
         let own_containers: BTreeSet<&str> =
             own.iter().filter_map(|identity| identity.container_name.as_deref()).collect();
 
+        let has_path =
+            |object: &TouchedObject| located.roots.known.iter().any(|root| root.holds(&object.type_name));
         for object in located.objects {
-            if located.roots.known.iter().any(|root| root.holds(&object.type_name)) {
+            if has_path(object) {
                 continue;
             }
             if object.properties.0 == UNKNOWN {
@@ -165,6 +168,16 @@ impl<'a> OwnObjects<'a> {
                 if self.may_have(&container, &own_containers) {
                     let is_open = container.identity.iter().any(|(_, value)| *value == UNKNOWN);
                     return Some((object, if is_open { Contact::Open } else { Contact::Inside }));
+                }
+            }
+        }
+
+        if region.is_none() {
+            let own_ids = TypedId::all(&self.objects, &own);
+            for id in TypedId::all(located.objects, &changed) {
+                let object = &located.objects[id.resource];
+                if !has_path(object) && own_ids.iter().any(|own| own.is_respelt_as(&id)) {
+                    return Some((object, Contact::Same));
                 }
             }
         }
@@ -185,6 +198,12 @@ impl<'a> OwnObjects<'a> {
                 return Some((object, Contact::Same));
             }
             let Some(container) = identity.container.as_deref() else { continue };
+            if let Some(region) = region
+                && is_only_in(region, container, &own)
+                && !object.properties.mention(identity.address.as_deref(), region)
+            {
+                continue;
+            }
             // Another plugin may manage the container, which then has its name as its id.
             if own_containers.contains(container)
                 || self.objects.iter().any(|own| own.known_id() == Some(container))
@@ -290,6 +309,14 @@ fn is_same(stored: &ObjectIdentity, changed: &ObjectIdentity) -> bool {
     shares_key
 }
 
+/// Whether there are containers with a name, and other regions can have it too. A bucket has a region, but its global id
+/// does not.
+fn is_only_in(region: &str, name: &str, stored: &[ObjectIdentity]) -> bool {
+    let mut named = stored.iter().filter(|own| own.container_name.as_deref() == Some(name)).peekable();
+    named.peek().is_some()
+        && named.all(|own| own.global_id.as_deref().is_some_and(|id| formwork_rules::is_in_id(region, id)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -303,6 +330,17 @@ mod tests {
             IdentifyingAttribute::new("network_id".to_owned(), network.into(), AttributeRole::Parent),
         ];
         identity
+    }
+
+    #[test]
+    fn only_a_container_whose_global_id_has_its_region_leaves_its_name_to_others() {
+        for (id, is_regional) in [("cloud:tables:east:shop", true), ("cloud:buckets::shop", false)] {
+            let mut container = ObjectIdentity::new(0, "cloud".to_owned(), "container".to_owned());
+            container.container_name = Some("shop".to_owned());
+            container.global_id = Some(id.to_owned());
+            assert_eq!(is_only_in("east", "shop", &[container]), is_regional, "{id}");
+        }
+        assert!(!is_only_in("east", "shop", &[]));
     }
 
     #[test]
