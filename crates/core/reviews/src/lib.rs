@@ -270,6 +270,15 @@ impl Reviews {
     /// Whether it is known that no operation has changed the objects that a review changes.
     async fn has_untouched_resources(&self, record: &ReviewRecord) -> Result<bool, ControlError> {
         let Some(generations) = &record.doc.generations else { return Ok(false) };
+        for (stack, new) in &record.doc.new_resources {
+            let rows = self.reader.rows(stack).await?;
+            if rows
+                .iter()
+                .any(|row| row.is_live() && new.contains(&(row.type_name.to_string(), row.label.to_string())))
+            {
+                return Ok(false);
+            }
+        }
         for (stack, expected) in generations {
             let rows = self.reader.rows(stack).await?;
             let untouched = rows.iter().filter(|row| expected.get(&row.id) == Some(&row.generation.0));

@@ -20,6 +20,8 @@ pub(crate) struct ExistingReview {
     pub(crate) stored: ReviewRecord,
     /// Its present status, which may not be stored yet.
     pub(crate) status: ReviewStatus,
+    /// Why it is outdated.
+    pub(crate) reason: Option<String>,
 }
 
 impl ExistingReview {
@@ -84,9 +86,16 @@ impl ExistingReviews {
         let closed: Vec<&ExistingReview> = self.0.iter().filter(|review| !review.status.is_open()).collect();
         let (old, kept) = closed.split_at(closed.len().saturating_sub(MAX_CLOSED));
         let deleted = old.iter().flat_map(|review| ReviewRecord::object_ids(&review.stored.id));
-        let outdated = kept.iter().filter(|review| review.stored.doc.status.is_open());
-        let requests = outdated.map(|review| ReviewRecord::request_id(&review.stored.id));
-        deleted.chain(requests).map(|id| ObjectWrite::Delete { id }).collect()
+        let mut writes: Vec<ObjectWrite> = deleted.map(|id| ObjectWrite::Delete { id }).collect();
+        for review in kept.iter().filter(|review| review.stored.doc.status.is_open()) {
+            if review.stored.doc.new_resources.is_empty() {
+                writes.push(ObjectWrite::Delete { id: ReviewRecord::request_id(&review.stored.id) });
+            } else {
+                // It would be open again once the resource that another operation has created is deleted.
+                writes.extend(review.outdate(review.reason.clone().unwrap_or_default()));
+            }
+        }
+        writes
     }
 
     /// The ids of all of them.

@@ -93,7 +93,10 @@ impl Reviews {
             let proposal = submission.proposal.clone();
             let (proposed, mut record) = self.plan_submission(principal, submission).await?;
             let coverage = self.coverage(&proposal, &proposed);
-            record.doc.generations = coverage.as_ref().map(|coverage| coverage.resources.generations.clone());
+            if let Some(Coverage { resources, .. }) = &coverage {
+                record.doc.generations = Some(resources.generations.clone());
+                record.doc.new_resources.clone_from(&resources.new_resources);
+            }
             let Proposed { mut planned, request, formation } = proposed;
             let recording = describe_recording(&planned);
             if formation.is_none() && !planned.changes_anything() && recording.is_none() {
@@ -245,8 +248,8 @@ impl Reviews {
         let mut existing = Vec::new();
         for object in self.reader.objects(&ReviewRecord::all_of(project)).await?.items {
             let stored = ReviewRecord::read(object)?;
-            let status = self.refreshed(stored.clone()).await?.doc.status;
-            existing.push(ExistingReview { stored, status });
+            let ReviewDoc { status, reason, .. } = self.refreshed(stored.clone()).await?.doc;
+            existing.push(ExistingReview { stored, status, reason });
         }
         Ok(ExistingReviews(existing))
     }
@@ -449,6 +452,7 @@ impl Reviews {
             pruned_operation: None,
             after,
             generations: None,
+            new_resources: BTreeMap::new(),
             overtaken: None,
             notes: Vec::new(),
             parts: Some(parts),

@@ -202,3 +202,17 @@ async fn submitting_the_same_changes_again_keeps_the_approval_and_renews_the_sto
     let applied = reviews.apply(&world.admin, &id, &RequestOptions::default()).await.unwrap();
     world.succeeds(&applied.operation.unwrap()).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_approved_create_ends_when_another_operation_creates_its_resource() {
+    let world = World::with(Cloud::default(), valued(&["old"])).await;
+    let creation = proposing(&world, &["old", "new"]);
+    let id = approved(&world, creation.clone()).await;
+    world.apply(valued(&["old", "theirs"])).await.unwrap();
+    assert_differs(apply(&world, &id, creation.clone()).await, "The review is outdated");
+
+    let deletion = proposing(&world, &["old"]);
+    let later = approved(&world, deletion.clone()).await;
+    world.succeeds(&apply(&world, &later, deletion).await.unwrap().operation.unwrap()).await;
+    assert_differs(apply(&world, &id, creation).await, "The review is outdated");
+}

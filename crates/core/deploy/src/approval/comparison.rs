@@ -10,7 +10,7 @@ use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{GroupChanges, is_declaration};
 use formwork_core_model::{
     Action, Condition, Digest, Guard, InstanceKey, Json, Patch, PatchOp, Plan, Row, RowId, RowRef, StackId,
-    Step, digest_of,
+    Step, digest_of, same,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -22,6 +22,9 @@ type Address<'p> = (&'p str, &'p str, &'p str);
 /// The generations of rows, by stack. A generation counts the effects on a row's objects, and so never returns.
 pub type Generations = BTreeMap<StackId, BTreeMap<RowId, u64>>;
 
+/// The types and labels of resources that have no row yet, by stack.
+pub type NewResources = BTreeMap<StackId, BTreeSet<(String, String)>>;
+
 /// The changes of resources that an approval covers. It has digests in place of values.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ResourceChanges {
@@ -29,6 +32,9 @@ pub struct ResourceChanges {
     resources: BTreeMap<String, ResourceChange>,
     /// The rows whose objects they change.
     pub generations: Generations,
+    /// The resources that they add. The review's record stores these.
+    #[serde(skip)]
+    pub new_resources: NewResources,
     /// Whether their author was allowed to ask providers with a target's new settings.
     pub may_connect: bool,
 }
@@ -50,7 +56,13 @@ impl ResourceChanges {
         let places = places_of_targets(context).await?;
         let row_of = |name: &RowRef| rows.get(name.existing()?).copied();
         let mut changes = Self { may_connect: clearance.may_connect(), ..Self::default() };
+        changes.new_resources = new_resources(plan, &prepared.rows);
+        let is_reread = |step: &Step| row_of(&step.row).is_some_and(|row| only_rereads(plan, step, row));
+        let has_other_changes = plan.steps.iter().any(|step| changes_state(step) && !is_reread(step));
         for (address, mut steps) in steps_by_resource(plan) {
+            if has_other_changes {
+                steps.retain(|step| !is_reread(step));
+            }
             steps.retain(|step| !row_of(&step.row).is_some_and(|row| only_reorders(plan, step, row)));
             let Some(first) = steps.first() else { continue };
             let mut effects = Vec::new();
@@ -126,14 +138,52 @@ fn target_of(step: &Step) -> &str {
     if step.is_target() { step.label.as_str() } else { step.target.name.as_str() }
 }
 
+/// The resources with objects that a plan adds to the state.
+fn new_resources(plan: &Plan, rows: &[Row]) -> NewResources {
+    let live = rows.iter().filter(|row| row.is_live());
+    let taken: BTreeSet<_> = live.map(|row| (&row.stack, &row.type_name, &row.label)).collect();
+    let mut new = NewResources::new();
+    for step in plan.steps.iter().filter(|step| step.row.existing().is_none()) {
+        if !plan.kind_of(&step.type_name).only_passes_values()
+            && !taken.contains(&(&step.stack, &step.type_name, &step.label))
+        {
+            new.entry(step.stack.clone())
+                .or_default()
+                .insert((step.type_name.to_string(), step.label.to_string()));
+        }
+    }
+    new
+}
+
 /// Whether a step only records a resource's new position in a template, as a resource that is added above causes.
 fn only_reorders(plan: &Plan, step: &Step, row: &Row) -> bool {
-    let references: BTreeSet<Option<&RowId>> = step.references.iter().map(RowRef::existing).collect();
     step.action == Action::Record
         && step.position != row.position
         && !step.has_inputs()
         && !plan.is_data_source(&step.type_name)
-        && step.metadata == *row.declared_metadata()
+        && keeps_options(step, row)
+}
+
+/// Whether a step only records the present values of an unchanged data source. Every open plan has that step until one
+/// of them runs, and a value that reaches an object is in that object's step, unless it is part of an unknown one.
+fn only_rereads(plan: &Plan, step: &Step, row: &Row) -> bool {
+    let (Some(object), Some(arguments)) = (&row.current, &step.after) else { return false };
+    let may_hide_it = |user: &Step| {
+        user.references.contains(&step.row) && user.after.as_ref().is_some_and(|after| !after.is_known())
+    };
+    step.action == Action::Record
+        && plan.is_data_source(&step.type_name)
+        && object.type_name == step.type_name
+        && object.target.name == step.target.name
+        && arguments.comparable().is_some_and(|arguments| same(&arguments, &object.sent.comparable()))
+        && keeps_options(step, row)
+        && !plan.steps.iter().any(may_hide_it)
+}
+
+/// Whether a step leaves a row's metadata, deletion policy and dependencies as they are.
+fn keeps_options(step: &Step, row: &Row) -> bool {
+    let references: BTreeSet<Option<&RowId>> = step.references.iter().map(RowRef::existing).collect();
+    step.metadata == *row.declared_metadata()
         && row.current.as_ref().is_some_and(|object| object.deletion_policy == step.deletion_policy)
         && references == row.references.iter().map(Some).collect::<BTreeSet<_>>()
 }

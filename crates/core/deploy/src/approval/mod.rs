@@ -12,7 +12,7 @@ mod requirements;
 mod review;
 mod tally;
 
-pub use comparison::{Generations, ResourceChanges, digest_of_steps};
+pub use comparison::{Generations, NewResources, ResourceChanges, digest_of_steps};
 pub use emergency::EmergencyReason;
 pub(crate) use guarded_places::{GuardedPlace, PlaceInventory, PlaceRecord, SharedTargets};
 pub use objects::RefusedChange;

@@ -2,7 +2,7 @@
 //!
 //! The plan and the encrypted request are stored as separate objects, since they can be large.
 
-use super::{Generations, Triggerer};
+use super::{Generations, NewResources, Triggerer};
 use crate::confirmations::{LatestConfirmations, PartsByStack, StackParts};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
@@ -105,6 +105,9 @@ pub struct ReviewDoc {
     pub after: BTreeMap<String, Option<OperationId>>,
     /// The rows whose objects it changes. With them, it outlives operations on other resources; only an apply has them.
     pub generations: Option<Generations>,
+    /// The resources that it adds, which have no generation.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub new_resources: NewResources,
     /// Why its stored plan is outdated, if the review is still open for a source that plans the same changes.
     #[serde(skip)]
     pub overtaken: Option<String>,

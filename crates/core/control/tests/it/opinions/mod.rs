@@ -4,6 +4,7 @@ mod export;
 mod lookups;
 mod provider;
 mod refresh;
+mod reviews;
 mod rotations;
 mod secrets;
 mod shown;
