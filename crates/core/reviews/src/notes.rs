@@ -1,11 +1,15 @@
-//! Finds what approvers should know of a plan's past: that it was rejected, or overwrites an emergency's change.
+//! Finds what approvers should know of a plan: that it was rejected, overwrites an emergency's change, or gives away a
+//! guarded stack's secret.
 
 use crate::Reviews;
 use crate::rivals::is_same_plan;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::services::notifier::some_names;
-use formwork_core_model::{Action, OperationId, Plan, PlannedStack};
-use formwork_deploy::approval::{ReviewDoc, ReviewRecord, ReviewStatus, changes_state};
+use formwork_core_model::{
+    Action, InputLeaf, InputPart, OperationId, Plan, PlannedLeaf, PlannedStack, RefTarget, Step, Tree,
+    Visibility,
+};
+use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord, ReviewStatus, changes_state};
 use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
 use formwork_store_core::HistoryKey;
 use std::collections::BTreeSet;
@@ -30,6 +34,8 @@ impl Reviews {
                 break;
             }
         }
+        let required = Requirements::load(&*self.reader, &plan.project).await?;
+        notes.extend(departing_secrets(new, plan, &required));
         for stack in &plan.stacks {
             notes.extend(self.overwritten_emergencies(plan, stack).await?);
         }
@@ -91,4 +97,49 @@ fn changed_labels(plan: &Plan, stack: &PlannedStack) -> BTreeSet<String> {
     let steps = plan.steps.iter().filter(|step| step.stack == stack.id);
     let changes = steps.filter(|step| changes_state(step) && step.action != Action::Record);
     changes.map(|step| step.label.to_string()).collect()
+}
+
+/// A note for each guarded stack whose secrets a plan sends to an unguarded one. The approval is all that its submitter
+/// needs for that.
+fn departing_secrets(new: &ReviewDoc, plan: &Plan, required: &Requirements) -> BTreeSet<String> {
+    let mut notes = BTreeSet::new();
+    for stack in plan.stacks.iter().filter(|stack| !required.stacks.contains_key(&*stack.key.name)) {
+        for step in plan.steps.iter().filter(|step| step.stack == stack.id && step.action != Action::NoOp) {
+            for source in sources_of_secrets(step) {
+                // A guarded stack's own target may have its password.
+                let is_own = step.is_target() && new.affected.contains(&source);
+                if required.stacks.contains_key(&source) && !is_own {
+                    let receiver = if step.is_target() { step.label.as_str() } else { &*stack.key.name };
+                    notes.insert(format!("This plan gives a secret of `{source}` to `{receiver}`, whose users can then read it."));
+                }
+            }
+        }
+    }
+    notes
+}
+
+/// The names of the stacks that a step's secret values refer to.
+fn sources_of_secrets(step: &Step) -> BTreeSet<String> {
+    let mut sources = BTreeSet::new();
+    let (Some(inputs), Some(after)) = (&step.inputs, &step.after) else { return sources };
+    inputs.for_each_leaf(&mut |path, leaf| {
+        let is_secret = matches!(
+            after.at(path),
+            Some(Tree::Leaf(PlannedLeaf::Secret(_) | PlannedLeaf::Unknown { secret: true, .. }))
+        );
+        let parts = match leaf {
+            InputLeaf::Ref(bound) => vec![InputPart::Ref(bound.clone())],
+            InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => parts.clone(),
+            InputLeaf::Secret { .. } | InputLeaf::Kept(_) => return,
+        };
+        for part in parts {
+            if let InputPart::Ref(bound) = part
+                && (is_secret || bound.reference.visibility == Visibility::Opaque)
+                && let RefTarget::Resource { stack: Some(stack), .. } = &bound.reference.to
+            {
+                sources.insert(stack.name.to_string());
+            }
+        }
+    });
+    sources
 }

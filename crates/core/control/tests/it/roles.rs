@@ -133,3 +133,15 @@ async fn a_name_that_a_policy_shares_with_a_role_is_refused() {
     assert_eq!(attach("developper").await.unwrap_err().code, WireCode::PolicyNotFound);
     attach("role:developer").await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn approvers_are_told_that_a_secret_leaves_a_guarded_stack() {
+    let world = guarded_prod().await;
+    let bob = member(&world, "bob", "developer").await;
+    let note = "This plan gives a secret of `prod` to `web-dev`, whose users can then read it.";
+    for (visibility, notes) in [("Clear", vec![]), ("Opaque", vec![note])] {
+        let id =
+            approved(&world, &bob, &world.approver().await, referring("web-dev", "prod", visibility)).await;
+        assert_eq!(world.control.reviews().get(&bob, &id).await.unwrap().notes, notes);
+    }
+}
