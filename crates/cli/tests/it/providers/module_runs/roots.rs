@@ -265,3 +265,14 @@ fn a_killed_program_leaves_no_object_of_a_root_unnoticed() {
     life.run(0, "destroy --yes");
     assert_eq!((life.read("infra/prod/first.txt"), life.0.processes()), (None, Vec::new()));
 }
+
+#[test]
+fn an_output_may_be_named_default() {
+    let Some(checkout) = Checkout::new(Program::OpenTofu, r#"output "default" { value = "plain" }"#) else {
+        return;
+    };
+    let life = &checkout.life;
+    life.run(0, IMPORT);
+    life.run(0, "apply --yes");
+    assert!(life.run(0, "output default").contains("plain"));
+}
