@@ -49,6 +49,8 @@ const MIN_TURNS: usize = 4;
 const MAX_TURNS: usize = 8;
 /// The property that marks a call whose plan follows from its declaration and its objects alone.
 const SELF_CONTAINED: &str = "$selfContained";
+/// The property by which the host recognises a later version of an imported state.
+const IMPORTED_SERIAL: &str = "$importedSerial";
 /// The member of a call's target in which the host passes its command's `--parallelism`.
 const PARALLELISM: &str = "$parallelism";
 /// How many plans are kept for their applies, and for how long.
@@ -275,6 +277,9 @@ impl Runner {
             && self.traits(stored, None).is_some_and(|traits| traits.is_self_contained)
         {
             properties[SELF_CONTAINED] = true.into();
+        }
+        if let Some(serial) = stored.imported_serial {
+            properties[IMPORTED_SERIAL] = serial.into();
         }
         let addresses = properties[RESOURCES].as_object().into_iter().flat_map(serde_json::Map::keys);
         let effects = self.on_destroy(stored).effects(addresses);

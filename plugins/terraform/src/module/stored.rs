@@ -88,6 +88,9 @@ pub(super) struct CallState {
     /// An archive with that run's configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) code: Option<String>,
+    /// The serial of the state that a root was imported from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) imported_serial: Option<u64>,
     /// Makes the marks of secret outputs unguessable.
     salt: String,
 }
@@ -124,6 +127,7 @@ impl CallState {
             variable_secrets: Vec::new(),
             code: None,
             partial_run: None,
+            imported_serial: None,
             salt: hex(&random_bytes::<32>()),
         }
     }

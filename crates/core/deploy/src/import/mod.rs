@@ -119,7 +119,10 @@ impl Importer {
             // The remaining answers are for instances whose rows already have an object.
             for (key, answer) in answers {
                 let import = match answer {
-                    Ok(_) => Import::Adopted,
+                    Ok(Some(found)) if module_imports::is_newer_state(&found, rows) => Import::Refused(
+                        "was imported from an earlier version of this state. To replace the stack's state, and lose \
+                         track of anything that only Formwork has created, run `formwork state rm` on the root first".to_owned()),
+Ok(_) => Import::Adopted,
                     Err(message) => Import::Refused(format!("could not be read: {message}")),
                 };
                 imports.entry(key).or_insert(import);

@@ -9,12 +9,15 @@ use formwork_core_model::{
     Expr, ExprLeaf, Json, Label, Part, ProjectId, Ref, RefPath, RefTarget, Row, Secret, Segment, Stored,
     TypeName, as_text,
 };
-use formwork_engine::{ImportAnswers, ImportQuestion};
+use formwork_engine::{ImportAnswers, ImportQuestion, ImportedObject};
 use formwork_identity::Principal;
 use formwork_plugin::ImportSource;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
+
+/// The property with the serial of the state that a root was imported from.
+const IMPORTED_SERIAL: &str = "$importedSerial";
 
 /// The properties of the objects that are known so far.
 type KnownProperties = BTreeMap<(TypeName, Label), Stored>;
@@ -75,6 +78,19 @@ impl Importer {
         }
         Ok(answers)
     }
+}
+
+/// Whether a root's state has changed since a row imported it. The serial of the row's own state cannot tell, since both
+/// count their applies from there.
+pub(super) fn is_newer_state(found: &ImportedObject, rows: &[Row]) -> bool {
+    let serial = |properties: &Stored| {
+        properties.at(&formwork_core_model::Path::of([IMPORTED_SERIAL]))?.into_plain()?.as_u64()
+    };
+    let Some(given) = serial(&found.stored) else { return false };
+    rows.iter()
+        .filter_map(|row| row.current.as_ref())
+        .filter(|object| object.native_id == found.answer.native_id)
+        .any(|object| serial(&object.echo).is_some_and(|imported| imported < given))
 }
 
 fn refers_to_any(declared: &Expr, labels: &[Label]) -> bool {

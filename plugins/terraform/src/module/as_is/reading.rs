@@ -112,6 +112,7 @@ impl Runner {
         });
         wrap_state(&mut state);
         resolved.stored.state = state.to_string();
+        resolved.stored.imported_serial = instance["serial"].as_u64();
         let root = self.root(&resolved, Some((self.module(&resolved, call)?, call))).await?;
         resolved.stored.note_root(&root, call);
         resolved.stored.has_attempted_sent_code = resolved.sent.is_some();

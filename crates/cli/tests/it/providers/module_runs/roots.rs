@@ -276,3 +276,17 @@ fn an_output_may_be_named_default() {
     life.run(0, "apply --yes");
     assert!(life.run(0, "output default").contains("plain"));
 }
+
+#[test]
+fn a_newer_state_is_imported_only_after_the_root_is_forgotten() {
+    let Some(checkout) = Checkout::new(Program::OpenTofu, PAGE) else { return };
+    let life = &checkout.life;
+    let import = format!("{IMPORT} infra/prod/terraform.tfstate --yes");
+    checkout.terraform("apply -auto-approve");
+    life.run(0, &import);
+    life.run(0, "apply --yes --replace root/terraform_data.path");
+    checkout.terraform("apply -auto-approve -replace terraform_data.path");
+    fails(life, &import, "an earlier version of this state");
+    life.run(0, "state rm root --yes");
+    assert!(life.run(0, &import).contains("Adopted 1 resource"));
+}
