@@ -10,7 +10,7 @@ use super::journal::Journal;
 use super::parts::Part;
 use super::proxy::{self, Sharing};
 use super::root::{Module, working_directory};
-use super::runner::{LONGEST_CALL, ModulePlan, ResolvedCall, Runner};
+use super::runner::{LONGEST_CALL, ModulePlan, PARTLY_APPLIED, ResolvedCall, Runner};
 use super::stored::CallState;
 use super::{LONGEST_RUN, TYPE, edited_files, identity, workspace};
 use crate::directory::Directory;
@@ -98,6 +98,10 @@ impl Runner {
         // Only a run settles the doubts, so there is one even if no object changes.
         if !resolved.stored.doubts(&self.0.providers).is_empty() {
             all.push(Change::new(Path::of([UNSAVED]), true.into(), Json::Null));
+        }
+        // Likewise, only a whole run ends a partial one.
+        if all.is_empty() && resolved.stored.partial_run.is_some() && planned.skipped_outputs.is_none() {
+            all.push(Change::new(Path::of([PARTLY_APPLIED]), true.into(), Json::Null));
         }
         let mut opinion = Opinion::default();
         opinion.changes = all.iter().flat_map(Change::shown_in_parts).collect();

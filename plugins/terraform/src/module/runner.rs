@@ -49,6 +49,8 @@ const MIN_TURNS: usize = 4;
 const MAX_TURNS: usize = 8;
 /// The property that marks a call whose plan follows from its declaration and its objects alone.
 const SELF_CONTAINED: &str = "$selfContained";
+/// The property that tells the host that the last run was limited to some objects.
+pub(super) const PARTLY_APPLIED: &str = "partlyApplied";
 /// The property by which the host recognises a later version of an imported state.
 const IMPORTED_SERIAL: &str = "$importedSerial";
 /// The member of a call's target in which the host passes its command's `--parallelism`.
@@ -277,6 +279,9 @@ impl Runner {
             && self.traits(stored, None).is_some_and(|traits| traits.is_self_contained)
         {
             properties[SELF_CONTAINED] = true.into();
+        }
+        if stored.partial_run.is_some() {
+            properties[PARTLY_APPLIED] = true.into();
         }
         if let Some(serial) = stored.imported_serial {
             properties[IMPORTED_SERIAL] = serial.into();

@@ -108,3 +108,25 @@ fn only_leaves_the_other_objects_with_their_changes_and_drift(program: Program) 
     life.run(0, "apply --yes --force");
     assert_eq!(files(), ["new title", "new title", "new note"]);
 }
+
+#[test]
+fn a_rotation_waits_until_a_partly_applied_call_is_applied_whole() {
+    let module = r#"variable "key" { sensitive = true }
+resource "terraform_data" "key" { input = var.key }
+resource "terraform_data" "rest" {}
+"#;
+    let forma = PLAIN_CALL
+        .replace(
+            "forma {",
+            "local generator = new formae.PasswordGenerator { label = \"key\" }\nforma {\n  generator",
+        )
+        .replace(r#""web""#, r#""web"; key = generator.gen.value"#);
+    let Some(life) = with_providers(Program::OpenTofu, &["local"], module, &forma) else { return };
+    life.run(0, "apply --yes --only web/terraform_data.key");
+    fails(&life, "rotate key --yes", "last applied with `--only`");
+
+    // The whole apply counts even if no object is left to change.
+    life.run(0, "apply --yes --only web/terraform_data.rest");
+    life.run(0, "apply --yes");
+    life.run(0, "rotate key --yes");
+}

@@ -2,8 +2,8 @@
 
 use super::command::{Apply, Command};
 use super::drift::{drift_error, rollback_drift_error, rotation_drift_error};
-use super::stack_labels;
 use super::whole_numbers::WholeNumber;
+use super::{partly_applied, stack_labels};
 use crate::forma::stacks::NamedStack;
 use crate::forma::{FormaPlanner, Origin};
 use async_trait::async_trait;
@@ -39,9 +39,11 @@ impl FrontEndChecks for CommandChecks<'_> {
             }
             Command::Restore(survey) => survey.check_nothing_lost(context, assessment).await?,
             Command::Rotate(request) => {
+                partly_applied::check(context, assessment);
                 request.refuse_replacements(context.plan, &self.planner.catalog, assessment);
             }
-            Command::RollBack(_) | Command::Policy => {}
+            Command::Policy => partly_applied::check(context, assessment),
+            Command::RollBack(_) => {}
         }
         Ok(())
     }

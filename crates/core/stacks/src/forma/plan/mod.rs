@@ -23,6 +23,7 @@ pub(super) mod misspelt_stacks;
 mod moved_away;
 mod moves;
 mod notes;
+mod partly_applied;
 mod patch;
 mod restorable;
 pub(super) mod safeguards;
