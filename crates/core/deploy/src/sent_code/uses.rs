@@ -5,7 +5,7 @@ use crate::stages::SentCode;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::host::host_config::Config;
 use formwork_core_model::group::may_borrow_target;
-use formwork_core_model::{Desired, Path, Plan, Planned, ProjectId, Row, StackId, Step, Stored};
+use formwork_core_model::{Action, Desired, Path, Plan, Planned, ProjectId, Row, StackId, Step, Stored};
 use formwork_engine::ImportQuestion;
 use formwork_identity::Principal;
 use formwork_planner::Question;
@@ -28,12 +28,13 @@ pub(crate) struct CodeUse<'a> {
 }
 
 impl<'a> CodeUse<'a> {
-    /// The calls that a plan creates or changes.
+    /// The calls that a plan creates, changes or imports.
     pub(crate) fn in_plan(plan: &'a Plan) -> Vec<Self> {
         let mut uses = Vec::new();
-        for step in
-            plan.steps.iter().filter(|step| may_borrow_target(&step.type_name) && step.action.has_effect())
-        {
+        for step in plan.steps.iter().filter(|step| may_borrow_target(&step.type_name)) {
+            if !step.action.has_effect() && !records_import(plan, step) {
+                continue;
+            }
             let Some(after) = &step.after else { continue };
             let target = step.target.name.as_str();
             let configures_it = |other: &&Step| other.configures_target() && other.label.as_str() == target;
@@ -102,6 +103,14 @@ impl SentCode {
         }
         self.check(Some(caller), project, &uses).await
     }
+}
+
+/// Whether a step stores the declaration of a call that its plan imports.
+fn records_import(plan: &Plan, step: &Step) -> bool {
+    let adopts_it = |other: &Step| matches!(other.action, Action::Adopt { .. }) && other.row == step.row;
+    step.action == Action::Record
+        && step.after.as_ref().and_then(planned_checksum).is_some()
+        && plan.steps.iter().any(adopts_it)
 }
 
 fn declares_root(properties: &Planned) -> bool {

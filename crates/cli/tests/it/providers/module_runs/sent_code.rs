@@ -546,3 +546,14 @@ fn a_root_that_the_operator_applied_runs_for_others_only_in_its_stack() {
     let refusal = team.run(0, &developer, "plan").exits(5).stderr;
     assert!(refusal.contains("apply it to this stack first"), "{refusal}");
 }
+
+#[test]
+fn an_imported_root_can_be_planned_without_the_permission_to_send() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    let colleague = team.user("colleague", &DEVELOPER);
+    team.checkout.0.declare(ROOT_FORMA).expect("written");
+    team.edit("main.tf", "terraform {\n  backend \"local\" {}\n}\n");
+    team.run(0, &developer, "import terraform --new --as-is --source site --stack s --out . --yes").ok();
+    team.run(0, &colleague, "plan").ok();
+}
