@@ -12,3 +12,4 @@ mod uses;
 
 pub use packages::{Upload, delete_all};
 pub(crate) use uses::CodeUse;
+pub use uses::root_checksum;

@@ -290,3 +290,21 @@ fn a_newer_state_is_imported_only_after_the_root_is_forgotten() {
     life.run(0, "state rm root --yes");
     assert!(life.run(0, &import).contains("Adopted 1 resource"));
 }
+
+#[test]
+fn a_rollback_warns_that_the_files_in_a_checkout_stay() {
+    let Some(checkout) = Checkout::new(Program::OpenTofu, r#"output "note" { value = file("note.txt") }"#)
+    else {
+        return;
+    };
+    let life = &checkout.life;
+    checkout.write("infra/prod/note.txt", "old");
+    life.run(0, IMPORT);
+    life.run(0, "apply --yes");
+    let history = life.run(0, "history");
+    let first = history.split_whitespace().find(|word| word.starts_with("op_")).expect("an operation");
+    checkout.write("infra/prod/note.txt", "new");
+    life.run(0, "apply --yes");
+    let said = life.run(0, &format!("rollback --stack s --to {first} --dry-run"));
+    assert!(said.contains("files that it reads are not rolled back"), "{said}");
+}

@@ -35,6 +35,7 @@ use formwork_deploy::assess::assessment::Intent;
 use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::effects::{Clearance, Effect, Purpose};
 use formwork_deploy::options::RequestOptions;
+use formwork_deploy::sent_code::root_checksum;
 use formwork_deploy::start::retry_if_outdated;
 use formwork_forma_model::Annotations;
 use formwork_identity::Principal;
@@ -163,6 +164,7 @@ impl Formae {
         warnings.extend(overridden.iter().filter_map(|default| default.remainder(&planned.output.plan)));
         let groups = undone.iter().filter(|resource| self.catalog.is_group(&resource.row().type_name));
         warnings.extend(groups.filter_map(|group| group_defaults::warning(group, &planned.output.plan)));
+        warnings.extend(undone.iter().filter_map(root_files_stay));
         if !planned.output.plan.is_no_op() {
             warnings.push(source_differs(request));
         }
@@ -360,6 +362,24 @@ fn source_differs(request: &RollBack) -> Diagnostic {
     Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message)
         .refined(ErrorCode::SourceDiffers)
         .hint(hint)
+}
+
+/// The warning for a root module whose files have changed. In its checkout, only its code comes from the earlier package.
+fn root_files_stay(resource: &Undone) -> Option<Diagnostic> {
+    let earlier = root_checksum(resource.then.as_ref()?)?;
+    if resource.now.as_ref().and_then(root_checksum) == Some(earlier) {
+        return None;
+    }
+    let label = resource.row().label.as_str();
+    let message = format!(
+        "If `{label}` runs in a checkout, the templates and other files that it reads are not rolled back"
+    );
+    let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message);
+    Some(
+        warning
+            .refined(ErrorCode::CannotRollBack)
+            .hint("if those have changed, apply the source of that operation"),
+    )
 }
 
 /// The warning that a property gets its earlier value, and not the present one of its reference.
