@@ -94,6 +94,7 @@ pub(crate) async fn check_backends(
         let project = std::path::absolute(file).ok().and_then(|file| nearest_project(file.parent()?));
         let Some(project) = project.filter(|project| project.join(&source).is_dir()) else { continue };
         let root = Root::read(&project, &project.join(&source))?;
+        warn_of_selection(&root, &workspace)?;
         let Some(backend) = Backend::of(&root, &workspace) else { continue };
         let stack = &call.stack;
         if is_managed(session, forma, call, arguments.project_id.as_deref()).await? {
@@ -119,6 +120,18 @@ pub(crate) async fn check_backends(
             return Err(CommandError::Unavailable(message));
         }
         notice::warn(&message);
+    }
+    Ok(())
+}
+
+/// Warns if `workspace select` chose another workspace, unless the user has chosen among environments.
+fn warn_of_selection(root: &Root, workspace: &str) -> Result<(), CommandError> {
+    let Ok(selected) = text::read(root.directory.join(".terraform/environment")) else { return Ok(()) };
+    let selected = selected.trim();
+    if selected != workspace && context().project()?.is_none_or(|project| project.environments().len() <= 1) {
+        notice::warn(&format!(
+            "the workspace is `{workspace}`, although Terraform has `{selected}` selected. To use that one, import it and pass `--environment`"
+        ));
     }
     Ok(())
 }

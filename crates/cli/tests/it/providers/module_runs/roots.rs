@@ -308,3 +308,12 @@ fn a_rollback_warns_that_the_files_in_a_checkout_stay() {
     let said = life.run(0, &format!("rollback --stack s --to {first} --dry-run"));
     assert!(said.contains("files that it reads are not rolled back"), "{said}");
 }
+
+#[test]
+fn a_plan_warns_if_terraform_has_another_workspace_selected() {
+    let Some(checkout) = Checkout::new(Program::OpenTofu, PAGE) else { return };
+    let life = &checkout.life;
+    life.run(0, IMPORT);
+    checkout.terraform("workspace new dev");
+    assert!(life.run(0, "plan").contains("has `dev` selected"));
+}
