@@ -317,3 +317,11 @@ fn a_plan_warns_if_terraform_has_another_workspace_selected() {
     checkout.terraform("workspace new dev");
     assert!(life.run(0, "plan").contains("has `dev` selected"));
 }
+
+#[test]
+fn a_bare_address_is_answered_with_its_call() {
+    let Some(checkout) = Checkout::new(Program::OpenTofu, PAGE) else { return };
+    let life = &checkout.life;
+    life.run(0, IMPORT);
+    fails(life, "plan --replace terraform_data.path", "Did you mean `root/terraform_data.path`?");
+}

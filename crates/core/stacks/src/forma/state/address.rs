@@ -60,7 +60,7 @@ pub fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize, Contr
             let label = name.rsplit('/').next().unwrap_or(name);
             let near = Suggest::default().nearest(label, all.iter().map(|address| address.label));
             let near = all.iter().find(|address| address.label == label || Some(address.label) == near);
-            let meant = in_call.or_else(|| near.map(Address::full));
+            let meant = in_call.or_else(|| near.map(Address::full)).or_else(|| in_only_call(name, all));
             let hint = meant.map(|meant| format!(" Did you mean `{meant}`?")).unwrap_or_default();
             Err(ControlError::validation(format!("There is no resource `{name}` {among}.{hint}")))
         }
@@ -73,6 +73,14 @@ pub fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize, Contr
             )))
         }
     }
+}
+
+/// The name as `CALL/ADDRESS`, if it is an object's address and all calls have one label.
+fn in_only_call(name: &str, all: &[Address<'_>]) -> Option<String> {
+    let address = ObjectAddress::parse(name)?;
+    let mut calls = all.iter().filter(|call| call.type_name == borrowing_type().as_str());
+    let label = calls.next()?.label;
+    calls.all(|call| call.label == label).then(|| format!("{label}/{address}"))
 }
 
 /// Parses the destination of a move: `LABEL`, `STACK/`, `STACK/LABEL` or `STACK/TYPE/LABEL`. Omitted parts come
