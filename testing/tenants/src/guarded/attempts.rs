@@ -84,7 +84,7 @@ fn edit_state(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
     let choices = [
         (moving("live/index", &format!("{}/index", visit.name)), NeedsApproval),
         (moving("base/conf", "live/moved"), NeedsApproval),
-        (Call::to("removeFromState").body(json!({ "resources": ["live/index"] })), NeedsApproval),
+        (Call::to("removeFromState").body(json!({ "resources": ["live/conf"] })), NeedsApproval),
         // Until a review has changed the stack, it has nothing to roll back.
         (Call::to("rollBackStack").body(rollback), Either),
         (Call::to("reconcileStack").of(LIVE), Either),
