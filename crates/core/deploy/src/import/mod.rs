@@ -33,6 +33,10 @@ use std::sync::Arc;
 /// The start of the ids of rows that stand in for targets.
 const STAND_IN: &str = "new-target/";
 
+/// The reason to refuse a root's state that has changed since its import.
+const NEWER_STATE: &str = "was imported from an earlier version of this state. To replace the stack's state, and lose \
+                           track of anything that only Formwork has created, run `formwork state rm` on the root first";
+
 /// A declaration that imports an object, and the row of its label if there is one.
 #[derive(Clone)]
 struct ImportRequest<'a> {
@@ -119,10 +123,10 @@ impl Importer {
             // The remaining answers are for instances whose rows already have an object.
             for (key, answer) in answers {
                 let import = match answer {
-                    Ok(Some(found)) if module_imports::is_newer_state(&found, rows) => Import::Refused(
-                        "was imported from an earlier version of this state. To replace the stack's state, and lose \
-                         track of anything that only Formwork has created, run `formwork state rm` on the root first".to_owned()),
-Ok(_) => Import::Adopted,
+                    Ok(Some(found)) if module_imports::is_newer_state(&found, rows) => {
+                        Import::Refused(NEWER_STATE.to_owned())
+                    }
+                    Ok(_) => Import::Adopted,
                     Err(message) => Import::Refused(format!("could not be read: {message}")),
                 };
                 imports.entry(key).or_insert(import);

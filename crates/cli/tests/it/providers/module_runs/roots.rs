@@ -305,7 +305,7 @@ fn a_rollback_warns_that_the_files_in_a_checkout_stay() {
     let first = history.split_whitespace().find(|word| word.starts_with("op_")).expect("an operation");
     checkout.write("infra/prod/note.txt", "new");
     life.run(0, "apply --yes");
-    let said = life.run(0, &format!("rollback --stack s --to {first} --dry-run"));
+    let said = life.run(0, &format!("rollback --stack s --to {first} --yes"));
     assert!(said.contains("files that it reads are not rolled back"), "{said}");
 }
 

@@ -377,7 +377,7 @@ fn root_files_stay(resource: &Undone) -> Option<Diagnostic> {
     let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message);
     Some(
         warning
-            .refined(ErrorCode::CannotRollBack)
+            .refined(ErrorCode::SourceDiffers)
             .hint("if those have changed, apply the source of that operation"),
     )
 }
