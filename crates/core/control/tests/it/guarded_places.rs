@@ -238,10 +238,12 @@ async fn a_requirement_names_the_stacks_at_its_place_until_its_approvers_narrow_
 #[tokio::test(start_paused = true)]
 async fn own_objects_stay_guarded_at_a_shared_target_when_the_requirement_is_widened() {
     let world = unguarded().await;
+    // The cloud's create overwrites, so both stacks now have one object.
+    let twin = with(site("production"), "/Resources/0/Properties/name", "prod0".into());
+    world.apply(twin.clone()).await.unwrap();
     for covers in [Coverage::Objects, Coverage::Place] {
         world.control.reviews().require(&world.admin, None, "prod", covering(covers)).await.unwrap();
         world.apply(beside(covers.as_str())).await.unwrap();
-        let twin = with(site("production"), "/Resources/0/Properties/name", "prod0".into());
-        assert_refused(world.apply(twin).await, "`prod`");
+        assert_refused(world.apply(changed(twin.clone())).await, "`prod`");
     }
 }
