@@ -34,6 +34,46 @@ const auditLines = (page) =>
 
 /** @type {import("./world.mjs").Tests} */
 export const TESTS = {
+  async "a pull request's review links to it, asks before an early apply, and outlives another merge"(world, browser) {
+    await world.apply("blog", [file("about", "1"), file("feed", "1")]);
+    await world.api("approval-requirements", { stack: "blog" });
+    const plain = world.environment;
+    const request = {
+      FORMWORK_PULL_REQUEST: "https://git.example.org/acme/blog/pull/7",
+      FORMWORK_PULL_REQUEST_AUTHOR: "cleo",
+      FORMWORK_PULL_REQUEST_COMMIT: "1a2b",
+    };
+    world.environment = { ...plain, ...request };
+    const id = await world
+      .submit("blog", [file("about", "2"), file("feed", "1")], "Reword the page")
+      .finally(() => (world.environment = plain));
+    const other = await world.submit("blog", [file("about", "1"), file("feed", "2")], "Fix the feed");
+
+    const page = await browser.open("bob", `reviews/${id}`);
+    await sees(page, "By cleo via");
+    const size = page.viewportSize();
+    assert.ok(size);
+    await page.setViewportSize(PHONE);
+    try {
+      await assertInSight(page.getByRole("link", { name: "git.example.org/acme/blog/pull/7" }));
+      await assertInSight(page.locator("article").first());
+      await assertInSight(button(page, "Approve"));
+      await browser.inspect(page, "review-pull-request");
+    } finally {
+      await page.setViewportSize(size);
+    }
+    await button(page, "Approve").click();
+    await button(page, "Apply").click();
+    await page.getByRole("dialog", { name: "Apply before the merge?" }).waitFor();
+    await button(page, "Go back").click();
+
+    const second = await browser.open("bob", `reviews/${other}`);
+    await button(second, "Approve").click();
+    await button(second, "Apply").waitFor();
+    await world.run(["review", "apply", other]);
+    await sees(await browser.open("bob", `reviews/${id}`), "The merge applies them");
+  },
+
   async "two people approve on a phone, and a failure and an emergency are shown and audited"(world, browser) {
     await world.apply("vault", [...EXPORTS, file("notes"), password(16)]);
     await world.api("approval-requirements", { stack: "vault", approvers: 2, allow_self: true });
