@@ -488,7 +488,7 @@ fn confirm_before_merge(review: &Review) -> Result<bool, CommandError> {
         return Ok(true);
     }
     crate::ui::notice::warn(&format!(
-        "the merge of {} applies this review. Until it is merged, every other pull request will plan to undo these changes",
+        "the merge of {} applies this review. Until it is merged, every other pull request will plan to undo these changes. If it was reverted, reject the review instead",
         lines(url)
     ));
     Ok(!is_attended() || answers_yes("Apply it now?")?)

@@ -185,7 +185,8 @@ fn other_subject(
 fn differs(difference: &str) -> ControlError {
     let message = format!(
         "The source does not plan the same as the review: {difference}. Nothing was changed. Submit this source's plan with \
-         `formwork plan --submit`."
+         `formwork plan --submit`. But if the source lacks changes that others have applied, update it and try again, \
+         which keeps the approval."
     );
     ControlError::new(WireCode::PlanOutdated, message)
 }

@@ -175,7 +175,7 @@ export async function reviewScreen(visit) {
   }
 
   async function apply() {
-    const early = html`<p>The merge of ${pullRequestLink(review)} applies this review. Until it is merged, every other pull request will plan to undo these changes.</p>`;
+    const early = html`<p>The merge of ${pullRequestLink(review)} applies this review. Until it is merged, every other pull request will plan to undo these changes. If it was reverted, reject the review instead.</p>`;
     if (review.is_for_merge && !(await confirmed("Apply before the merge?", early, "Apply now"))) return;
     if (losses.length && !(await confirmed("Apply this plan?", destructionView(losses), confirmationOf(losses)))) return;
     await action.run(async () => {
