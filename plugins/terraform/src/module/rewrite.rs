@@ -11,6 +11,8 @@ use std::ops::Range;
 
 /// The file in a workspace with the result of `plantimestamp()`.
 pub(super) const PLAN_TIME: &str = ".terraform/plan-time";
+/// The file in a workspace with the value of `path.cwd`, for code that gives the name `path` to a variable of its own.
+pub(super) const WORKING_DIRECTORY: &str = ".terraform/working-directory";
 /// The end of a call of `replace` that prefixes a relative path. It evaluates the path once, and keeps it sensitive or unknown.
 const PREFIXING: &str = r#", "/^[^\\/~]/", "${replace(path.cwd, "$", "$$")}/$0")"#;
 /// The deepest of the directories in a workspace that stand for the working directory and its ancestors, each by a link [`HERE`].
@@ -112,7 +114,20 @@ impl<'t> Editor<'t> {
                 _ => {}
             }
         }
+        if (1..editor.tokens.len()).any(|index| editor.binds_path(index)) {
+            let directory = format!("file(\"{WORKING_DIRECTORY}\")");
+            for edit in &mut editor.edits {
+                edit.text = edit.text.replace("path.cwd", &directory);
+            }
+        }
         editor.edits
+    }
+
+    /// Whether a token after the first may name the variable of a `for` or of a `dynamic` block `path`.
+    fn binds_path(&self, index: usize) -> bool {
+        self.source(index).trim_matches('"') == "path"
+            && matches!(self.source(index - 1), "for" | "," | "dynamic" | "=" | "\n")
+            && !matches!(self.source(index + 1), "." | "=")
     }
 
     /// The text of a token, up to the one that closes it.
@@ -249,6 +264,20 @@ mod tests {
                 edited(&format!("locals {{ a = {given} }}")),
                 Some(format!("locals {{ a = {expected} }}"))
             );
+        }
+    }
+
+    #[test]
+    fn a_variable_named_path_does_not_hide_the_working_directory() {
+        for body in [
+            "a = [for path in b : file(path)]",
+            "a = { for key, path in b : key => fileset(path, c) }",
+            r#"a = "%{ for path in b }${file(path)}%{ endfor }""#,
+            r#"dynamic "path" { content { a = file(path.value) } }"#,
+            "dynamic b {\n iterator = path\n content { a = file(path.value) } }",
+        ] {
+            let text = edited(&format!("resource a b {{ {body} }}")).expect("it is edited");
+            assert!(text.contains(WORKING_DIRECTORY) && !text.contains("path.cwd"), "{text}");
         }
     }
 

@@ -7,7 +7,7 @@
 
 use super::as_is::{AsIs, addresses, layout};
 use super::filesets::Alarm;
-use super::rewrite::{HERE, LADDER, PLAN_TIME};
+use super::rewrite::{HERE, LADDER, PLAN_TIME, WORKING_DIRECTORY};
 use super::root::{Module, NeededProvider, Root};
 use super::sent::SentCode;
 use super::sent_text::SentEdits;
@@ -143,6 +143,10 @@ impl Workspace {
         fs::create_dir_all(path.join(".terraform/modules"))?;
         fs::write(path.join(SETTINGS), "disable_checkpoint = true\n")?;
         fs::write(path.join(PLAN_TIME), &root.plan_time)?;
+        fs::write(
+            path.join(WORKING_DIRECTORY),
+            fs::canonicalize(&root.directory)?.as_os_str().as_encoded_bytes(),
+        )?;
         for name in VERSION_FILES {
             if let Some(file) =
                 root.directory.ancestors().map(|above| above.join(name)).find(|file| file.is_file())
