@@ -1,8 +1,11 @@
 //! The properties of stored and planned objects in one form, so that they can be compared. No I/O.
 
 use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES};
-use formwork_core_model::{Action, Json, Path, Plan, Planned, Segment, Step, Stored, Tree};
+use formwork_core_model::{
+    Action, Catalog, InputLeaf, Json, Path, Plan, Planned, RefPath, RowRef, Segment, Step, Stored, Tree,
+};
 use serde_json::Map;
+use std::collections::BTreeMap;
 
 /// Stands for a planned value that is secret, or that only the run knows. It is a string, so that a plugin which is
 /// asked for an object's container passes it on.
@@ -24,6 +27,26 @@ impl Properties {
         }
         let adopted = step.before.as_ref().filter(|_| matches!(step.action, Action::Adopt { .. }));
         Self::merged(adopted.map(Stored::comparable).into_iter().chain(step.after.as_ref().map(marked)))
+    }
+
+    /// Fills in the unknown values that only repeat the declared name of another object, such as a new namespace.
+    /// `writes` has the step that writes each row's object.
+    pub(super) fn with_declared_names(
+        mut self,
+        step: &Step,
+        writes: &BTreeMap<&RowRef, &Step>,
+        catalog: &dyn Catalog,
+    ) -> Self {
+        let Some(inputs) = &step.inputs else { return self };
+        inputs.for_each_leaf(&mut |path, leaf| {
+            if let Some(value) = path.get_mut(&mut self.0)
+                && *value == UNKNOWN
+                && let Some(name) = declared_name(leaf, writes, catalog)
+            {
+                *value = name;
+            }
+        });
+        self
     }
 
     fn merged(layers: impl Iterator<Item = Json>) -> Self {
@@ -106,4 +129,23 @@ fn set(whole: &mut Json, path: &[Segment], value: Json) {
             *whole = Json::Array(items);
         }
     }
+}
+
+/// The declared value of the identifying property that an input refers to, if the plan writes that object.
+fn declared_name(
+    input: &InputLeaf,
+    writes: &BTreeMap<&RowRef, &Step>,
+    catalog: &dyn Catalog,
+) -> Option<Json> {
+    let InputLeaf::Ref(bound) = input else { return None };
+    let RefPath::Property(path) = &bound.reference.path else { return None };
+    let source = writes.get(&bound.row)?;
+    if !catalog.get(&source.type_name)?.identity().contains(path) {
+        return None;
+    }
+    if let Some(name) = source.after.as_ref()?.at(path)?.into_plain() {
+        return name.is_string().then_some(name);
+    }
+    let Tree::Leaf(further) = source.inputs.as_ref()?.at(path)? else { return None };
+    declared_name(&further, writes, catalog)
 }

@@ -78,6 +78,12 @@ impl TouchedObjects {
     pub(super) fn of(context: &GuardContext<'_>, decided: &BTreeMap<StepId, Option<NativeId>>) -> Self {
         let locator = &context.assessor.locator;
         let rows: BTreeMap<&RowId, &Row> = context.prepared.rows.iter().map(|row| (&row.id, row)).collect();
+        let mut writes = BTreeMap::new();
+        for step in &context.plan.steps {
+            if matches!(step.action, Action::Create | Action::Update | Action::Replace) {
+                writes.insert(&step.row, step);
+            }
+        }
         let mut touched = Self::default();
         for step in context.plan.steps.iter().filter(|step| changes_state(step)) {
             if locator.catalog.kind_of(&step.type_name).only_passes_values() {
@@ -111,7 +117,11 @@ impl TouchedObjects {
                         type_name: step.type_name.clone(),
                         id,
                         is_written,
-                        properties: Properties::planned(context.plan, step),
+                        properties: Properties::planned(context.plan, step).with_declared_names(
+                            step,
+                            &writes,
+                            &*locator.catalog,
+                        ),
                     },
                 );
             }
