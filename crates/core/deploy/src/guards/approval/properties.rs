@@ -140,7 +140,7 @@ fn declared_name(
     let InputLeaf::Ref(bound) = input else { return None };
     let RefPath::Property(path) = &bound.reference.path else { return None };
     let source = writes.get(&bound.row)?;
-    if !catalog.get(&source.type_name)?.identity().contains(path) {
+    if bound.reference.json.is_some() || !catalog.get(&source.type_name)?.identity().contains(path) {
         return None;
     }
     if let Some(name) = source.after.as_ref()?.at(path)?.into_plain() {
