@@ -1,6 +1,6 @@
 //! Dev and prod in one cluster or account, where prod guards only its own objects.
 
-use formwork_rig::{Cluster, Moto, Project, or_skip};
+use formwork_rig::{Cluster, Moto, Project, Terraform, or_skip};
 use std::path::Path;
 
 const INSIDE: &str = "is inside one of its objects";
@@ -82,7 +82,10 @@ fn dev_changes_its_own_namespace_and_not_that_of_prod() {
 #[test]
 fn dev_reuses_names_in_another_region_and_writes_only_to_its_own_bucket() {
     let Some(moto) = or_skip(Moto::start()) else { return };
-    let Some(project) = or_skip(Project::new(formwork(), &["aws"], &moto.variables())) else { return };
+    let Some(terraform) = or_skip(Terraform::locate()) else { return };
+    let mut variables = moto.variables().to_vec();
+    variables.push(("FORMWORK_TERRAFORM", terraform.program().display().to_string()));
+    let Some(project) = or_skip(Project::new(formwork(), &["aws"], &variables)) else { return };
     let module = project.directory().join("upload");
     std::fs::create_dir(&module).unwrap();
     let code = "resource \"aws_s3_object\" \"it\" {\n  bucket = \"shop-prod\"\n  key = \"other\"\n}\n";
