@@ -92,7 +92,7 @@ impl Team {
         let padding = "\n".repeat(runner.directory.len());
         let forma = format!(
             "extends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"\nimport \"@local/fs.pkl\"\n\
-             import \"@local/target.pkl\"\n{padding}class Settings {{ review: String = \"\" }}\nproperties: Settings\n\
+             import \"@local/target.pkl\"\n{padding}class Settings {{ review: String = \"\"; word: String = \"\" }}\nproperties: Settings\n\
              forma {{\nnew formae.Stack {{ label = \"site\" }}\n\
              new formae.Target {{ label = \"t\"; config = new target.Config {{ root = \"{}\" }} }}\n{}}}\n",
             root.display(),
@@ -389,9 +389,9 @@ fn gitlab_has_the_same_flow(team: &Team) {
 }
 
 fn an_apply_before_the_merge_warns_and_a_close_reports_it(team: &Team) {
-    let head = team.push(8, &[("a", "\\(properties.review)")]);
+    let head = team.push(8, &[("a", "\\(properties.word)")]);
     let inputs =
-        json!({ "file": "infra", "environment": "prod", "submit": "true", "arguments": "--review '$(a) b'" });
+        json!({ "file": "infra", "environment": "prod", "submit": "true", "arguments": "--word '$(a) b'" });
     let job = team.workflow(&team.planner, &inputs, &team.event(8, "opened"), &head);
     let review = team.expect(&job, true, &head, "pending", "waits");
     assert_eq!(team.review("approve", &review)["author"], "developer2");
