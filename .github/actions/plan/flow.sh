@@ -60,7 +60,14 @@ formwork_into() {
 }
 
 # FILE ARGUMENT…. The same, for a command that takes the source and the job's further arguments.
-with_source() { formwork_into "$@" ${arguments[@]+"${arguments[@]}"} -- "$PLAN_FILE"; }
+with_source() {
+  if ((${#arguments[@]} == 0)); then
+    formwork_into "$@" -- "$PLAN_FILE"
+  else
+    # A forma's properties are flags only if no `--` comes before its name.
+    formwork_into "$@" "${PLAN_FILE/#-/./-}" "${arguments[@]}"
+  fi
+}
 
 # ARGUMENT…. Runs a command that names no file, and so finds the project by its directory. The result is in $work/answer.
 ask() (
