@@ -12,7 +12,7 @@ use super::proxy::{self, Sharing};
 use super::root::{Module, working_directory};
 use super::runner::{LONGEST_CALL, ModulePlan, PARTLY_APPLIED, ResolvedCall, Runner};
 use super::stored::CallState;
-use super::{LONGEST_RUN, TYPE, edited_files, identity, workspace};
+use super::{LONGEST_RUN, TYPE, as_is, edited_files, identity, workspace};
 use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::local_files::UNWRITTEN;
@@ -78,6 +78,7 @@ impl Runner {
             )
             .await?;
         resolved.has_pending_dependencies = request.pending_dependencies;
+        let other_file = self.other_file_in_checkout(&resolved, &call);
         let call = self.with_applied_code(&resolved, call);
         self.check_outside_files(&resolved, &call, before.as_ref())?;
         let planned = self.plan(&resolved, &call, context.operation.is_some()).await?;
@@ -131,7 +132,14 @@ impl Runner {
             opinion.warnings.extend(self.edited_files(&resolved, &call));
             opinion.warnings.extend(planned.warnings.iter().cloned());
         }
+        opinion.warnings.extend(other_file);
         Ok(opinion)
+    }
+
+    /// The warning for a root whose checkout does not have the files of the declared version.
+    fn other_file_in_checkout(&self, resolved: &ResolvedCall, call: &Call) -> Option<String> {
+        let checkout = resolved.checkout.as_deref().filter(|_| call.workspace().is_some())?;
+        as_is::checkout::warning(&self.module(resolved, call).ok()?, checkout, &resolved.stored)
     }
 
     /// Fails if a call that may read files in the server's directory loses it, by becoming sent code or with its grant.

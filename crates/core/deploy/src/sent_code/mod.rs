@@ -12,4 +12,3 @@ mod uses;
 
 pub use packages::{Upload, delete_all};
 pub(crate) use uses::CodeUse;
-pub use uses::root_checksum;

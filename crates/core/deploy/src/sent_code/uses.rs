@@ -118,7 +118,7 @@ fn declares_root(properties: &Planned) -> bool {
 }
 
 /// The checksum of the root module that a row has, if it has one.
-pub fn root_checksum(row: &Row) -> Option<String> {
+pub(super) fn root_checksum(row: &Row) -> Option<String> {
     let object = row.current.as_ref().filter(|_| row.is_live() && may_borrow_target(&row.type_name))?;
     let sent = Config::stored(&object.sent);
     sent.text(&[WORKSPACE]).and(sent.text(&[CHECKSUM]))

@@ -5,6 +5,7 @@
 
 pub(super) mod addresses;
 mod backend;
+pub(super) mod checkout;
 pub(super) mod files;
 mod kept_code;
 pub(super) mod layout;

@@ -292,21 +292,32 @@ fn a_newer_state_is_imported_only_after_the_root_is_forgotten() {
 }
 
 #[test]
-fn a_rollback_warns_that_the_files_in_a_checkout_stay() {
-    let Some(checkout) = Checkout::new(Program::OpenTofu, r#"output "note" { value = file("note.txt") }"#)
-    else {
-        return;
-    };
+fn a_rollback_is_incomplete_only_if_files_or_variables_stay() {
+    let root = "variable \"size\" {}\noutput \"note\" { value = [1, var.size, file(\"note.txt\")] }\n";
+    let Some(checkout) = Checkout::new(Program::OpenTofu, root) else { return };
     let life = &checkout.life;
     checkout.write("infra/prod/note.txt", "old");
+    checkout.write("infra/prod/terraform.tfvars", "size = 1\n");
     life.run(0, IMPORT);
     life.run(0, "apply --yes");
     let history = life.run(0, "history");
     let first = history.split_whitespace().find(|word| word.starts_with("op_")).expect("an operation");
+    let apply_and_roll_back = |exit| {
+        life.run(0, "apply --yes");
+        life.run(exit, &format!("rollback --stack s --to {first} --yes"))
+    };
+    checkout.edit("[1,", "[2,");
+    apply_and_roll_back(0);
+
+    checkout.edit("[2,", "[1,");
     checkout.write("infra/prod/note.txt", "new");
-    life.run(0, "apply --yes");
-    let said = life.run(0, &format!("rollback --stack s --to {first} --yes"));
+    let said = apply_and_roll_back(1);
     assert!(said.contains("files that it reads are not rolled back"), "{said}");
+
+    checkout.write("infra/prod/note.txt", "old");
+    checkout.write("infra/prod/terraform.tfvars", "size = 2\n");
+    let said = apply_and_roll_back(1);
+    assert!(said.contains("earlier variables are not stored"), "{said}");
 }
 
 #[test]

@@ -35,7 +35,6 @@ use formwork_deploy::assess::assessment::Intent;
 use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::effects::{Clearance, Effect, Purpose};
 use formwork_deploy::options::RequestOptions;
-use formwork_deploy::sent_code::root_checksum;
 use formwork_deploy::start::retry_if_outdated;
 use formwork_forma_model::Annotations;
 use formwork_identity::Principal;
@@ -44,6 +43,9 @@ use formwork_rules::shell_word;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+/// The words of a plugin's warning that a root would not read the files of its declared version.
+const OTHER_FILE: &str = "the root reads its checkout, which has another version of";
 
 /// A request to return a stack's resources to their declarations after an earlier operation.
 #[derive(Clone, Debug)]
@@ -164,7 +166,7 @@ impl Formae {
         warnings.extend(overridden.iter().filter_map(|default| default.remainder(&planned.output.plan)));
         let groups = undone.iter().filter(|resource| self.catalog.is_group(&resource.row().type_name));
         warnings.extend(groups.filter_map(|group| group_defaults::warning(group, &planned.output.plan)));
-        warnings.extend(undone.iter().filter_map(root_files_stay));
+        warnings.extend(undone.iter().filter_map(|resource| root_files_stay(resource, &planned.output)));
         if !planned.output.plan.is_no_op() {
             warnings.push(source_differs(request));
         }
@@ -365,21 +367,15 @@ fn source_differs(request: &RollBack) -> Diagnostic {
 }
 
 /// The warning for a root module whose files have changed. In its checkout, only its code comes from the earlier package.
-fn root_files_stay(resource: &Undone) -> Option<Diagnostic> {
-    let earlier = root_checksum(resource.then.as_ref()?)?;
-    if resource.now.as_ref().and_then(root_checksum) == Some(earlier) {
+fn root_files_stay(resource: &Undone, output: &PlanOutput) -> Option<Diagnostic> {
+    let label = resource.then.as_ref()?.label.as_str();
+    let words = format!("`{label}`: {OTHER_FILE}");
+    if !output.warnings.iter().any(|warning| warning.message.contains(&words)) {
         return None;
     }
-    let label = resource.row().label.as_str();
-    let message = format!(
-        "If `{label}` runs in a checkout, the templates and other files that it reads are not rolled back"
-    );
+    let message = format!("`{label}` runs in a checkout, so the files that it reads are not rolled back");
     let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message);
-    Some(
-        warning
-            .refined(ErrorCode::SourceDiffers)
-            .hint("if those have changed, apply the source of that operation"),
-    )
+    Some(warning.refined(ErrorCode::CannotRollBack).hint("apply the source of that operation"))
 }
 
 /// The warning that a property gets its earlier value, and not the present one of its reference.

@@ -4,6 +4,7 @@
 use super::past::Undone;
 use crate::forma::generators::keep_settings;
 use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
     Catalog as _, Diagnostic, DiagnosticCode, Digest, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Path,
     ResourceDesired, Row, RowId, Segment, Stored, StoredLeaf, digest_of,
@@ -14,6 +15,9 @@ use formwork_deploy::secrets::kept_secrecy::{
 use formwork_deploy::secrets::kept_write_only::{keep_present, undeclared_write_only};
 use formwork_forma_model::{Annotations, secret};
 use std::collections::BTreeMap;
+
+/// The properties with a root module's variables. They are stored as secrets, whatever they contain.
+const ROOT_VARIABLES: [&str; 3] = ["variableFiles", "environmentInputs", "secretEnvironmentInputs"];
 
 /// The secrets of a stack as they are before a rollback.
 pub(in crate::forma) struct PresentSecrets {
@@ -121,7 +125,11 @@ impl PresentSecrets {
                 // On a target, only a string that is built from references is stored as a bare digest.
                 let is_text = resource.target.is_some()
                     && matches!(versions.earlier.at(path), Some(Stored::Leaf(StoredLeaf::Digest(_))));
-                warnings.push(if is_text {
+                let is_variable = may_borrow_target(&resource.type_name)
+                    && ROOT_VARIABLES.into_iter().any(|name| Path::of([name]).contains(path));
+                warnings.push(if is_variable {
+                    variables_not_rolled_back(resource, path)
+                } else if is_text {
                     text_not_rolled_back(resource, path)
                 } else {
                     not_rolled_back(resource, path)
@@ -197,6 +205,14 @@ fn text_not_rolled_back(resource: &ResourceDesired, path: &Path) -> Diagnostic {
     Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message)
         .refined(ErrorCode::CannotRollBack)
         .hint("apply the source of that operation")
+}
+
+fn variables_not_rolled_back(root: &ResourceDesired, path: &Path) -> Diagnostic {
+    let label = root.label.as_str();
+    let message = format!("`{label}.{path}` is not rolled back: a root's earlier variables are not stored");
+    Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message)
+        .refined(ErrorCode::CannotRollBack)
+        .hint("apply the source of that operation with its variables")
 }
 
 fn settings_not_rolled_back(generator: &ResourceDesired) -> Diagnostic {
