@@ -99,17 +99,18 @@ impl SentCode {
         self.modules.as_ref().is_some_and(|modules| modules.is_unaccepted(checksum))
     }
 
-    /// Fails for an installed root where no admin has applied one. Its own `provider` blocks get the server's credentials,
+    /// Fails for an installed root unless the stack has that version. Its own `provider` blocks get the server's credentials,
     /// so the right to use some target is not enough.
     async fn check_installed_roots(&self, uses: &[CodeUse<'_>]) -> Result<(), ControlError> {
         for code in uses.iter().filter(|code| code.is_root) {
-            if !self.is_accepted(plain_checksum(code)?) {
+            let checksum = plain_checksum(code)?;
+            if !self.is_accepted(checksum) {
                 continue;
             }
             let rows = self.reader.rows(code.stack).await?;
             let at_target =
                 rows.iter().filter(|row| row.target().is_some_and(|name| name.as_str() == code.target));
-            if !at_target.filter_map(root_checksum).any(|stored| self.is_accepted(&stored)) {
+            if !at_target.filter_map(root_checksum).any(|stored| stored == checksum) {
                 let message = "This version of the root module is installed on the server, and would run with the server's \
                                credentials. Have an admin apply it to this stack first.";
                 return Err(ControlError::new(WireCode::Forbidden, message));

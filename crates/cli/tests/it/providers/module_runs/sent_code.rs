@@ -545,6 +545,16 @@ fn a_root_that_the_operator_applied_runs_for_others_only_in_its_stack() {
     team.checkout.0.declare(&ROOT_FORMA.replace(r#""s""#, r#""mine""#)).expect("written");
     let refusal = team.run(0, &developer, "plan").exits(5).stderr;
     assert!(refusal.contains("apply it to this stack first"), "{refusal}");
+
+    // Having one installed root gives a stack no right to another.
+    team.edit("main.tf", &each_of("{ other = 1 }"));
+    team.checkout.edit(r#"path = "site""#, r#"path = "site"; label = "other""#);
+    team.checkout.edit(r#""disk""#, r#""second""#);
+    let mut apply = piped(team.machines[0].0.command("apply --yes"));
+    finish(apply.current_dir(team.checkout.0.directory()).spawn().expect("it starts")).ok();
+    team.checkout.0.declare(ROOT_FORMA).expect("written");
+    let refusal = team.run(0, &developer, "plan").exits(5).stderr;
+    assert!(refusal.contains("apply it to this stack first"), "{refusal}");
 }
 
 #[test]
