@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// The most bytes of files that are not configuration. A server takes little more.
 const MAX_BYTES: u64 = 32 << 20;
@@ -80,8 +81,20 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
             return Err(ModuleError::unusable(&file.display().to_string(), reason));
         }
     }
-    let mut chosen = Chosen { files, bytes: 0, repository, outside_links: BTreeSet::new() };
+    let mut chosen = Chosen {
+        files,
+        bytes: 0,
+        repository,
+        outside_links: BTreeSet::new(),
+        ignored: ignored_by_git(&root),
+        withheld: BTreeSet::new(),
+    };
     let mut left_out = BTreeSet::new();
+    let spelled_out = named.iter().filter(|(_, path)| !path.is_partial);
+    for path in spelled_out.flat_map(|(start, path)| matches(start, path)) {
+        chosen.ignored.remove(&real(&path)?);
+        chosen.ignored.remove(&path);
+    }
     // Terragrunt's cache has a copy of all that its root may read.
     let cache = root.ancestors().take_while(|above| !is_leftover(name_of(above))).last().unwrap_or(&root);
     for (start, path) in named {
@@ -116,8 +129,8 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
         }
     }
     left_out.extend(chosen.outside_links);
-    if !left_out.is_empty() {
-        let names: Vec<String> = left_out.iter().map(|path| relative(&root, path)).collect();
+    let names: Vec<String> = left_out.union(&chosen.withheld).map(|path| relative(&root, path)).collect();
+    if !names.is_empty() {
         let list = File { content: names.join("\n").into_bytes(), is_program: false };
         package.files.insert(within(&root.join(LEFT_OUT_FILE)), list);
     }
@@ -133,6 +146,19 @@ fn repository_of(root: &Path, project: &Path, modules: &[(PathBuf, Configuration
     outermost.or_else(|| root.ancestors().find(has_all)).unwrap_or(root).to_owned()
 }
 
+/// The files and the topmost directories that git ignores in a root's repository. Empty if git cannot read that.
+fn ignored_by_git(root: &Path) -> BTreeSet<PathBuf> {
+    let Some(top) = root.ancestors().find(|above| above.join(".git").exists()) else {
+        return BTreeSet::new();
+    };
+    let mut git = Command::new("git");
+    // A repository's configuration could name any program in `core.fsmonitor`.
+    git.args(["-c", "core.fsmonitor=false", "ls-files", "-z"]);
+    git.args(["--others", "--ignored", "--exclude-standard", "--directory"]);
+    let Ok(output) = git.current_dir(top).output() else { return BTreeSet::new() };
+    String::from_utf8_lossy(&output.stdout).split_terminator('\0').map(|name| top.join(name)).collect()
+}
+
 /// The files that a package has so far.
 struct Chosen {
     files: BTreeSet<PathBuf>,
@@ -141,6 +167,10 @@ struct Chosen {
     repository: PathBuf,
     /// The paths in it that were skipped because they lead out of it.
     outside_links: BTreeSet<PathBuf>,
+    /// The paths that git ignores, and whose names the code does not spell out.
+    ignored: BTreeSet<PathBuf>,
+    /// The paths that were skipped for that reason.
+    withheld: BTreeSet<PathBuf>,
 }
 
 impl Chosen {
@@ -165,6 +195,10 @@ impl Chosen {
                 if path.starts_with(&self.repository) {
                     self.outside_links.insert(path);
                 }
+                continue;
+            }
+            if self.ignored.contains(&path) || self.ignored.contains(&target) {
+                self.withheld.insert(path);
                 continue;
             }
             count += 1;

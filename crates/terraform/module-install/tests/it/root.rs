@@ -102,3 +102,21 @@ async fn a_server_takes_a_root_that_configures_a_provider() {
     let document = packed::pack(&root.manifest, &root.files).to_string().into_bytes();
     assert_eq!(check_packed(&document, &root.checksum()).as_ref(), Ok(&document));
 }
+
+#[tokio::test]
+async fn a_path_that_git_ignores_is_packaged_only_by_name() {
+    let top = directory(&[
+        ("main.tf", r#"locals { all = [fileset(path.module, "**"), file("ca.pem"), fileset("dist", "*")] }"#),
+        (".gitignore", "*.pem\ndist/\n*.tfvars\n"),
+        ("ca.pem", ""),
+        ("key.pem", ""),
+        ("prod.tfvars", ""),
+        ("dist/app.js", ""),
+    ]);
+    let init = std::process::Command::new("git").arg("init").current_dir(top.path()).output();
+    assert!(init.expect("git runs").status.success());
+    let packaged = bundle(top.path()).await.expect("a bundle").files.files;
+    let names = ["main/ca.pem", "main/dist/app.js", "main/key.pem"];
+    assert_eq!(names.map(|name| packaged.contains_key(name)), [true, true, false]);
+    assert_eq!(packaged["main/.formwork-left-out"].content, b"./key.pem");
+}

@@ -104,8 +104,9 @@ pub(in crate::module) fn check_copy(module: &Module, stored: &CallState) -> Resu
     let list = fs::read_to_string(module.files.join(&module.manifest.directory).join(LEFT_OUT_FILE));
     if let Some(path) = list.unwrap_or_default().lines().next() {
         return Err(Failure::rejected(format!(
-            "the root's package lacks `{}`, so its files would seem to be gone. A package takes 32 MiB, and no link out of \
-             the repository. Remove the large files or the link, or run the root without a server",
+            "the root's package lacks `{}`, so its files would seem to be gone. A package takes 32 MiB, no link out of \
+             the repository, and a path that git ignores only if the code names it. Remove that path, name an ignored one \
+             in `locals`, or run the root without a server",
             printable(path)
         )));
     }
