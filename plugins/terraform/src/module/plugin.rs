@@ -133,6 +133,12 @@ impl Runner {
             opinion.warnings.extend(planned.warnings.iter().cloned());
         }
         opinion.warnings.extend(other_file);
+        if request.native_id.is_none()
+            && let Some(name) = call.workspace()
+            && as_is::other_state::exists(&self.module(&resolved, &call)?, resolved.checkout.as_deref(), name)
+        {
+            opinion.warnings.push(as_is::other_state::WARNING.to_owned());
+        }
         Ok(opinion)
     }
 

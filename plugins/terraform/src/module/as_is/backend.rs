@@ -26,6 +26,21 @@ pub(super) fn removed(name: &str, text: &str) -> String {
     edited
 }
 
+/// Whether a configuration file in either syntax has a `backend` or `cloud` block.
+pub(super) fn is_declared(text: &str) -> bool {
+    let kinds = ["backend", "cloud"];
+    if let Ok(document) = serde_json::from_str::<Json>(text) {
+        let bodies = match &document["terraform"] {
+            Json::Array(bodies) => bodies.as_slice(),
+            body => std::slice::from_ref(body),
+        };
+        return bodies.iter().any(|body| kinds.into_iter().any(|kind| body.get(kind).is_some()));
+    }
+    let tokens = scan(text);
+    let settings = blocks(text, &tokens, 0, &["terraform"]);
+    settings.into_iter().any(|(_, body)| !blocks(text, &tokens, body + 1, &kinds).is_empty())
+}
+
 /// The blocks of some kinds in the body that starts at a token, as the indices of their keywords and opening braces.
 fn blocks(text: &str, tokens: &[Token], mut index: usize, kinds: &[&str]) -> Vec<(usize, usize)> {
     let word = |at: usize| text.get(tokens[at].span.clone()).unwrap_or_default();

@@ -11,6 +11,7 @@ mod kept_code;
 pub(super) mod layout;
 pub(super) mod moves;
 mod objects_only;
+pub(super) mod other_state;
 mod reading;
 mod variables;
 

@@ -336,3 +336,16 @@ fn a_bare_address_is_answered_with_its_call() {
     life.run(0, IMPORT);
     fails(life, "plan --replace terraform_data.path", "Did you mean `root/terraform_data.path`?");
 }
+
+#[test]
+fn a_root_with_a_backend_is_not_created_from_an_evaluated_forma() {
+    let Some(checkout) = Checkout::new(Program::OpenTofu, PAGE) else { return };
+    let life = &checkout.life;
+    life.run(0, IMPORT);
+    checkout.write("infra/prod/backend.tf", "terraform {\n  backend \"local\" {}\n}\n");
+    let evaluated = life.0.command("eval --output-consumer machine").output().expect("it runs");
+    checkout.write("evaluated.json", &String::from_utf8_lossy(&evaluated.stdout));
+    // Without the directory, the client cannot see the backend.
+    fs::remove_dir_all(life.0.directory().join("infra")).expect("removed");
+    fails(life, "apply evaluated.json --yes", "would create its objects again");
+}

@@ -3,7 +3,7 @@
 use super::command::{Apply, Command};
 use super::drift::{drift_error, rollback_drift_error, rotation_drift_error};
 use super::whole_numbers::WholeNumber;
-use super::{partly_applied, stack_labels};
+use super::{new_roots, partly_applied, stack_labels};
 use crate::forma::stacks::NamedStack;
 use crate::forma::{FormaPlanner, Origin};
 use async_trait::async_trait;
@@ -35,6 +35,7 @@ impl FrontEndChecks for CommandChecks<'_> {
         assessment.warn(self.warnings.iter().cloned());
         match &self.command {
             Command::Apply(_) => {
+                new_roots::check(context, assessment);
                 assessment.warn(self.planner.managed_elsewhere(context.clearance, context.plan).await?);
             }
             Command::Restore(survey) => survey.check_nothing_lost(context, assessment).await?,

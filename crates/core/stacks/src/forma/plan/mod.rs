@@ -22,6 +22,7 @@ pub(super) mod losses;
 pub(super) mod misspelt_stacks;
 mod moved_away;
 mod moves;
+mod new_roots;
 mod notes;
 mod partly_applied;
 mod patch;
