@@ -124,6 +124,7 @@ resource "terraform_data" "rest" {}
     let Some(life) = with_providers(Program::OpenTofu, &["local"], module, &forma) else { return };
     life.run(0, "apply --yes --only web/terraform_data.key");
     fails(&life, "rotate key --yes", "last applied with `--only`");
+    fails(&life, "apply --yes --on-failure restore", "a restore could make the changes");
 
     // The whole apply counts even if no object is left to change.
     life.run(0, "apply --yes --only web/terraform_data.rest");

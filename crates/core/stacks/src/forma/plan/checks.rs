@@ -36,6 +36,7 @@ impl FrontEndChecks for CommandChecks<'_> {
         match &self.command {
             Command::Apply(_) => {
                 new_roots::check(context, assessment);
+                partly_applied::check_restore(context, assessment);
                 assessment.warn(self.planner.managed_elsewhere(context.clearance, context.plan).await?);
             }
             Command::Restore(survey) => survey.check_nothing_lost(context, assessment).await?,

@@ -1,7 +1,8 @@
-//! `--only ADDRESS` stores a call's whole declaration. Policies and rotations must not apply the rest, which no plan showed.
+//! `--only ADDRESS` stores a call's whole declaration. Policies, rotations and restores must not apply the rest, which no plan showed.
 
 use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{GroupChanges, may_borrow_target};
+use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{Action, Path, Row};
 use formwork_deploy::assess::GuardContext;
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
@@ -22,6 +23,24 @@ pub(super) fn check(context: &GuardContext<'_>, assessment: &mut Assessment) {
                 );
                 assessment.refuse(RefusalKind::Invalid, ControlError::validation(message).about(step));
             }
+        }
+    }
+}
+
+/// Refuses an apply whose restore would run the whole stored declaration of a partly applied call.
+pub(super) fn check_restore(context: &GuardContext<'_>, assessment: &mut Assessment) {
+    if context.plan.restore != Some(RestoreRole::Apply) {
+        return;
+    }
+    for row in context.prepared.rows.iter().filter(|row| is_partly_applied(row)) {
+        let mut own = context.plan.steps.iter().filter(|step| step.row.existing() == Some(&row.id));
+        if let Some(step) = own.find(|step| step.action.has_effect()) {
+            let message = format!(
+                "`{}` was last applied with `--only`, so a restore could make the changes that were left out. Apply it \
+                 without `--on-failure restore`.",
+                step.label
+            );
+            assessment.refuse(RefusalKind::Rejected, ControlError::validation(message).about(step));
         }
     }
 }
