@@ -104,7 +104,6 @@ fn table(times: &Times) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::process::Command;
 
     #[test]
     fn the_running_module_is_that_of_the_last_test_line() {
@@ -128,7 +127,7 @@ mod tests {
     fn the_time_of_a_child_process_counts_for_its_module() {
         // The kernel ends the child after one second of processor time, however fast or busy the machine is.
         let script = "printf 'test busy::spins ... '; (ulimit -t 1; while :; do :; done); echo ok";
-        let mut command = Command::new("sh");
+        let mut command = std::process::Command::new("sh");
         command.args(["-c", script]);
         let times = Mutex::new(Times::new());
         runner::run_watched(vec![Job { name: "a it".to_owned(), command }], &|running| {

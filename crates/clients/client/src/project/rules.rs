@@ -136,7 +136,7 @@ mod tests {
             std::fs::write(root.path().join(name), RULE_MODULE).expect("written");
         }
         let found = in_folder(root.path()).expect("read");
-        assert_eq!(Vec::from_iter(found.rules.into_keys()), ["a.tags", "deep", "tags"]);
+        assert_eq!(found.rules.into_keys().collect::<Vec<_>>(), ["a.tags", "deep", "tags"]);
         assert_eq!(found.skipped, [Path::new("a/typo.plk")]);
     }
 }
