@@ -25,11 +25,16 @@ static CONTEXT: LazyLock<Mutex<Context>> = LazyLock::new(|| {
     #[cfg(feature = "terraform")]
     {
         context.check_package = Some(formwork_module_install::check_packed);
-        context.describe_root = Some(crate::commands::root::describe);
         context.install_edited = Some(crate::modules::install_edited);
     }
     Mutex::new(context)
 });
+
+/// Records the function that packages Terraform root modules.
+#[cfg(feature = "terraform")]
+pub(crate) fn describe_roots_with(describe: formwork_client::roots::DescribeRoot) {
+    CONTEXT.lock().unwrap_or_else(PoisonError::into_inner).describe_root = Some(describe);
+}
 
 /// Records the global flags. The limits are needed first for parsing, which evaluates a forma to find its flags.
 pub(crate) fn configure(profile: Option<String>, eval_limits: EvalLimits) {

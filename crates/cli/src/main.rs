@@ -57,6 +57,8 @@ fn main() -> ExitCode {
     let start_up = activity::enter(Phase::StartUp);
     let scan = |flag| args::scan_flag(std::env::args_os(), flag);
     context::configure(scan("profile"), args::scan_eval_limits(std::env::args_os()));
+    #[cfg(feature = "terraform")]
+    context::describe_roots_with(commands::root::describe);
     // Each property of a forma is also a flag, so the parser needs to evaluate the forma.
     let parameters = |file: &Path| {
         let _phase = activity::enter(Phase::Properties);

@@ -1,6 +1,6 @@
 //! The link between the library and the program that uses it: the program's choices, and the events that it receives.
 
-use crate::error::{Overrun, ProjectError, SessionError};
+use crate::error::{LoadError, Overrun, ProjectError, SessionError};
 use crate::locked_providers::versions_near;
 use crate::named_state::NamedState;
 use crate::project_file::Project;
@@ -16,6 +16,10 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 
 pub use formwork_control::RollbackDelete;
+
+/// Reads a variable file of a root module; `None` if Terraform reads it itself.
+type ReadRootValues =
+    fn(&Context, &Path) -> Result<Option<serde_json::Map<String, serde_json::Value>>, LoadError>;
 
 /// The result of a large asynchronous function. The box keeps its code in this crate, so it is compiled only once.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
@@ -62,6 +66,8 @@ pub struct Context {
     pub describe_root: Option<crate::roots::DescribeRoot>,
     /// The variables of the forma that is being evaluated, for its root modules.
     pub(crate) given: crate::roots::GivenVariables,
+    /// Reads their files. A forma's evaluator sets it, since a file in Pkl needs another such evaluator.
+    pub(crate) read_root_values: Option<ReadRootValues>,
     pub(crate) observer: Arc<dyn Observer>,
     /// The complete schemas that were downloaded, by plugin and requested version. One is often needed twice, and a
     /// provider's is large.
@@ -90,6 +96,7 @@ impl Context {
             install_edited: None,
             describe_root: None,
             given: crate::roots::GivenVariables::default(),
+            read_root_values: None,
             observer,
             downloaded: Arc::default(),
             job_logins: crate::job_logins::JobLogins::default(),

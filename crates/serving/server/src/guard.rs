@@ -19,6 +19,9 @@ use std::time::Duration;
 /// The query parameter of the routes that read in a project.
 const PROJECT_ID: &str = "project_id";
 
+/// The path, below `/api/v1`, of the only route that accepts basic authentication.
+pub(crate) const REMOTE_STATE_PATH: &str = "/outputs/terraform";
+
 /// Why a server with a retired instance key is not ready.
 pub(crate) const KEY_ROTATED: &str = "The instance key was rotated; restart the server with the new key";
 
@@ -44,7 +47,7 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
         return failure.into_response();
     }
     // Terraform's `http` backend cannot send a bearer token. No other route takes a login that a browser repeats by itself.
-    if request.uri().path().strip_prefix("/api/v1") == Some(crate::routes::remote_state::PATH) {
+    if request.uri().path().strip_prefix("/api/v1") == Some(REMOTE_STATE_PATH) {
         accept_basic(request.headers_mut());
     }
     // Only `dispatch` in this process can give a request its caller beforehand.

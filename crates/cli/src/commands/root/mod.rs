@@ -124,7 +124,7 @@ pub(crate) fn describe(request: &RootRequest<'_>) -> Result<RootDescription, Str
 
 fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandError> {
     let root = Root::read(request.project, &request.project.join(request.path))?;
-    let confinement = request.context.confinement.as_ref();
+    let confinement = request.confinement;
     let is_preview = confinement.is_some_and(|confinement| confinement.is_preview);
     let variables = if is_preview { Variables::new(&root)? } else { Variables::of_request(&root, request)? };
     let (bundle, left_out) = root.bundle_blocking(root.options(&variables, confinement.is_none())?)?;

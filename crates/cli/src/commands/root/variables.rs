@@ -50,7 +50,7 @@ impl Variables {
 
     /// All values that a command gives a root.
     pub(super) fn of_request(root: &Root, request: &RootRequest<'_>) -> Result<Self, CommandError> {
-        let confinement = request.context.confinement.as_ref();
+        let confinement = request.confinement;
         let mut this = Self::automatic(root, confinement)?;
         for file in &request.files {
             let text = this.read(&file.path, confinement)?;

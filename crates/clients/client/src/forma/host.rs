@@ -1,5 +1,6 @@
 //! The evaluator of one forma.
 
+use super::var_formats::values_for_root;
 use crate::context::Context;
 use crate::error::{EvalError, LoadError, UsageError};
 use crate::lookups::InformedSources;
@@ -53,7 +54,8 @@ impl FormaHost {
         property.extend([assignment("$cmd", command), assignment("$mode", mode)]);
         let project_dir = path.parent().and_then(nearest_project);
         let directory = project_dir.as_deref().or(path.parent()).unwrap_or(&path);
-        let context = &confined::rooted(context, directory);
+        let context =
+            &Context { read_root_values: Some(values_for_root), ..confined::rooted(context, directory) };
         let mut expander = context.sources.map(|new| new(context, directory, command));
         // A confined evaluation may run neither Helm nor kustomize, so only sources that need no program are expanded.
         if let Some(root) = context.confinement.as_ref().and_then(|confinement| confinement.root.clone()) {

@@ -23,4 +23,3 @@ pub use plan::{live_drift, plan, request};
 pub use properties::{Parameter, parameters};
 pub use unchecked::{Checked, check};
 pub use var_files::Variables;
-pub(crate) use var_formats::values_for_root;

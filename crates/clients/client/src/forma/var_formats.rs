@@ -99,7 +99,7 @@ pub(super) fn read(context: &Context, path: &Path, draft: Option<&SourceFile>) -
 }
 
 /// The values of a file as plain JSON; `None` for a `.tfvars` file, which Terraform reads itself.
-pub(crate) fn values_for_root(
+pub(super) fn values_for_root(
     context: &Context,
     path: &Path,
 ) -> Result<Option<Map<String, Value>>, LoadError> {

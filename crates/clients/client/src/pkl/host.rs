@@ -2,6 +2,7 @@
 
 use super::loose::WithFormae;
 use super::properties::{RecordingReader, RequestedProperties};
+use super::root_reader::RootReader;
 use super::trees::TreeCache;
 use super::{allowed, confined, limits, readers};
 use crate::context::{Context, Notice};
@@ -10,7 +11,6 @@ use crate::files::normal;
 use crate::lookups::LookupReader;
 use crate::project::definition::nearest_project;
 use crate::project::schemas;
-use crate::roots::RootReader;
 use crate::settings::effective::Effective;
 use crate::settings::user_settings::UserSettings;
 use crate::settings::{EvalOptions, ProjectOptions};

@@ -7,6 +7,7 @@ pub(crate) mod limits;
 mod loose;
 mod properties;
 mod readers;
+mod root_reader;
 mod trees;
 
 pub use crate::confinement::Confinement;

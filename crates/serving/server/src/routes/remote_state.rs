@@ -6,15 +6,13 @@ use crate::app::App;
 use crate::caller::Caller;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
+use crate::guard::REMOTE_STATE_PATH;
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::get;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use formwork_core_model::{Json, ProjectId};
-
-/// The route's path below `/api/v1`.
-pub(crate) const PATH: &str = "/outputs/terraform";
 
 const STACK: Parameter = Parameter { name: "stack", kind: "string", doc: "The stack's label. Required." };
 
@@ -23,7 +21,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let description =
         "A state of version 4 that has only outputs. Secret ones need the right to reveal them.";
     vec![
-        Endpoint::new(Method::GET, PATH, "getTerraformOutputs", summary, get(outputs))
+        Endpoint::new(Method::GET, REMOTE_STATE_PATH, "getTerraformOutputs", summary, get(outputs))
             .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT, STACK])

@@ -48,7 +48,7 @@ fn instances(name: &str, all: &[Address<'_>]) -> Result<Vec<usize>, ControlError
     let is_instance = |resource: &Address<'_>| {
         resource.label.match_indices(['[', '.']).any(|(end, sign)| {
             let label = &resource.label[..end];
-            is_named(name, &[Address { label, ..*resource }]) && (sign == "[" || is_module(label))
+            is_named(name, &[Address { label, ..*resource }]) && (sign == "[" || is_call_address(label))
         })
     };
     let found: Vec<usize> = (0..all.len()).filter(|at| is_instance(&all[*at])).collect();
@@ -63,7 +63,7 @@ fn instances(name: &str, all: &[Address<'_>]) -> Result<Vec<usize>, ControlError
     Ok(found)
 }
 
-fn is_module(label: &str) -> bool {
+fn is_call_address(label: &str) -> bool {
     ObjectAddress::parse(label).is_some_and(|address| address.resource.is_none())
 }
 
@@ -76,7 +76,7 @@ fn as_in_terraform(forma: &Forma, name: &str) -> Option<(usize, ObjectAddress)> 
             continue;
         }
         let bare = name.strip_prefix(&format!("{}/", call.stack)).unwrap_or(name);
-        let inner = if is_module(call.label.as_str()) {
+        let inner = if is_call_address(call.label.as_str()) {
             bare.strip_prefix(&format!("{}.", call.label))
         } else {
             Some(bare)
