@@ -129,6 +129,7 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
         }
     }
     left_out.extend(chosen.outside_links);
+    chosen.withheld.retain(|path| !chosen.files.iter().any(|file| file.starts_with(path)));
     let names: Vec<String> = left_out.union(&chosen.withheld).map(|path| relative(&root, path)).collect();
     if !names.is_empty() {
         let list = File { content: names.join("\n").into_bytes(), is_program: false };
@@ -169,7 +170,7 @@ struct Chosen {
     outside_links: BTreeSet<PathBuf>,
     /// The paths that git ignores, and whose names the code does not spell out.
     ignored: BTreeSet<PathBuf>,
-    /// The paths that were skipped for that reason.
+    /// The paths that were skipped for that reason, or as likely credentials in a directory without configuration.
     withheld: BTreeSet<PathBuf>,
 }
 
@@ -179,6 +180,8 @@ impl Chosen {
         let mut added = Vec::new();
         let mut bytes = self.bytes;
         let mut count = self.files.len();
+        let is_data =
+            !self.files.iter().any(|file| file.starts_with(top) && Configuration::is_file(name_of(file)));
         let mut open = vec![top.to_owned()];
         while let Some(path) = open.pop() {
             let (Ok(found), Ok(target)) = (fs::metadata(&path), path.canonicalize()) else { continue };
@@ -206,7 +209,13 @@ impl Chosen {
                 bytes = bytes.saturating_add(found.len());
                 added.push(path);
             } else if !(path.is_symlink() && path.starts_with(&target)) {
-                open.extend(entries(&path).filter(|entry| !is_only_by_name(entry)));
+                for entry in entries(&path) {
+                    if !is_only_by_name(&entry) {
+                        open.push(entry);
+                    } else if is_data {
+                        self.withheld.insert(entry);
+                    }
+                }
             }
             if bytes > MAX_BYTES || count > MAX_ENTRIES {
                 return false;

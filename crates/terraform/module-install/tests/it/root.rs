@@ -120,3 +120,15 @@ async fn a_path_that_git_ignores_is_packaged_only_by_name() {
     assert_eq!(names.map(|name| packaged.contains_key(name)), [true, true, false]);
     assert_eq!(packaged["main/.formwork-left-out"].content, b"./key.pem");
 }
+
+#[tokio::test]
+async fn a_listed_directory_that_lacks_likely_credentials_is_marked_incomplete() {
+    let top = directory(&[
+        ("main.tf", r#"locals { all = [fileset("site", "**"), "site/.env.example"] }"#),
+        ("site/.env", ""),
+        ("site/.env.example", ""),
+    ]);
+    let packaged = bundle(top.path()).await.expect("a bundle").files.files;
+    assert!(packaged.contains_key("main/site/.env.example"));
+    assert_eq!(packaged["main/.formwork-left-out"].content, b"./site/.env");
+}

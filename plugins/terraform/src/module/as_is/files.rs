@@ -105,7 +105,7 @@ pub(in crate::module) fn check_copy(module: &Module, stored: &CallState) -> Resu
     if let Some(path) = list.unwrap_or_default().lines().next() {
         return Err(Failure::rejected(format!(
             "the root's package lacks `{}`, so its files would seem to be gone. A package takes 32 MiB, no link out of \
-             the repository, and a path that git ignores only if the code names it. Remove that path, name an ignored one \
+             the repository, and credentials or ignored paths only if the code names them. Remove that path, name it \
              in `locals`, or run the root without a server",
             printable(path)
         )));
