@@ -105,10 +105,14 @@ function row(property, action, shownName = name(property.name)) {
   return { name: shownName, lines, forces: paths.length ? `forces replacement${inside}` : "", place };
 }
 
+/** Whether a property is a result that a data source has yet to give. @param {Property} property */
+function isResult(property) {
+  return property.before === undefined && same(property.after, { $unknown: [] });
+}
+
 /** All arguments of a data source, and then their differences from those of its last read. @param {Property[]} all */
 function argumentRows(all) {
   const wasRead = all.some((it) => it.before !== undefined);
-  const isResult = (/** @type {Property} */ it) => it.before === undefined && same(it.after, { $unknown: [] });
   const changed = wasRead ? all.filter((it) => !same(it.before, it.after) && !isResult(it)) : [];
   return [
     ...all.filter((it) => it.after !== undefined).map((it) => row(it, "read")),
