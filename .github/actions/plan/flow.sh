@@ -61,12 +61,10 @@ formwork_into() {
 
 # FILE ARGUMENT…. The same, for a command that takes the source and the job's further arguments.
 with_source() {
-  if ((${#arguments[@]} == 0)); then
-    formwork_into "$@" -- "$PLAN_FILE"
-  else
-    # A forma's properties are flags only if no `--` comes before its name.
-    formwork_into "$@" "${PLAN_FILE/#-/./-}" "${arguments[@]}"
-  fi
+  local file=$PLAN_FILE
+  # A forma's properties are flags only if the command names its file.
+  if ((${#arguments[@]})) && [[ -f $file/main.pkl ]]; then file=$file/main.pkl; fi
+  formwork_into "$@" ${arguments[@]+"${arguments[@]}"} -- "$file"
 }
 
 # ARGUMENT…. Runs a command that names no file, and so finds the project by its directory. The result is in $work/answer.
