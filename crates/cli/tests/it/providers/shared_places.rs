@@ -74,7 +74,7 @@ fn dev_changes_its_own_namespace_and_not_that_of_prod() {
     let body = r#"{ label = "map"; metadata { name = "other"; namespace = "narrow-prod" } }"#;
     place.refuses(config, &format!("new ConfigMap.ConfigMap {body}"), INSIDE);
     place.refuses("new tfkubernetes.Config {}", &format!("new map_v1.MapV1 {body}"), INSIDE);
-    let import = r#"new v1.V1 { label = "it"; importId = "narrow-prod"; metadata { name = "narrow-prod" } }"#;
+    let import = r#"new v1.V1 { label = "it"; formwork { importId = "narrow-prod" }; metadata { name = "narrow-prod" } }"#;
     place.refuses("new tfkubernetes.Config {}", import, "would change one of its objects");
     place.project.run("destroy dev.pkl --yes").unwrap();
 }
