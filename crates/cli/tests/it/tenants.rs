@@ -16,8 +16,8 @@ fn limited_callers_neither_affect_nor_see_production() {
         without_law: None,
         jobs: 1,
     };
-    // Number 0 uses the command line, 3 and 7 end with the stories, 8 has an approved review, and 50 once found a fault.
-    let seeds = [0, 3, 7, 8, 50];
+    // Number 0 uses the command line, 3 and 7 end with the stories, 12 has an approved review, and 50 once found a fault.
+    let seeds = [0, 3, 7, 12, 50];
     let reports = Mutex::new(Vec::new());
     let keep = |report: Report| {
         let passed = report.fault.is_none();
