@@ -1,4 +1,4 @@
-//! The same edits and failed upgrades of charts with Formwork and with Helm; see [`formwork_edits::versus_helm`].
+//! The same upgrades, removals and edits of charts with Formwork and with Helm; see [`formwork_edits::versus_helm`].
 
 use crate::{TaskError, cargo};
 use formwork_edits::versus_helm::{Clusters, Comparison, Failure, MINOR, Report};
@@ -12,19 +12,27 @@ struct Options<'a> {
     /// The number of failed upgrades of each chart.
     failures: usize,
     seed: u64,
+    helm_version: u8,
     bin: Option<&'a str>,
 }
 
 impl<'a> Options<'a> {
     fn parse(arguments: &[&'a str]) -> Option<Self> {
-        let mut options =
-            Self { charts: Vec::new(), edits: 20, failures: Failure::ALL.len(), seed: 1, bin: None };
+        let mut options = Self {
+            charts: Vec::new(),
+            edits: 20,
+            failures: Failure::ALL.len(),
+            seed: 1,
+            helm_version: 3,
+            bin: None,
+        };
         let mut words = arguments.iter().copied();
         while let Some(word) = words.next() {
             match word {
                 "--edits" => options.edits = words.next()?.parse().ok()?,
                 "--failures" => options.failures = words.next()?.parse().ok()?,
                 "--seed" => options.seed = words.next()?.parse().ok()?,
+                "--helm" => options.helm_version = words.next()?.parse().ok()?,
                 "--bin" => options.bin = Some(words.next()?),
                 _ if word.starts_with('-') => return None,
                 _ => options.charts.push(word),
@@ -37,7 +45,7 @@ impl<'a> Options<'a> {
 /// Compares the tools on each chart, also after a fault. Without `--bin` it builds the binary.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let options = Options::parse(arguments).ok_or(TaskError::Usage)?;
-    let Options { edits, failures, seed, .. } = options;
+    let Options { edits, failures, seed, helm_version, .. } = options;
     let formwork = cargo::formwork(options.bin, cargo::FAST)?;
     // Each tool has a cluster of its own, which all charts share.
     let helms = Cluster::start(MINOR)?;
@@ -51,13 +59,21 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         let first = Path::new(chart).file_name().unwrap_or_default().len();
         let kinds: Vec<Failure> = Failure::ALL.into_iter().cycle().skip(first).take(failures).collect();
         let clusters = Clusters::Own { helm: &helms, formwork: &formworks };
-        let comparison =
-            Comparison { formwork: &formwork, clusters, seed, edits, failures: &kinds, log: &log };
+        let comparison = Comparison {
+            formwork: &formwork,
+            clusters,
+            helm_version,
+            seed,
+            edits,
+            failures: &kinds,
+            log: &log,
+        };
         let report = comparison.run(Path::new(chart));
         println!("{report}\n");
         if !report.faults.is_empty() {
             reproductions.push(format!(
-                "cargo xtask sweep versus-helm {chart} --seed {seed} --edits {edits} --failures {failures}"
+                "cargo xtask sweep versus-helm {chart} --helm {helm_version} --seed {seed} \
+                 --edits {edits} --failures {failures}"
             ));
         }
         total.add(report);

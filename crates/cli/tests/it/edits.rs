@@ -79,7 +79,8 @@ fn a_charts_edits_and_failed_upgrades_end_as_with_helm() {
     let (Some(cluster), Some(_)) = (Cluster::shared(34), or_skip(Part::Helm(3).locate())) else { return };
     let comparison = versus_helm::Comparison {
         formwork: Path::new(env!("CARGO_BIN_EXE_formwork")),
-        clusters: Clusters::Shared(cluster),
+        clusters: Clusters::Shared { cluster, helm: "versus-helm", formwork: "versus-formwork" },
+        helm_version: 3,
         seed: 1,
         edits: 5,
         failures: &[Failure::PostUpgradeHook],
@@ -87,6 +88,28 @@ fn a_charts_edits_and_failed_upgrades_end_as_with_helm() {
     };
     let report = comparison.run(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../testing/edits/chart"));
     assert!(report.faults.is_empty() && report.leftovers.is_empty(), "{report}");
-    assert!(report.edits == 5 && report.changed == 4 && report.restores == 1, "{report}");
+    assert!(report.edits == 5 && report.changed == 5 && report.restores == 1, "{report}");
     assert!(matches!(&report.refusals[..], [refusal] if refusal.contains("`data.tls.crt`")), "{report}");
+}
+
+#[test]
+fn a_charts_next_version_and_its_removal_end_as_with_helm() {
+    let (Some(cluster), Some(_)) = (Cluster::shared(34), or_skip(Part::Helm(4).locate())) else { return };
+    let comparison = versus_helm::Comparison {
+        formwork: Path::new(env!("CARGO_BIN_EXE_formwork")),
+        clusters: Clusters::Shared { cluster, helm: "versions-helm", formwork: "versions-formwork" },
+        helm_version: 4,
+        seed: 1,
+        edits: 0,
+        failures: &[],
+        log: &|line| println!("{line}"),
+    };
+    let report =
+        comparison.run(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../testing/edits/chart-versions"));
+    assert!(
+        report.faults.is_empty() && report.refusals.is_empty() && report.deliberate.is_empty(),
+        "{report}"
+    );
+    assert!(report.upgrades == 1 && report.uninstalls == 1 && report.hooks == 2, "{report}");
+    assert!(report.kept_values == 1 && report.kept_claims == 1, "{report}");
 }

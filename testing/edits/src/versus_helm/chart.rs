@@ -1,5 +1,6 @@
 //! A copy of a chart, and Helm's commands on it.
 
+use super::hooks::is_hook;
 use super::side::{Side, normalised};
 use super::values::{Editor, Values};
 use super::{Failure, MINOR};
@@ -24,6 +25,14 @@ exec awk '
   { document = document $0 "\n" }
   END { if (!dropped) printf "%s", document }'
 "#;
+/// Helm 4 runs a post-renderer only as a plugin.
+const PLUGIN: &str = "apiVersion: v1
+type: postrenderer/v1
+name: post-renderer
+version: 1.0.0
+runtime: subprocess
+runtimeConfig: {platformCommand: [{command: ./post-renderer}]}
+";
 /// Parts of the names of functions that generate values. They only steer the choice of edits.
 const GENERATORS: [&str; 6] =
     ["randAlpha", "genCA", "genSelfSigned", "genSigned", "htpasswd", "passwords.manage"];
@@ -43,6 +52,8 @@ pub(super) struct Outcome {
 
 pub(super) struct Chart {
     directory: PathBuf,
+    /// Helm's major version.
+    helm_version: u8,
     /// Helm's home, which also has the values.
     home: tempfile::TempDir,
     /// A `PATH` with the rig's `helm` and `kubectl`.
@@ -50,11 +61,11 @@ pub(super) struct Chart {
 }
 
 impl Chart {
-    pub(super) fn copy(from: &Path, to: PathBuf) -> Result<Self, Error> {
+    pub(super) fn copy(from: &Path, to: PathBuf, helm_version: u8) -> Result<Self, Error> {
         output_of(Command::new("cp").arg("-RL").arg(from).arg(&to))?;
         let path = format!(
             "{}/bin:{}/bin:/usr/bin:/bin",
-            Part::Helm(3).locate()?.display(),
+            Part::Helm(helm_version).locate()?.display(),
             Part::Kubernetes(MINOR).locate()?.display()
         );
         let home = tempfile::tempdir()?;
@@ -64,7 +75,19 @@ impl Chart {
         fs::write(&written, POST_RENDERER)?;
         output_of(Command::new("cp").arg(written).arg(&program))?;
         fs::set_permissions(program, fs::Permissions::from_mode(0o755))?;
-        Ok(Self { directory: to, home, path })
+        if helm_version > 3 {
+            let plugin = home.path().join("plugins/post-renderer");
+            fs::create_dir_all(&plugin)?;
+            fs::write(plugin.join("plugin.yaml"), PLUGIN)?;
+        }
+        Ok(Self { directory: to, helm_version, home, path })
+    }
+
+    /// Makes it a copy of another version.
+    pub(super) fn replace(&self, from: &Path) -> Result<(), Error> {
+        fs::remove_dir_all(&self.directory)?;
+        output_of(Command::new("cp").arg("-RL").arg(from).arg(&self.directory))?;
+        Ok(())
     }
 
     /// Its name and version.
@@ -113,7 +136,7 @@ impl Chart {
         let mut left_out = BTreeSet::new();
         for (key, object) in &objects {
             if LEFT_OUT.contains(&key.kind.as_str()) {
-                if object["metadata"]["annotations"]["helm.sh/hook"].is_string() {
+                if is_hook(object) {
                     return Err(format!("{key} is a hook, which a post-renderer cannot leave out").into());
                 }
                 left_out.insert(key.kind.clone());
@@ -126,10 +149,18 @@ impl Chart {
     /// Installs or upgrades the release, with further flags that are separated by spaces.
     pub(super) fn upgrade(&self, side: &Side<'_>, values: &Values, flags: &str) -> Result<Outcome, Error> {
         let mut helm = self.helm("upgrade", values, side.namespace)?;
-        helm.args(["--install", "--history-max=0", "--hide-notes", "--post-renderer=./post-renderer"]);
+        helm.args(["--install", "--history-max=0", "--hide-notes", "--create-namespace"]);
+        helm.args([
+            "--post-renderer",
+            if self.helm_version > 3 { "post-renderer" } else { "./post-renderer" },
+        ]);
         // An upgrade without any values would otherwise reuse the previous ones.
         helm.arg("--reset-values");
         run(helm.args(flags.split(' ')), side)
+    }
+
+    pub(super) fn uninstall(&self, side: &Side<'_>) -> Result<Outcome, Error> {
+        run(self.command("helm").args(["uninstall", RELEASE, "--wait", "--namespace", side.namespace]), side)
     }
 
     pub(super) fn roll_back(&self, side: &Side<'_>, revision: &str) -> Result<Outcome, Error> {
@@ -179,9 +210,30 @@ impl Chart {
         close_environment(&mut command, self.home.path()).env("PATH", &self.path);
         // Helm and kubectl otherwise spend much of their short lives collecting garbage.
         command.env("GOGC", "400");
+        command.env("HELM_PLUGINS", self.home.path().join("plugins"));
         command.current_dir(self.home.path()).stdin(Stdio::null());
         command
     }
+}
+
+/// The directory itself if it is a chart, and else the charts in it, ordered by the numbers in their names.
+pub(super) fn versions(directory: &Path) -> Result<Vec<PathBuf>, Error> {
+    if directory.join("Chart.yaml").exists() {
+        return Ok(vec![directory.to_owned()]);
+    }
+    let mut versions = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let path = entry?.path();
+        if path.join("Chart.yaml").exists() {
+            versions.push(path);
+        }
+    }
+    versions.sort_by_key(|path| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let numbers = name.split(|letter: char| !letter.is_ascii_digit());
+        numbers.filter_map(|number| number.parse().ok()).collect::<Vec<u64>>()
+    });
+    Ok(versions)
 }
 
 fn run(helm: &mut Command, side: &Side<'_>) -> Result<Outcome, Error> {

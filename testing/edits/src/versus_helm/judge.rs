@@ -1,5 +1,6 @@
 //! Compares the objects of the two tools. A field is generated if it differs between renderings of the same values.
 
+use super::generated::Kept;
 use super::words::{Words, words};
 use crate::kubernetes::objects::{Key, Objects};
 use serde_json::Value;
@@ -31,6 +32,15 @@ impl fmt::Display for Difference {
     }
 }
 
+/// Whether a step may give a generated field a new value.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Renewal {
+    /// An edit of other values renews none, although Helm may.
+    Never,
+    /// A new version of the chart, or `regenerate`, may renew those that Helm renews.
+    AsWithHelm,
+}
+
 /// The evidence on one step.
 pub(super) struct Step<'a> {
     pub(super) before: &'a Live,
@@ -39,6 +49,7 @@ pub(super) struct Step<'a> {
     pub(super) samples: &'a [Objects],
     /// The string that the step set or removed, of which a chart may store a hash.
     pub(super) edited: Option<&'a str>,
+    pub(super) renewal: Renewal,
 }
 
 impl Step<'_> {
@@ -46,7 +57,7 @@ impl Step<'_> {
         let changes_configuration = (self.before.formwork.keys().chain(self.after.formwork.keys()))
             .filter(|key| key.kind == "ConfigMap" || key.kind == "Secret")
             .any(|key| object(&self.before.formwork, key) != object(&self.after.formwork, key));
-        let cause = Cause { edited: self.edited, changes_configuration };
+        let cause = Cause { edited: self.edited, renewal: self.renewal, changes_configuration };
         let mut found = Vec::new();
         for key in self.after.helm.keys().chain(self.after.formwork.keys()).collect::<BTreeSet<_>>() {
             let field = Field {
@@ -59,6 +70,10 @@ impl Step<'_> {
             };
             field.compare(cause, &mut found);
         }
+        for place in Kept::between(self.before, self.after).only_helm {
+            let detail = "only Helm has kept a generated value".to_owned();
+            found.push(Difference { place, detail, has_history: true });
+        }
         found
     }
 }
@@ -66,7 +81,8 @@ impl Step<'_> {
 /// The differences between two sets of objects, without regard to earlier steps.
 pub(super) fn differences(helm: &Objects, formwork: &Objects, samples: &[Objects]) -> Vec<Difference> {
     let after = Live { helm: helm.clone(), formwork: formwork.clone() };
-    Step { before: &Live::default(), after: &after, samples, edited: None }.differences()
+    Step { before: &Live::default(), after: &after, samples, edited: None, renewal: Renewal::Never }
+        .differences()
 }
 
 /// Whether any string in a value has a word.
@@ -87,6 +103,7 @@ fn object<'a>(objects: &'a Objects, key: &Key) -> &'a Value {
 #[derive(Clone, Copy)]
 struct Cause<'a> {
     edited: Option<&'a str>,
+    renewal: Renewal,
     /// Whether one of Formwork's ConfigMaps or Secrets changed.
     changes_configuration: bool,
 }
@@ -203,6 +220,9 @@ impl<'a> Field<'a> {
         if cause.changes_configuration && self.place.contains("/template/metadata/annotations/") {
             return (has_stayed && helm != helm_before).then(|| "the pods do not restart".to_owned());
         }
+        if cause.renewal == Renewal::AsWithHelm && helm != helm_before {
+            return None;
+        }
         (!has_stayed).then(|| "the generated value did not stay".to_owned())
     }
 }
@@ -245,6 +265,7 @@ mod tests {
             after: &live(objects(after)),
             samples: &objects(samples),
             edited: Some("mark1x"),
+            renewal: Renewal::Never,
         };
         step.differences().is_empty()
     }

@@ -1,9 +1,13 @@
-//! The same random edits of a chart's values, and the same failing upgrades, with Formwork and with Helm.
+//! The same upgrades, removal, random edits and failing upgrades of a chart, with Formwork and with Helm.
 //!
-//! Helm's cluster is the judge. `values`, `words` and `judge` are pure. `testing/README.md` describes the method.
+//! Helm's cluster is the judge. `values`, `words`, `generated`, `remedy` and `judge` are pure. `testing/README.md`
+//! describes the method.
 
 mod chart;
+mod generated;
+mod hooks;
 mod judge;
+mod remedy;
 mod report;
 mod side;
 mod trial;
@@ -30,7 +34,14 @@ pub enum Clusters<'a> {
         formwork: &'a Cluster,
     },
     /// Two namespaces of a cluster that other tests use too. The chart must stay in its namespace, and not name it.
-    Shared(&'a Cluster),
+    Shared {
+        /// The cluster.
+        cluster: &'a Cluster,
+        /// Helm's namespace.
+        helm: &'static str,
+        /// Formwork's namespace.
+        formwork: &'static str,
+    },
 }
 
 /// The cause of a failed upgrade.
@@ -69,6 +80,8 @@ pub struct Comparison<'a> {
     pub formwork: &'a Path,
     /// The clusters, which are left as they were found.
     pub clusters: Clusters<'a>,
+    /// The major version of the Helm that judges, and with which Formwork renders.
+    pub helm_version: u8,
     /// The seed of the edits.
     pub seed: u64,
     /// The number of edits that Helm must accept.
@@ -80,7 +93,8 @@ pub struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    /// Compares the tools on the chart in a directory. The file `DIRECTORY.yaml`, if there is one, has the first values.
+    /// Compares the tools on the chart in a directory, or on its versions in `DIRECTORY/VERSION`.
+    /// The file `DIRECTORY.yaml`, if there is one, has the first values.
     pub fn run(&self, directory: &Path) -> Report {
         let mut report = Report { chart: directory.display().to_string(), ..Report::default() };
         if let Err(error) = Trial::run(*self, directory, &mut report) {

@@ -5,8 +5,20 @@ use std::fmt;
 /// The figures and findings of one chart, or the sum of several.
 #[derive(Debug, Default)]
 pub struct Report {
-    /// The chart's name and version.
+    /// The chart's name and first version.
     pub chart: String,
+    /// The number of upgrades to another version that both tools made.
+    pub upgrades: usize,
+    /// The number of uninstalls that both tools made.
+    pub uninstalls: usize,
+    /// The number of hooks that both ran for the first installation, those upgrades and the uninstall.
+    pub hooks: usize,
+    /// The number of fields in which both kept a generated value through such an upgrade.
+    pub kept_values: usize,
+    /// The number of claims that Formwork's uninstall left.
+    pub kept_claims: usize,
+    /// The documented differences from Helm that those steps showed.
+    pub deliberate: Vec<String>,
     /// The number of edits that Helm accepted.
     pub edits: usize,
     /// The number of those that changed an object in Formwork's cluster.
@@ -15,10 +27,8 @@ pub struct Report {
     pub rejected: usize,
     /// The number of failed upgrades after which the clusters were equal.
     pub restores: usize,
-    /// The edits that Formwork refused, each with its reason.
+    /// The steps that Helm made and Formwork first refused, each with its reason.
     pub refusals: Vec<String>,
-    /// The number of those refusals that speak of a generated value.
-    pub generated_refusals: usize,
     /// The edits after which Helm's objects differed from those of its own fresh install, and Formwork's did not.
     pub leftovers: Vec<String>,
     /// Every other difference, with the values and the output.
@@ -28,12 +38,17 @@ pub struct Report {
 impl Report {
     /// Adds another chart's report.
     pub fn add(&mut self, other: Self) {
+        self.upgrades += other.upgrades;
+        self.uninstalls += other.uninstalls;
+        self.hooks += other.hooks;
+        self.kept_values += other.kept_values;
+        self.kept_claims += other.kept_claims;
+        self.deliberate.extend(other.deliberate);
         self.edits += other.edits;
         self.changed += other.changed;
         self.rejected += other.rejected;
         self.restores += other.restores;
         self.refusals.extend(other.refusals);
-        self.generated_refusals += other.generated_refusals;
         self.leftovers.extend(other.leftovers);
         self.faults.extend(other.faults);
     }
@@ -41,11 +56,14 @@ impl Report {
     /// The figures, on one line.
     pub fn summary(&self) -> String {
         let Self { chart, edits, changed, rejected, restores, .. } = self;
+        let Self { upgrades, uninstalls, hooks, kept_values, kept_claims, .. } = self;
         format!(
-            "{chart}: {edits} edits, {changed} changed an object, {} refusals ({} for generated values), \
-             {} leftovers of Helm, {restores} equal restores, {} faults; Helm rejected {rejected} more edits",
+            "{chart}: {upgrades} upgrades, {uninstalls} uninstalls, {hooks} hooks, {kept_values} generated values and \
+             {kept_claims} claims kept; {edits} edits ({changed} changed an object, Helm rejected {rejected} more), \
+             {restores} equal restores; {} refusals where Helm succeeds, {} deliberate differences, \
+             {} leftovers of Helm, {} faults",
             self.refusals.len(),
-            self.generated_refusals,
+            self.deliberate.len(),
             self.leftovers.len(),
             self.faults.len()
         )
@@ -54,9 +72,12 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (heading, findings) in
-            [("Refusal", &self.refusals), ("Leftover of Helm", &self.leftovers), ("FAULT", &self.faults)]
-        {
+        for (heading, findings) in [
+            ("Deliberate", &self.deliberate),
+            ("Refusal", &self.refusals),
+            ("Leftover of Helm", &self.leftovers),
+            ("FAULT", &self.faults),
+        ] {
             for finding in findings {
                 writeln!(formatter, "{heading}: {finding}\n")?;
             }

@@ -6,7 +6,7 @@ use crate::kubernetes::objects::{self, Key, Objects, remove};
 use base64::Engine as _;
 use formwork_rig::Cluster;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The kinds that are listed in a shared cluster, whose other kinds come and go.
 const SHARED_KINDS: &str =
@@ -16,6 +16,9 @@ const UNLISTED_KINDS: [&str; 6] =
     ["events", "replicasets", "controllerrevisions", "ipaddresses", "flowschemas", "prioritylevel"];
 /// Leaves out the largest objects that no chart has: the cluster's own roles, and Helm's records.
 const SELECTOR: &str = "--selector=kubernetes.io/bootstrapping!=rbac-defaults,owner!=helm";
+
+/// The uid of each claim, by its name.
+pub(super) type Claims = BTreeMap<String, String>;
 
 pub(super) struct Side<'a> {
     pub(super) cluster: &'a Cluster,
@@ -70,7 +73,34 @@ impl<'a> Side<'a> {
 
     /// The objects that were installed, in the form in which they are compared.
     pub(super) fn objects(&self) -> Result<Objects, Error> {
-        Ok(normalised(self.list()?.into_values(), self.namespace))
+        let mut objects = self.list()?;
+        // Only Helm labels the namespace that it creates, and leaves it behind when it is empty.
+        objects.retain(|key, _| key.kind != "Namespace" || key.name != self.namespace);
+        objects.retain(|key, _| key.name != self.neighbour());
+        Ok(normalised(objects.into_values(), self.namespace))
+    }
+
+    /// The name of a ConfigMap in `default`, which keeps Formwork's stack from being empty without the chart.
+    pub(super) fn neighbour(&self) -> String {
+        format!("{}-neighbour", self.namespace)
+    }
+
+    /// Whether an object is in this part of the cluster.
+    pub(super) fn contains(&self, object: &Value) -> bool {
+        !self.is_shared || object["metadata"]["namespace"] == self.namespace
+    }
+
+    /// The claims that are not being deleted, including those that StatefulSets have created.
+    pub(super) fn claims(&self) -> Result<Claims, Error> {
+        let is_ending = |object: &Value| object["metadata"]["deletionTimestamp"].is_string();
+        let list = self.cluster.get(self.namespace, "persistentvolumeclaims")?;
+        let mut claims = objects::keyed(list["items"].as_array().cloned().unwrap_or_default());
+        claims.retain(|_, claim| !is_ending(claim));
+        let namespace = format!("namespace/{}", self.namespace);
+        if !claims.is_empty() && is_ending(&self.cluster.get(self.namespace, &namespace)?) {
+            claims.clear();
+        }
+        Ok(claims.into_iter().map(|(key, claim)| (key.name, claim["metadata"]["uid"].to_string())).collect())
     }
 
     fn list(&self) -> Result<Objects, Error> {
@@ -106,8 +136,9 @@ impl<'a> Side<'a> {
         }
         self.cluster.kubectl(&[
             "delete",
-            "namespace",
-            self.namespace,
+            &format!("namespace/{}", self.namespace),
+            &format!("configmap/{}", self.neighbour()),
+            "--namespace=default",
             "--ignore-not-found",
             "--wait=false",
         ])?;

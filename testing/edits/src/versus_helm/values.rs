@@ -46,8 +46,6 @@ fn pkl(value: &Value) -> String {
 /// One change of the values.
 pub(super) struct Edit {
     pub(super) description: String,
-    /// The last key of the edited path.
-    pub(super) key: String,
     /// The value that is set, or no longer set.
     pub(super) value: Value,
     /// The text that only this edit can have put into the values; `None` if it undoes another.
@@ -83,7 +81,7 @@ impl Editor {
             && let Some((path, value)) = self.dice.take(&mut values.settings)
         {
             let description = format!("undo {} = {:.80}", path.join("."), value.to_string());
-            return Some(Edit { description, key: path.last()?.clone(), value, mark: None, values });
+            return Some(Edit { description, value, mark: None, values });
         }
         if self.near_generated.is_empty() && self.others.is_empty() {
             self.refill();
@@ -101,7 +99,7 @@ impl Editor {
         let description = format!("set {} = {:.80}", path.join("."), value.to_string());
         values.settings.retain(|(earlier, _)| *earlier != path);
         values.settings.push((path, value.clone()));
-        Some(Edit { description, key, value, mark: Some(mark), values })
+        Some(Edit { description, value, mark: Some(mark), values })
     }
 
     fn refill(&mut self) {

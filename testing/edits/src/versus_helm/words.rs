@@ -19,8 +19,7 @@ pub(super) fn mark(number: usize) -> String {
 /// The words of a text. Each [`mark`] inside a word counts as a word too, also in base64 or in a certificate.
 pub(super) fn words(text: &str) -> Words {
     let mut counts = Words::new();
-    let text = join_pem_lines(text);
-    for word in text.split(|letter: char| letter.is_whitespace() || SEPARATORS.contains(letter)) {
+    for word in &tokens(text) {
         let decoded = STANDARD_NO_PAD.decode(word).unwrap_or_default();
         let decoded = String::from_utf8_lossy(&decoded);
         // The short pieces between the slashes of base64 or of a hash could be equal by chance.
@@ -33,6 +32,13 @@ pub(super) fn words(text: &str) -> Words {
         }
     }
     counts
+}
+
+/// The pieces of a text between its separators, in their order.
+pub(super) fn tokens(text: &str) -> Vec<String> {
+    let text = join_pem_lines(text);
+    let pieces = text.split(|letter: char| letter.is_whitespace() || SEPARATORS.contains(letter));
+    pieces.filter(|piece| !piece.is_empty()).map(str::to_owned).collect()
 }
 
 fn marks(text: &str) -> impl Iterator<Item = &str> {

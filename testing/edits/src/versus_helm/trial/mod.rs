@@ -1,7 +1,10 @@
 //! One chart's edits and failed upgrades, with both tools.
 
-use super::chart::{Chart, Outcome, RELEASE, Rendering};
-use super::judge::{self, Difference, Live, Step};
+mod lifecycle;
+
+use super::chart::{Chart, Outcome, RELEASE, Rendering, versions};
+use super::judge::{self, Difference, Live, Renewal, Step};
+use super::remedy::Remedies;
 use super::side::Side;
 use super::values::{Edit, Editor, Values};
 use super::{Clusters, Comparison, Failure, MINOR, Report};
@@ -20,8 +23,8 @@ const MOST_SAMPLES: usize = 16;
 const MOST_DRAWS: usize = 8;
 /// The most edits that are tried as part of one failing upgrade, before it is made without one.
 const MOST_FAILING_EDITS: usize = 2;
-/// A second plan follows each edit whose number is a multiple of this.
-const PLAN_EVERY: usize = 4;
+/// The most instructions that are followed in one step.
+const MOST_REMEDIES: usize = 4;
 /// The time that Helm gives to each hook, and to the objects to become ready.
 const TIMEOUT: &str = "--timeout=120s";
 
@@ -50,6 +53,7 @@ pub(super) struct Trial<'a> {
     /// The number of Helm's revision with those values.
     revision: String,
     live: Live,
+    remedies: Remedies,
     /// Whether the tools wait for objects to become ready. A random edit can keep a pod from being created.
     waits: bool,
     /// The places that differ after an installation, which are reported only once.
@@ -66,14 +70,16 @@ impl Trial<'_> {
         let project =
             Project::new(Program { path: comparison.formwork, plugins: plugins.path(), without_law: None })?;
         project.init(&["k8s"])?;
-        let chart = Chart::copy(directory, project.file("chart"))?;
+        let versions = versions(directory)?;
+        let (first, later) = versions.split_first().ok_or("the directory has no chart")?;
+        let chart = Chart::copy(first, project.file("chart"), comparison.helm_version)?;
         report.chart = chart.title()?;
         let file = directory.with_extension("yaml");
         let values = Values::new(if file.exists() { chart.read_yaml(&file)? } else { Value::Null });
         let (helm, formwork) = match comparison.clusters {
             Clusters::Own { helm, formwork } => (Side::own(helm)?, Side::own(formwork)?),
-            Clusters::Shared(cluster) => {
-                (Side::shared(cluster, "versus-helm")?, Side::shared(cluster, "versus-formwork")?)
+            Clusters::Shared { cluster, helm, formwork } => {
+                (Side::shared(cluster, helm)?, Side::shared(cluster, formwork)?)
             }
         };
         let rendering = chart.render(&values, helm.namespace)?;
@@ -87,10 +93,14 @@ impl Trial<'_> {
             release: Release::new(values, rendering),
             revision: String::new(),
             live: Live::default(),
+            remedies: Remedies::default(),
             waits: false,
             known: BTreeSet::new(),
         };
-        let played = trial.fail_upgrades().and_then(|()| trial.make_edits());
+        let played = trial
+            .play_lifecycle(later)
+            .and_then(|()| trial.fail_upgrades())
+            .and_then(|()| trial.make_edits());
         played.and(trial.clear())
     }
 
@@ -147,38 +157,48 @@ impl Trial<'_> {
         self.report.edits += 1;
         let number = self.report.edits;
         let title = format!("edit {number}, {}", edit.description);
-        let applied = self.run_formwork(&release, "apply --yes")?;
+        let remedies = self.remedies.clone();
+        let applied = self.apply_as_told(&title, &release)?;
+        let renewal = if self.remedies == remedies { Renewal::Never } else { Renewal::AsWithHelm };
         let context =
             format!("The values before: {}\n{}", self.release.values.to_json(), transcript(&applied));
         if applied.exit_code != Some(0) {
-            let error = error_of(&applied);
-            if self.formwork.objects()? == self.live.formwork
-                && names_field(&error, edit, &release.samples[0])
-            {
-                self.log(&format!("{title}: refused"));
-                self.report.generated_refusals += usize::from(error.contains("generate"));
-                self.report.refusals.push(format!("{title}\n{error}"));
-                return self.take_back();
-            }
-            self.fault(
-                &title,
-                &format!("Formwork fails, and not with a refusal that names a field.\n{context}"),
-            );
+            self.fault(&title, &format!("Formwork fails, and gives no instruction that works.\n{context}"));
             return self.install();
         }
         self.release = release;
         self.revision = revision_of(&upgraded)?;
         let before = self.live.formwork.clone();
-        let differences = self.compare(edit.value.as_str())?;
+        let differences = self.compare(edit.value.as_str(), renewal)?;
         self.report.changed += usize::from(before != self.live.formwork);
         if !differences.is_empty() {
             return self.explain(&title, &differences, &context);
         }
         self.log(&format!("{title}: equal"));
-        if number.is_multiple_of(PLAN_EVERY) {
-            self.expect_empty_plan(&title)?;
+        self.expect_empty_plan(&title)
+    }
+
+    /// Applies a step that Helm has made, and follows the instructions of refusals. A refusal changes no object.
+    fn apply_as_told(&mut self, title: &str, release: &Release) -> Result<Ran, Error> {
+        let mut applied = self.run_formwork(release, "apply --yes")?;
+        let mut errors = Vec::new();
+        while applied.exit_code != Some(0)
+            && errors.len() < MOST_REMEDIES
+            && self.formwork.objects()? == self.live.formwork
+        {
+            let error = error_of(&applied);
+            let has_instruction = self.remedies.follow(&error);
+            errors.push(error);
+            if !has_instruction {
+                break;
+            }
+            applied = self.run_formwork(release, "apply --yes")?;
         }
-        Ok(())
+        if !errors.is_empty() {
+            self.log(&format!("{title}: refused"));
+            self.report.refusals.push(format!("{title}\n{}", errors.join("\n")));
+        }
+        Ok(applied)
     }
 
     /// Reports differences, and starts over with the same values. That also shows whether Helm's own upgrade was wrong.
@@ -198,10 +218,12 @@ impl Trial<'_> {
         installed
     }
 
-    /// Undoes an edit that only Helm has begun or made.
+    /// Undoes an edit that Helm has begun and then rejected.
     fn take_back(&mut self) -> Result<(), Error> {
         // A rollback can fail, and it leaves the objects of the upgrade's hooks.
-        if self.chart.roll_back(&self.helm, &self.revision)?.succeeded && self.compare(None)?.is_empty() {
+        if self.chart.roll_back(&self.helm, &self.revision)?.succeeded
+            && self.compare(None, Renewal::Never)?.is_empty()
+        {
             return Ok(());
         }
         self.install()
@@ -262,7 +284,7 @@ impl Trial<'_> {
         }
         let applied = applied.ok_or_else(|| format!("{title}: Helm does not roll back: {output}"))?;
         let before = self.live.formwork.clone();
-        let mut differences = self.compare(None)?;
+        let mut differences = self.compare(None, Renewal::Never)?;
         // Helm's rollback leaves a workload the service account that the upgrade gave it.
         let is_leftover = |difference: &Difference| {
             difference.place.contains("serviceAccount")
@@ -305,10 +327,8 @@ impl Trial<'_> {
         self.clear()?;
         self.project.reset()?;
         self.known.clear();
-        for side in [&self.helm, &self.formwork] {
-            side.cluster.kubectl(&["create", "namespace", side.namespace])?;
-        }
-        let flags = format!("{TIMEOUT} --wait={}", self.waits);
+        self.remedies = Remedies::default();
+        let flags = if self.waits { format!("{TIMEOUT} --wait") } else { TIMEOUT.to_owned() };
         let installed = self.chart.upgrade(&self.helm, &self.release.values, &flags)?;
         self.revision = revision_of(&installed)?;
         let applied = self.run_formwork(&self.release, "apply --yes")?;
@@ -320,7 +340,7 @@ impl Trial<'_> {
         }
         self.helm.discover()?;
         self.formwork.discover()?;
-        let differences = self.compare(None)?;
+        let differences = self.compare(None, Renewal::Never)?;
         if differences.is_empty() {
             self.log(&format!("installed {} objects: equal", self.live.helm.len()));
         } else {
@@ -339,11 +359,12 @@ impl Trial<'_> {
     }
 
     /// Lists both sides, and judges the step that led there.
-    fn compare(&mut self, edited: Option<&str>) -> Result<Vec<Difference>, Error> {
+    fn compare(&mut self, edited: Option<&str>, renewal: Renewal) -> Result<Vec<Difference>, Error> {
         let before = std::mem::take(&mut self.live);
         self.live = self.list()?;
         loop {
-            let step = Step { before: &before, after: &self.live, samples: &self.release.samples, edited };
+            let step =
+                Step { before: &before, after: &self.live, samples: &self.release.samples, edited, renewal };
             let mut differences = step.differences();
             differences.retain(|difference| !self.known.contains(&difference.place));
             if differences.is_empty() || self.release.samples.len() >= MOST_SAMPLES {
@@ -381,7 +402,7 @@ impl Trial<'_> {
     }
 
     fn run_formwork(&self, release: &Release, line: &str) -> Result<Ran, Error> {
-        self.declare(release, "")?;
+        self.declare(release, &self.remedies.properties())?;
         self.run_declared(line)
     }
 
@@ -392,28 +413,41 @@ impl Trial<'_> {
         if !self.waits {
             rules.push("new { waitForReady = false }".to_owned());
         }
+        rules.extend(self.remedies.rules.iter().cloned());
+        self.write_forma(&format!(
+            r#"new helm.Chart {{
+    label = "{RELEASE}"
+    chart = "./chart"
+    namespace = "{namespace}"
+    createNamespace = true
+    values = {values}
+    rules {{ {rules} }}
+    {properties}
+  }}"#,
+            namespace = self.formwork.namespace,
+            values = release.values.to_pkl(),
+            rules = rules.join("; ")
+        ))
+    }
+
+    fn write_forma(&self, chart: &str) -> Result<(), Error> {
+        let name = self.formwork.neighbour();
+        let neighbour = format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}}}\n");
+        std::fs::write(self.project.file("neighbour.yaml"), neighbour)?;
         let forma = format!(
             r#"amends "@formae/forma.pkl"
 import "@formae/formae.pkl"
 import "@k8s/helm.pkl"
+import "@k8s/sources.pkl"
 import "@k8s/v1.{MINOR}/k8s.pkl"
 
 forma {{
   new formae.Stack {{ label = "versus" }}
   new formae.Target {{ label = "cluster"; config = new k8s.Config {{}} }}
-  new helm.Chart {{
-    label = "{RELEASE}"
-    chart = "./chart"
-    namespace = "{namespace}"
-    values = {values}
-    rules {{ {rules} }}
-    {properties}
-  }}
+  new sources.Manifests {{ label = "neighbour"; path = "neighbour.yaml"; namespace = "default" }}
+  {chart}
 }}
-"#,
-            namespace = self.formwork.namespace,
-            values = release.values.to_pkl(),
-            rules = rules.join("; ")
+"#
         );
         Ok(std::fs::write(self.project.file("main.pkl"), forma)?)
     }
@@ -462,27 +496,4 @@ fn lines(differences: &[Difference]) -> String {
 fn error_of(ran: &Ran) -> String {
     let rest = ran.lines.iter().skip_while(|line| !line.to_lowercase().starts_with("error"));
     rest.map(String::as_str).collect::<Vec<_>>().join("\n")
-}
-
-/// Whether an error names the edited value, or an object and one of its fields.
-fn names_field(error: &str, edit: &Edit, rendered: &Objects) -> bool {
-    // A key stands after a dot or in quotes, so that a word of the sentence does not pass for one.
-    let names = |key: &str| {
-        error.match_indices(key).any(|(start, _)| {
-            error[..start].ends_with(['.', '`', '"'])
-                && error[start + key.len()..].starts_with(['`', '"', '['])
-        })
-    };
-    names(&edit.key)
-        || rendered.iter().any(|(key, object)| error.contains(&key.name) && has_key(object, &names))
-}
-
-fn has_key(value: &Value, is_wanted: &dyn Fn(&str) -> bool) -> bool {
-    match value {
-        Value::Array(items) => items.iter().any(|item| has_key(item, is_wanted)),
-        Value::Object(members) => {
-            members.iter().any(|(key, member)| is_wanted(key) || has_key(member, is_wanted))
-        }
-        _ => false,
-    }
 }

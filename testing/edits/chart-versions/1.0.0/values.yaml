@@ -1,0 +1,1 @@
+image: database-1
