@@ -26,6 +26,7 @@ mod host;
 mod ignored_values;
 mod immutable;
 mod in_use;
+mod lockout;
 mod locks;
 pub mod modules;
 mod namesakes;
@@ -127,6 +128,8 @@ static GUARDS: &[Guard] = &[
     // Nobody should be sent for an approval of a plan that a guard above refuses.
     guard!(approval, Repeat::InEmergency),
     guard!(host),
+    // It connects with settings that `host` must have allowed.
+    guard!(lockout),
     // Last, since it records the code of a run as applied.
     guard!(sent_code),
 ];

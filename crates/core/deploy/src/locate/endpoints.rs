@@ -1,5 +1,6 @@
 //! Builds endpoints for connecting to a target as it is declared, before that declaration is stored.
 
+use super::renewal::only_renews_credentials;
 use super::scopes::is_target_named;
 use crate::conventions::StackConventions;
 use crate::target_replacement::changed_keys;
@@ -91,6 +92,24 @@ impl<'a> Endpoints<'a> {
             certainty: Certainty::Certain,
         });
         NewEndpoint::Declared(Endpoint { row, secrets: builder.secrets })
+    }
+
+    /// A target's new configuration, if the calls for its existing objects will use it and the caller may connect to it.
+    pub(crate) fn declared_in_place(
+        &self,
+        stack: &StackId,
+        name: &str,
+        may_connect: bool,
+    ) -> Option<Endpoint> {
+        let (_, declaration) = self.declaration(stack, name)?;
+        // The objects of a target that is replaced are read and deleted with the stored configuration.
+        if !declaration.handling.fixed.is_empty() {
+            return None;
+        }
+        let NewEndpoint::Declared(endpoint) = self.after_plan(stack, name) else { return None };
+        let is_renewal = |stored: &Row| only_renews_credentials(stored, &endpoint.row);
+        let is_allowed = may_connect || self.stored(stack, name).is_some_and(is_renewal);
+        is_allowed.then_some(endpoint)
     }
 
     /// The row that a reference in a stack will resolve to, if that row already has an object.

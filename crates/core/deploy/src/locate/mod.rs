@@ -4,6 +4,7 @@ pub mod displacement;
 pub(crate) mod endpoints;
 pub mod place_records;
 pub mod places;
+pub(crate) mod renewal;
 pub mod roots;
 pub mod scopes;
 

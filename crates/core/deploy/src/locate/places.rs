@@ -4,7 +4,7 @@
 //! A request that reads does so before its first read, and hands the result to the safety check. The check covers the
 //! remaining targets. Each target costs one call, however many resources it has.
 
-use super::endpoints::{Endpoints, NewEndpoint};
+use super::endpoints::Endpoints;
 use super::scopes::{ACTOR, is_target_named};
 use crate::observe::relocation::Relocations;
 use crate::stages::Locator;
@@ -149,7 +149,9 @@ impl Locator {
         let mut reconfigured = BTreeMap::new();
         for (name, (stack, is_used)) in named_targets(desired, rows, state) {
             reconfigured.extend(
-                declared_in_place(endpoints, state, stack, name).map(|endpoint| (name.to_owned(), endpoint)),
+                endpoints
+                    .declared_in_place(stack, name, state.may_connect)
+                    .map(|endpoint| (name.to_owned(), endpoint)),
             );
             if !state.places.found.contains_key(name) {
                 checks.push(self.find_planned(principal, endpoints, state, stack, name, is_used));
@@ -173,7 +175,7 @@ impl Locator {
     ) -> Result<Option<(String, PlaceFinding)>, ControlError> {
         let project = &endpoints.desired.project;
         let declaration = endpoints.declaration(stack, name).map(|(_, declared)| declared);
-        let declared = declared_in_place(endpoints, state, stack, name);
+        let declared = endpoints.declared_in_place(stack, name, state.may_connect);
         let Some(target) = endpoints.stored(stack, name) else {
             // Resources that move to a new target make no call there, so the engine would not record its scope.
             let is_moved_to =
@@ -393,23 +395,6 @@ impl Locator {
             found.append(&mut rows);
         }
         Ok(found)
-    }
-}
-
-/// A target's new configuration, if the calls for its existing objects will use it and the caller may connect to it.
-fn declared_in_place(
-    endpoints: Endpoints<'_>,
-    state: &Relocations,
-    stack: &StackId,
-    name: &str,
-) -> Option<Endpoint> {
-    let declaration = endpoints.declaration(stack, name).map(|(_, declared)| declared);
-    // The objects of a target that is replaced are deleted with the stored configuration.
-    let is_in_place =
-        state.may_connect && declaration.is_some_and(|declared| declared.handling.fixed.is_empty());
-    match endpoints.after_plan(stack, name) {
-        NewEndpoint::Declared(endpoint) if is_in_place => Some(endpoint),
-        _ => None,
     }
 }
 

@@ -117,7 +117,7 @@ impl Observer {
     }
 
     /// Reads objects at an endpoint.
-    async fn read_at(
+    pub(crate) async fn read_at(
         &self,
         clearance: &Clearance,
         project: &ProjectId,

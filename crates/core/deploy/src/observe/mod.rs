@@ -8,7 +8,7 @@ pub mod remains;
 pub(crate) mod reveal;
 
 use crate::effects::Clearance;
-use crate::locate::endpoints::{Endpoints, NewEndpoint};
+use crate::locate::endpoints::Endpoints;
 use crate::observe::relocation::Relocations;
 use crate::stages::Observer;
 use formwork_control_core::error::ControlError;
@@ -136,12 +136,9 @@ impl Observer {
         let targets: Vec<_> = declared.filter(|(_, resource)| resource.is_target()).collect();
         for (stack, target) in targets {
             let name = target.label.as_str();
-            // A target with `fixed` paths is replaced, so its objects are read with the stored configuration, below.
-            let is_in_place = relocations.may_connect && target.handling.fixed.is_empty();
-            if !is_in_place {
+            let Some(endpoint) = endpoints.declared_in_place(stack, name, relocations.may_connect) else {
                 continue;
-            }
-            let NewEndpoint::Declared(endpoint) = endpoints.after_plan(stack, name) else { continue };
+            };
             let is_there = |row: &mut Row| {
                 row.current.is_some() && row.target().is_some_and(|target| target.as_str() == name)
             };

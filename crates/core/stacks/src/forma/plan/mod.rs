@@ -313,7 +313,7 @@ impl FormaPlanner {
         let narrowed = selection::narrowed(&request.forma, &request.options.decisions)?;
         let targets = self.reader.rows(&target_stack(project)).await?;
         let selected = narrowed.as_ref().unwrap_or(&*request.forma);
-        let completed = self.with_stored_credentials(project, selected, &targets).await?;
+        let completed = self.with_stored_credentials(p, project, selected, &targets).await?;
         let narrowed =
             completed.or(narrowed).map(|forma| ApplyForma { forma: Arc::new(forma), ..request.clone() });
         let request = narrowed.as_ref().unwrap_or(request);

@@ -1,13 +1,14 @@
 //! Lets people plan a guarded stack without the passwords of its targets.
 //!
-//! A target that differs from the stored one only by lacking secrets keeps them. With any other difference it is taken
-//! as it is written.
+//! A target keeps the secrets that it leaves out, unless it gets another address or another kind of login. It is then
+//! taken as it is written.
 
 use crate::forma::FormaPlanner;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::target::TargetView;
-use formwork_core_model::{Expr, ExprLeaf, Json, ProjectId, Row, Stored, StoredLeaf};
+use formwork_core_model::{Catalog as _, Expr, ExprLeaf, Json, Path, ProjectId, Row, Stored, StoredLeaf};
 use formwork_deploy::approval::Requirements;
+use formwork_deploy::effects::{Clearance, Effect};
 use formwork_deploy::target_replacement::changed_keys;
 use formwork_forma_model::{Forma, stack_id};
 use std::collections::BTreeSet;
@@ -17,6 +18,7 @@ impl FormaPlanner {
     /// stored ones.
     pub(super) async fn with_stored_credentials(
         &self,
+        clearance: &Clearance,
         project: &ProjectId,
         forma: &Forma,
         targets: &[Row],
@@ -26,11 +28,15 @@ impl FormaPlanner {
             let row = targets.iter().find(|row| row.label.as_str() == target.label.as_str());
             let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
             let stored = TargetView::of(&object.sent).config().unwrap_or_default();
-            if let Some(config) = with_placeholders(&target.config, &stored)
-                && changed_keys(&config, &stored, &self.key).is_empty()
-                && !hides_known_setting(&config, &stored)
-            {
-                completed.push((index, config));
+            let Some(config) = with_placeholders(&target.config, &stored) else { continue };
+            let view = TargetView::of(&object.sent);
+            let namespace = view.namespace().unwrap_or_default();
+            let changed = changed_keys(&config, &stored, &self.key);
+            let is_adjustment = |key: &String| {
+                self.catalog.config_may_change(namespace, key) && is_simple_setting(&config, &stored, key)
+            };
+            if changed.iter().all(is_adjustment) && !hides_known_setting(&config, &stored) {
+                completed.push((index, config, !changed.is_empty()));
             }
         }
         if completed.is_empty() {
@@ -38,10 +44,15 @@ impl FormaPlanner {
         }
         let guarded = self.targets_of_guarded_stacks(project).await?;
         let mut forma = forma.clone();
-        for (index, config) in completed {
+        for (index, config, is_changed) in completed {
             let target = &mut forma.targets[index];
             if guarded.contains(target.label.as_str()) {
                 target.config = config;
+                // A setting such as a proxy could give the secrets away before anybody has approved it.
+                if is_changed && !clearance.would_allow(Effect::MoveSecrets(target.label.to_string())).await?
+                {
+                    clearance.forgo_connecting();
+                }
             }
         }
         Ok(Some(forma))
@@ -87,4 +98,15 @@ fn hides_known_setting(declared: &Expr, stored: &Stored) -> bool {
         hides |= is_computed && matches!(stored.at(path), Some(Stored::Plain(_)));
     });
     hides
+}
+
+/// Whether a changed setting is neither a block nor a further secret, either of which may be another kind of login.
+fn is_simple_setting(declared: &Expr, stored: &Stored, key: &str) -> bool {
+    let path = Path::of([key]);
+    match declared.at(&path) {
+        None => true,
+        Some(Expr::Plain(value)) => !value.is_object(),
+        Some(Expr::Leaf(_)) => matches!(stored.at(&path), Some(Stored::Leaf(_))),
+        Some(_) => false,
+    }
 }

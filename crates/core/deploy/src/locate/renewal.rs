@@ -1,0 +1,29 @@
+//! Recognises a target's configuration that only has new credentials. No I/O.
+//!
+//! Whoever may plan may connect with it, since it sends the caller's own values to the stored address.
+
+use formwork_core_model::{Json, Row, Stored, StoredLeaf, same};
+
+/// The endings of the names of credentials. Another secret, such as a URL, may hold an address or a command.
+const CREDENTIALS: [&str; 4] = ["password", "token", "secret", "key"];
+
+/// Whether a declared target differs from the stored one in nothing but the values of its credentials.
+pub(crate) fn only_renews_credentials(stored: &Row, declared: &Row) -> bool {
+    let configs = stored.as_target().config().zip(declared.as_target().config());
+    stored.as_target().namespace() == declared.as_target().namespace()
+        && configs.is_some_and(|(before, after)| only_renews("", &before, &after))
+}
+
+fn only_renews(name: &str, before: &Stored, after: &Stored) -> bool {
+    if let (Some(before), Some(after)) = (before.members(), after.members()) {
+        return before.len() == after.len()
+            && before.iter().all(|(name, old)| {
+                after.iter().any(|(other, new)| other == name && only_renews(name, old, new))
+            });
+    }
+    let name = name.to_ascii_lowercase();
+    let is_renewed = CREDENTIALS.iter().any(|ending| name.ends_with(ending))
+        && matches!(before, Stored::Leaf(StoredLeaf::Sealed { .. }))
+        && matches!(after, Stored::Leaf(StoredLeaf::Sealed { .. }) | Stored::Plain(Json::String(_)));
+    is_renewed || same(&before.comparable(), &after.comparable())
+}
