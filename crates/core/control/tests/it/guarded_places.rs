@@ -247,3 +247,15 @@ async fn own_objects_stay_guarded_at_a_shared_target_when_the_requirement_is_wid
         assert_refused(world.apply(changed(twin.clone())).await, "`prod`");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_create_that_would_overwrite_a_guarded_object_needs_approval_although_its_type_declares_no_name() {
+    let world = unguarded().await;
+    world.control.reviews().require(&world.admin, None, "prod", covering(Coverage::Objects)).await.unwrap();
+    for other in [site("production"), beside("dev")] {
+        let twin = with(other.clone(), "/Resources/0/Properties/name", "prod0".into());
+        assert_refused(world.apply(changed(twin)).await, "`prod`");
+        world.apply(other).await.unwrap();
+    }
+    assert!(world.cloud().objects.values().all(|object| object["value"] == "declared"));
+}

@@ -9,9 +9,10 @@ use super::properties::UNKNOWN;
 use super::touched::{ObjectId, TouchedObject, TouchedObjects};
 use crate::approval::{GuardedPlace, Roots};
 use crate::guards::contents::parents::{Container, containers, dotted};
+use crate::history::leaves;
 use crate::stages::Assessor;
 use formwork_core_model::group::borrowing_type;
-use formwork_core_model::{ActorId, Catalog as _, Json, Path, ProjectId, TypeName};
+use formwork_core_model::{ActorId, Catalog as _, Json, Object, Path, ProjectId, TypeName};
 use formwork_planner::ObjectName;
 use formwork_plugin::{AttributeRole, ObjectIdentity, ResourceProperties};
 use std::collections::{BTreeMap, BTreeSet};
@@ -68,11 +69,8 @@ impl<'a> OwnObjects<'a> {
             let mut of_row = TouchedObjects::default();
             of_row.add_row(&assessor.locator, row, false);
             objects.extend(of_row.0.into_values().flatten());
-            let name = row
-                .current
-                .as_ref()
-                .and_then(|object| ObjectName::of(&*assessor.catalog.get(&object.type_name)?, object));
-            names.resize(objects.len(), name.map(|name| name.paths).unwrap_or_default());
+            let name = row.current.as_ref().map(|object| naming_paths(assessor, object));
+            names.resize(objects.len(), name.unwrap_or_default());
         }
         let roots = guarded.target.place.roots(assessor.catalog.hints());
         Self { assessor, guarded, roots, objects, names }
@@ -249,6 +247,27 @@ impl<'a> OwnObjects<'a> {
             })
         })
     }
+}
+
+/// The properties that name an object. If its type declares none, they are the ones in its id, provided that one of them
+/// ends it. Otherwise the provider chose the id, and they only name a parent or a region.
+fn naming_paths(assessor: &Assessor, object: &Object) -> Vec<Path> {
+    let rules = assessor.catalog.get(&object.type_name);
+    if let Some(name) = rules.and_then(|rules| ObjectName::of(&*rules, object)) {
+        return name.paths;
+    }
+    let id = object.native_id.as_str();
+    let mut paths = Vec::new();
+    let mut has_ending = false;
+    for path in leaves(&object.sent) {
+        if let Some(Json::String(value)) = object.sent.at(&path).map(|value| value.comparable())
+            && formwork_rules::is_in_id(&value, id)
+        {
+            has_ending |= formwork_rules::ends_id(&value, id);
+            paths.push(path);
+        }
+    }
+    if has_ending { paths } else { Vec::new() }
 }
 
 /// The identities of the objects that providers plan, inside groups or not; `None` if a plugin fails to report them.
