@@ -79,3 +79,10 @@ runs:
         PULL_REQUEST: ${{ steps.locate.outputs.number }}
         FROM_FORK: ${{ steps.locate.outputs.fork }}
         GH_TOKEN: ${{ inputs.github-token }}
+    - if: ${{ !cancelled() && steps.plan.outputs.earlier-comments }}
+      shell: bash
+      run: for file in "$COMMENTS"/*; do COMMENT_FILE=$file PULL_REQUEST=${file##*/} bash "$GITHUB_ACTION_PATH/comment.sh"; done
+      env:
+        COMMENTS: ${{ steps.plan.outputs.earlier-comments }}
+        FROM_FORK: "false"
+        GH_TOKEN: ${{ inputs.github-token }}

@@ -10,6 +10,8 @@
 
 # The results of `run_flow`. `state` is that of a GitHub status. It and `comment`, a file, are empty if none is due.
 comment='' changes='' review_id='' state='' description='' link=$run result=0
+# A directory with a comment for each earlier merge that this job has settled, named by its number; or empty.
+earlier_comments=''
 
 # GitHub takes comments of 65,536 characters. Formwork cuts a plan to fit this limit, which leaves room for the lines above it.
 readonly most_bytes=64500
@@ -225,41 +227,91 @@ on_queue() {
 
 check_out() { git -C "$top" -c 'safe.directory=*' -c core.hooksPath=/dev/null checkout --quiet --detach "$1"; }
 
-# ID. Whether the checked out source still makes each change of a review, and has not reverted one.
-is_still_wanted() {
+# ID. Sets `is_wanted` to whether the checked out source still makes each change of a review. Fails if that is not known.
+compare_with_source() {
   ask review show --json "$1" || return
-  with_source "$work/wanted" plan --output-consumer machine
-  ((code == 0)) && jq --exit-status --slurp 'def changes: (.changes // [] | map(select(.action != "no-op")
+  with_source "$work/wanted" plan --output-consumer machine >"$work/warnings"
+  if ((code != 0)); then
+    cat "$work/warnings"
+    return 1
+  fi
+  is_wanted=$(jq --slurp 'def changes: (.changes // [] | map(select(.action != "no-op")
       | [.stack, .logical_id, .resource_type, .action, .diff.desired])) + (.settings // [] | map([.kind, .stack, .name, .after]));
-    (.[0].answer.plan | changes) - (.[1] | .plan // . | changes) == []' "$work/answer" "$work/wanted" >/dev/null
+    (.[0].answer.plan | changes) - (.[1] | .plan // . | changes) == []' "$work/answer" "$work/wanted")
 }
 
-# Applies the approved reviews of earlier merges, each from its own commit. A merge queue pushes several at once, and of
-# several waiting jobs only the last is run.
+# NUMBER TEXT. Writes the comment that the job of an earlier merge would have left.
+comment_on_earlier() {
+  earlier_comments=$work/earlier
+  mkdir -p "$earlier_comments"
+  {
+    comment_heading
+    echo "$2 See [the run's log]($run)."
+  } >"$earlier_comments/$1"
+}
+
+# NUMBER ID. Withdraws the review of an earlier merge, which would make changes that the branch no longer has.
+withdraw_reverted() {
+  local reason="A later commit has reverted or altered its changes."
+  if ask review reject "$2" "--comment=$reason"; then
+    echo "Withdrew the review of pull request $1. $reason"
+    comment_on_earlier "$1" "**Not applied: the review is withdrawn.** $reason"
+  else
+    echo "${error_prefix}Cannot withdraw the review of pull request $1. $reason Ask an approver to run \`formwork review reject $2\`."
+    result=1
+  fi
+}
+
+# NUMBER:COMMIT ID. Applies the review of an earlier merge from its own commit.
+apply_earlier() {
+  local top head here=$PWD
+  top=$(git -C "$directory" -c 'safe.directory=*' rev-parse --show-toplevel)
+  head=$(git -C "$top" -c 'safe.directory=*' rev-parse HEAD)
+  check_out "${1#*:}" || return 0
+  echo "Applying the review of pull request ${1%:*}, which was merged earlier."
+  with_source "$work/applied" apply "--formwork-review=$2"
+  log <"$work/applied"
+  check_out "$head"
+  cd "$here" || exit
+  if ((code == 0)); then
+    caught_up+=" ${page%/*}/${1%:*}"
+    comment_on_earlier "${1%:*}" "**Applied** by the job of a later commit."
+  else
+    comment_on_earlier "${1%:*}" "**The apply failed** with exit code $code, in the job of a later commit."
+  fi
+}
+
+# [ID]. Whether this merge's approved review has all outstanding changes, as one does that was submitted after the earlier merges.
+covers_earlier() {
+  [[ $1 ]] || return
+  with_source "$work/applied" apply "--formwork-review=$1" --simulate >/dev/null
+  ((code == 0))
+}
+
+# [ID]. Settles the open reviews of earlier merges. A merge queue pushes several at once, and of several waiting jobs only
+# the last is run.
 catch_up() {
-  local merge id top head here=$PWD
+  [[ $earlier ]] || return 0
+  local merge kind open is_wanted
+  for kind in approved pending; do
+    ask review list --json --limit 100 --status "$kind" || return 0
+    mv "$work/answer" "$work/$kind"
+  done
   for merge in $earlier; do
-    if [[ ! -f $work/approved ]]; then
-      ask review list --json --limit 100 --status approved || return 0
-      mv "$work/answer" "$work/approved"
-    fi
-    id=$(jq --raw-output --arg source "${origin%[#@]*}#${merge%:*}:${review_source##*:}" \
-      '.data | map(select(.source == $source)) | first | .id // empty' "$work/approved")
-    if [[ -z $id ]] || ! is_still_wanted "$id"; then continue; fi
-    # A review that was submitted after that merge has its changes too.
-    if [[ $1 ]]; then
-      with_source "$work/applied" apply "--formwork-review=$1" --simulate >/dev/null
-      if ((code == 0)); then return; fi
-    fi
-    top=$(git -C "$directory" -c 'safe.directory=*' rev-parse --show-toplevel)
-    head=$(git -C "$top" -c 'safe.directory=*' rev-parse HEAD)
-    check_out "${merge#*:}" || return 0
-    echo "Applying the review of pull request ${merge%:*}, which was merged earlier."
-    with_source "$work/applied" apply "--formwork-review=$id"
-    log <"$work/applied"
-    check_out "$head"
-    cd "$here" || exit
-    if ((code == 0)); then caught_up+=" ${page%/*}/${merge%:*}"; fi
+    for open in $(jq --raw-output --arg source "${origin%[#@]*}#${merge%:*}:${review_source##*:}" \
+      '.data[] | select(.source == $source) | .status + ":" + .id' "$work/approved" "$work/pending"); do
+      compare_with_source "${open#*:}" || continue
+      if [[ $is_wanted == false ]]; then
+        # Applying an earlier review may have outdated this one.
+        if jq --exit-status '.status == "pending" or .status == "approved"' "$work/answer" >/dev/null; then
+          withdraw_reverted "${merge%:*}" "${open#*:}"
+        fi
+      elif [[ $open == pending:* ]] || covers_earlier "$1"; then
+        included+=" ${merge%:*}"
+      else
+        apply_earlier "$merge" "${open#*:}"
+      fi
+    done
   done
 }
 
@@ -354,21 +406,25 @@ plan_after_merge() {
     conclude failure "$cause The job of the branch's last commit takes over."
     return
   fi
-  # Only its submitter or an approver may withdraw a review, and this job may be neither.
+  # The job may lack the permission for a review that somebody has submitted by hand.
   if [[ $changes ]]; then withdraw "The merged source does not plan the same." "$kept" || true; fi
 }
 
-write_comment() {
-  comment=$work/comment
+comment_heading() {
   # The first line identifies the comment of this job and these inputs.
   local kind=plan identity subject
   [[ $mode != apply ]] || kind=apply
   identity=$(printf '%s\n' "$job" "$PLAN_FILE" "$PLAN_STACK" "$environment" | cksum)
   subject=$(describe "$PLAN_FILE")
+  echo "<!-- formwork $kind $identity -->"
+  echo "For \`${subject:0:300}\` at $PLAN_COMMIT."
+  echo
+}
+
+write_comment() {
+  comment=$work/comment
   {
-    echo "<!-- formwork $kind $identity -->"
-    echo "For \`${subject:0:300}\` at $PLAN_COMMIT."
-    echo
+    comment_heading
     if [[ $summary ]]; then printf '%s\n\n' "$summary"; fi
     if (($(wc -c <"$plan") > most_bytes)); then
       echo "The plan is too long for a comment. It is in [the run's log]($run)."
@@ -379,7 +435,8 @@ write_comment() {
 }
 
 run_flow() {
-  summary='' caught_up=''
+  local merge
+  summary='' caught_up='' included=''
   case $mode in
     plan) plan_only ;;
     submit) on_push ;;
@@ -387,6 +444,9 @@ run_flow() {
     queue) on_queue ;;
     apply) on_merge ;;
   esac
+  if [[ $state == success ]]; then
+    for merge in $included; do comment_on_earlier "$merge" "**Applied** with the review of a later commit."; done
+  fi
   if [[ $caught_up ]]; then summary+=" This job first applied the earlier merges of$caught_up."; fi
   if [[ $mode != queue ]] && [[ $mode != withdraw || $state ]]; then write_comment; fi
 }

@@ -119,16 +119,17 @@ set_status() {
   require_success
 }
 
+# NUMBER FILE
 write_note() {
-  local notes=$project/merge_requests/$number/notes author
+  local notes=$project/merge_requests/$1/notes author
   request GET user
   require_success
   author=$(jq .id "$work/response")
   # shellcheck disable=SC2016 # The variables are jq's.
-  search "$notes" --arg first "$(head -n 1 "$comment")" --argjson author "$author" '
+  search "$notes" --arg first "$(head -n 1 "$2")" --argjson author "$author" '
     map(select(.author.id == $author and (.body // "" | startswith($first)))) | first | .id // empty'
   # A line that begins with a slash could be a quick action, such as `/merge`.
-  sed 's#^/# /#' "$comment" | jq --raw-input --slurp '{body: .}' >"$work/request"
+  sed 's#^/# /#' "$2" | jq --raw-input --slurp '{body: .}' >"$work/request"
   if [[ $found ]]; then
     request PUT "$notes/$found" --data-binary "@$work/request"
   else
@@ -137,8 +138,11 @@ write_note() {
   require_success
 }
 
-if [[ $comment && $number ]]; then write_note; fi
+if [[ $comment && $number ]]; then write_note "$number" "$comment"; fi
 if [[ $state ]]; then
   for pipeline in "${pipelines[@]}"; do set_status "${pipeline% *}" "${pipeline#* }"; done
+fi
+if [[ $earlier_comments ]]; then
+  for file in "$earlier_comments"/*; do write_note "${file##*/}" "$file"; done
 fi
 exit "$result"

@@ -24,5 +24,5 @@ source "$(dirname "$0")/flow.sh"
 
 run_flow
 printf '%s\n' "comment=$comment" ${changes:+"changes=$changes"} "review=$review_id" "state=$state" "context=$context" \
-  "description=$description" "link=$link" >>"$GITHUB_OUTPUT"
+  "description=$description" "link=$link" ${earlier_comments:+"earlier-comments=$earlier_comments"} >>"$GITHUB_OUTPUT"
 exit "$result"

@@ -203,6 +203,19 @@ impl HostChecker {
         Ok(UncheckedTargets(unchecked))
     }
 
+    /// Why the caller could not run a step that configures a target, if that is known now. `stored` is its row.
+    pub fn foreseen_refusal(
+        &self,
+        principal: &Principal,
+        step: &Step,
+        stored: Option<&Row>,
+    ) -> Option<String> {
+        let host = self.host.as_ref()?;
+        let change = self.target_change(Config::planned(step.after.as_ref()?), stored.and_then(sent));
+        let refusal = refusal_to_connect(host, &change, is_limited(principal))?;
+        Some(message(step.label.as_str(), &refusal))
+    }
+
     /// Checks that a provider may be started to validate a resource or a target.
     ///
     /// # Errors

@@ -21,6 +21,8 @@ pub(crate) struct Coverage {
     on_failure: BTreeSet<String>,
     /// Of a template's outputs and metadata, with the values of its parameters.
     template_results: Digest,
+    /// Of the declarations and values of a template's parameters.
+    parameters: Option<Digest>,
     settings: Digest,
     /// The outputs of a forma that change, by name. A setting has only a mask for a secret one.
     outputs: Vec<(String, Digest)>,
@@ -39,7 +41,9 @@ impl Coverage {
         if self.on_failure != planned.on_failure {
             return Some("it has another `--on-failure`".to_owned());
         }
-        if self.template_results != planned.template_results {
+        // With the same parameters and the same edits, any other difference is one that is deployed already.
+        let has_same_edits = self.parameters == planned.parameters && self.settings == planned.settings;
+        if self.template_results != planned.template_results && !has_same_edits {
             return Some("it has other outputs or metadata".to_owned());
         }
         if self.settings != planned.settings {
@@ -74,6 +78,7 @@ impl Reviews {
         let digest = |value: Json| digest_of(&self.key, &value);
         let mut outputs = Vec::new();
         let mut template_results = Json::Null;
+        let mut parameters = None;
         let options = match proposal {
             Proposal::Apply(request) => {
                 for output in request.forma.all_outputs() {
@@ -88,6 +93,8 @@ impl Reviews {
                 &request.options
             }
             Proposal::Deploy { plan: request, .. } => {
+                let values = request.parameters.as_ref().map(|parameters| &parameters.0);
+                parameters = Some(digest(json!([proposed.preamble, request.revision, values])));
                 template_results =
                     plan.stacks.iter().map(|stack| json!([stack.outputs, stack.metadata])).collect();
                 &request.options
@@ -101,6 +108,7 @@ impl Reviews {
             resources: planned.object_marks.changes.clone(),
             on_failure: stacks.map(|stack| json!([stack.on_failure, plan.restore]).to_string()).collect(),
             template_results: digest(template_results),
+            parameters,
             settings: digest(settings.collect()),
             outputs,
             objects: digest(planned.object_marks.by_name()),

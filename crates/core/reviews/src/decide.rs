@@ -82,6 +82,14 @@ enum ReviewVerdict {
     Rejected,
     /// The submitter has rejected it.
     Withdrawn,
+    /// The job that applies its pull request has found that the merged source does not plan it.
+    Obsolete,
+}
+
+impl ReviewVerdict {
+    fn withdraws(self) -> bool {
+        matches!(self, Self::Withdrawn | Self::Obsolete)
+    }
 }
 
 /// Repeats a decision whose review another request has changed meanwhile, so that approvals at the same time all count.
@@ -138,7 +146,8 @@ impl Reviews {
         self.decide(principal, record, ReviewVerdict::Approved, comment).await
     }
 
-    /// Rejects an open review. Its submitter may do that too, to withdraw it.
+    /// Rejects an open review. Its submitter may do that too, to withdraw it. So may whoever could apply the review of
+    /// a pull request, which then becomes outdated.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`; `PLAN_OUTDATED` or `VALIDATION_FAILED` if it is closed.
@@ -163,8 +172,14 @@ impl Reviews {
         let verdict = if principal.actor == submitter.actor || principal.actor == submitter.owner {
             ReviewVerdict::Withdrawn
         } else {
-            check_approve_permission(principal, &record)?;
-            ReviewVerdict::Rejected
+            let is_of_pull_request = record.doc.report.pull_request.is_some();
+            match check_approve_permission(principal, &record) {
+                Ok(()) => ReviewVerdict::Rejected,
+                Err(_) if is_of_pull_request && record.may_be_applied_by(principal) => {
+                    ReviewVerdict::Obsolete
+                }
+                Err(error) => return Err(error),
+            }
         };
         if !record.doc.status.is_open() {
             return Err(record.wrong_status());
@@ -198,12 +213,18 @@ impl Reviews {
                     "Your last sign-in does not allow you to approve this review. Run `formwork login`.";
                 return Err(ControlError::new(WireCode::Forbidden, message));
             }
+        } else if verdict == ReviewVerdict::Obsolete {
+            let comment = decision.comment.as_deref().unwrap_or("Submit the plan again.");
+            record.doc.status = ReviewStatus::Outdated;
+            record.doc.reason = Some(format!("It was withdrawn by {}. {comment}", decision.by.name));
         } else {
             record.doc.status = ReviewStatus::Rejected;
             record.doc.decision = Some(decision.clone());
         }
-        if verdict == ReviewVerdict::Withdrawn {
+        if verdict.withdraws() {
             detail["withdrawn"] = true.into();
+        } else {
+            record.doc.is_announced_as_approved = record.doc.status == ReviewStatus::Approved;
         }
         let mut writes = record.writes();
         writes.extend(self.announce_verdict(&record, &required, verdict, &decision).await?);
@@ -236,7 +257,7 @@ impl Reviews {
             }
             ReviewVerdict::Approved => "Approved".to_owned(),
             ReviewVerdict::Rejected => "Rejected".to_owned(),
-            ReviewVerdict::Withdrawn => "Withdrawn".to_owned(),
+            ReviewVerdict::Withdrawn | ReviewVerdict::Obsolete => "Withdrawn".to_owned(),
         };
         let event = Event {
             project: &record.project,
@@ -267,7 +288,7 @@ impl Reviews {
                 "approvals_required": approvals_required,
             });
             // The job that withdraws a review sets the commit's status itself.
-            Some(if verdict == ReviewVerdict::Withdrawn { data } else { with_pull_request(data, record) })
+            Some(if verdict.withdraws() { data } else { with_pull_request(data, record) })
         }))
     }
 

@@ -16,6 +16,7 @@ pub mod proposal;
 mod requirements;
 mod rivals;
 mod same_source;
+mod status_changes;
 pub mod submit;
 mod triggerers;
 

@@ -1,5 +1,5 @@
-//! Finds what approvers should know of a plan: that it was rejected, overwrites an emergency's change, or gives away a
-//! guarded stack's secret.
+//! Finds what approvers should know of a plan: that it was rejected, overwrites an emergency's change, gives away a
+//! guarded stack's secret, or needs an admin.
 
 use crate::Reviews;
 use crate::rivals::is_same_plan;
@@ -11,6 +11,7 @@ use formwork_core_model::{
 };
 use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord, ReviewStatus, changes_state};
 use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
+use formwork_identity::Principal;
 use formwork_store_core::HistoryKey;
 use std::collections::BTreeSet;
 
@@ -19,7 +20,12 @@ const MAX_OPERATIONS: usize = 100;
 
 impl Reviews {
     /// The notes of a new review.
-    pub(crate) async fn notes(&self, new: &ReviewDoc, plan: &Plan) -> Result<Vec<String>, ControlError> {
+    pub(crate) async fn notes(
+        &self,
+        submitter: &Principal,
+        new: &ReviewDoc,
+        plan: &Plan,
+    ) -> Result<Vec<String>, ControlError> {
         let mut notes = Vec::new();
         for object in self.reader.objects(&ReviewRecord::all_of(&plan.project)).await?.items.into_iter().rev()
         {
@@ -36,6 +42,19 @@ impl Reviews {
         }
         let required = Requirements::load(&*self.reader, &plan.project).await?;
         notes.extend(departing_secrets(new, plan, &required));
+        for step in &plan.steps {
+            if !step.configures_target() {
+                continue;
+            }
+            let stored = match step.row.existing() {
+                Some(id) => self.reader.row(id).await?,
+                None => None,
+            };
+            if let Some(refusal) = self.pipeline.host.foreseen_refusal(submitter, step, stored.as_ref()) {
+                notes
+                    .push(format!("Only an admin can apply this review, even after its approval. {refusal}"));
+            }
+        }
         for stack in &plan.stacks {
             notes.extend(self.overwritten_emergencies(plan, stack).await?);
         }

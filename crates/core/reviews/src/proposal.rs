@@ -146,6 +146,8 @@ pub(crate) struct Proposed {
     pub(crate) request: Request,
     /// For a template: its formation, or `*` for a new one.
     pub(crate) formation: Option<StackId>,
+    /// For a template: its sections other than the resources, outputs and metadata.
+    pub(crate) preamble: Json,
 }
 
 impl Request {
@@ -216,7 +218,12 @@ impl Reviews {
                 let shown = self.formations.show_deletion(principal, &id, &options, Intent::Review).await?;
                 let RequestOptions { take_over, environment, .. } = options;
                 let request = Request::DeleteFormation { id: id.clone(), take_over, environment };
-                return Ok(Proposed { planned: shown.into(), request, formation: Some(id) });
+                return Ok(Proposed {
+                    planned: shown.into(),
+                    request,
+                    formation: Some(id),
+                    preamble: Json::Null,
+                });
             }
             Proposal::Lift { project_id, stack, remaining } => {
                 self.propose_lift(
@@ -228,7 +235,7 @@ impl Reviews {
                 .await?
             }
         };
-        Ok(Proposed { planned, request, formation: None })
+        Ok(Proposed { planned, request, formation: None, preamble: Json::Null })
     }
 
     /// Plans the deploy of a template to a new or an existing formation, with the changes of its outputs and metadata.
@@ -251,8 +258,12 @@ impl Reviews {
         let inputs = self.formations.saved_inputs(principal, planned.hash).await?;
         let [old, new] = self.formations.saved_templates(principal, &inputs).await?;
         planned.settings.extend(template_settings(&name, &old, &new));
+        let mut preamble = new;
+        if let Some(sections) = preamble.as_object_mut() {
+            sections.retain(|name, _| !["resources", "outputs", "metadata"].contains(&name.as_str()));
+        }
         let request = Request::SavedPlan { name: new_name, inputs };
-        Ok(Proposed { planned, request, formation: Some(formation.unwrap_or_else(|| "*".into())) })
+        Ok(Proposed { planned, request, formation: Some(formation.unwrap_or_else(|| "*".into())), preamble })
     }
 
     /// Starts the operation of an approved request. The options name the review.
@@ -263,7 +274,28 @@ impl Reviews {
         request: Request,
         options: RequestOptions,
     ) -> Result<(), ControlError> {
-        let principal = &self.pipeline.approvals.applier(principal, record).await?;
+        let applier = self.pipeline.approvals.applier(principal, record).await?;
+        let started = Box::pin(self.run_as(&applier, record, request, options)).await;
+        started.map_err(|mut error| {
+            let is_denied = error.meta.as_ref().is_some_and(|meta| meta.get("denied_actions").is_some());
+            if is_denied && principal.owner != record.doc.submitter.owner && !record.may_be_applied_by(principal) {
+                error.message.push_str(
+                    " To apply another person's review, `reviews:ApplyReview` is enough, which the roles `approver` \
+                     and `ci` have.",
+                );
+            }
+            error
+        })
+    }
+
+    /// [`run`](Self::run), for a caller who has the permissions that the review gives.
+    async fn run_as(
+        &self,
+        principal: &Principal,
+        record: &ReviewRecord,
+        request: Request,
+        options: RequestOptions,
+    ) -> Result<(), ControlError> {
         let project = &record.project;
         let hash = options.equivalent_plan.unwrap_or(record.doc.plan_hash);
         let project_id = Some(project.clone());

@@ -198,7 +198,13 @@ impl Reviews {
                 }
                 // A misspelled name would protect nothing.
                 None if !self.pipeline.approvals.has_stack(&project, stack).await? => {
-                    return Err(ControlError::not_found("Stack or formation", stack));
+                    let mut error = ControlError::not_found("Stack or formation", stack);
+                    if stack.contains(['*', '?']) {
+                        error.message.push_str(
+                            " A requirement takes no pattern: run `formwork review require` for each stack.",
+                        );
+                    }
+                    return Err(error);
                 }
                 _ => {}
             }

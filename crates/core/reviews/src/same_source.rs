@@ -184,9 +184,9 @@ fn other_subject(
 
 fn differs(difference: &str) -> ControlError {
     let message = format!(
-        "The source does not plan the same as the review: {difference}. Nothing was changed. Submit this source's plan with \
-         `formwork plan --submit`. But if the source lacks changes that others have applied, update it and try again, \
-         which keeps the approval."
+        "The source does not plan the same as the review: {difference}. Nothing was changed. If it lacks changes that others \
+         have applied, update it and try again, which keeps the approval. Otherwise submit its plan with \
+         `formwork plan --submit`."
     );
     ControlError::new(WireCode::PlanOutdated, message)
 }

@@ -97,7 +97,7 @@ impl Reviews {
                 record.doc.generations = Some(resources.generations.clone());
                 record.doc.new_resources.clone_from(&resources.new_resources);
             }
-            let Proposed { mut planned, request, formation } = proposed;
+            let Proposed { mut planned, request, formation, .. } = proposed;
             let recording = describe_recording(&planned);
             if formation.is_none() && !planned.changes_anything() && recording.is_none() {
                 let mut message = "The plan changes nothing, so there is nothing to review.".to_owned();
@@ -138,7 +138,7 @@ impl Reviews {
                 inputs
             ]);
             record.doc.content = Some(digest_of(&self.key, &content));
-            record.doc.notes = self.notes(&record.doc, &steps).await?;
+            record.doc.notes = self.notes(principal, &record.doc, &steps).await?;
             let contents = Some(Contents { plan: plan.clone(), request, marks, coverage });
             let Submitted { record, supersedes } =
                 self.store_draft(principal, &Draft { record, contents }).await?;
@@ -468,6 +468,7 @@ impl Reviews {
             steps: digest_of_steps(plan, &self.key),
             approvals: Vec::new(),
             approvals_required: None,
+            is_announced_as_approved: false,
             decision: None,
             operation: None,
             reason: None,
@@ -520,6 +521,7 @@ fn resubmitted(earlier: ReviewRecord, later: ReviewRecord) -> ReviewRecord {
     let mut doc = later.doc;
     doc.resubmitted_at = Some(later.created_at);
     doc.approvals = earlier.doc.approvals;
+    doc.is_announced_as_approved = earlier.doc.is_announced_as_approved;
     for triggerer in earlier.doc.triggered_by {
         match doc.triggered_by.iter_mut().find(|known| known.person == triggerer.person) {
             Some(known) => known.since = known.since.min(triggerer.since),

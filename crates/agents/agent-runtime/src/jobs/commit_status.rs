@@ -35,6 +35,9 @@ struct ReviewEvent {
 #[derive(Deserialize)]
 struct Decision {
     status: String,
+    /// Whether the review has lost its approval without a verdict.
+    #[serde(default)]
+    was_approved: bool,
     pull_request: PullRequest,
 }
 
@@ -49,6 +52,8 @@ struct PullRequest {
 struct CommitStatus {
     #[serde(alias = "context")]
     name: String,
+    #[serde(default, alias = "status")]
+    state: String,
     target_url: Option<String>,
     pipeline_id: Option<u64>,
 }
@@ -105,19 +110,29 @@ impl Forge {
         if !self.has_pull_request(repository.url.path(), page) {
             return Ok(skipped("the pull request is in another repository"));
         }
-        let (state, description) = match (data.status.as_str(), self) {
-            ("approved", _) => ("success", "The plan is approved."),
-            ("rejected", Self::GitHub) => ("failure", "The review was rejected."),
-            ("rejected", Self::GitLab) => ("failed", "The review was rejected."),
+        let failed = if self == Self::GitHub { "failure" } else { "failed" };
+        let (state, description) = match data.status.as_str() {
+            "approved" => ("success", "The plan is approved."),
+            "rejected" if data.was_approved => (failed, "The review was withdrawn."),
+            "rejected" => (failed, "The review was rejected."),
+            "outdated" => (failed, "The review is outdated. Run the job again, and have its plan approved."),
+            "pending" if data.was_approved => ("pending", "The plan needs a further approval."),
             _ => return Ok(skipped("the review needs more approvals")),
         };
         let found = self.status_of_review(runtime, &repository, commit, &review).await?;
         // Deliveries can be late or repeated, and an approval must not hide a later rejection or result.
         let stored = runtime.reader.object(&review).await?;
-        if stored.is_none_or(|stored| stored.doc["status"] != data.status.as_str()) {
+        let is_current = stored.is_some_and(|stored| match stored.doc["status"].as_str() {
+            Some("pending" | "rejected" | "outdated") if data.was_approved => true,
+            status => status == Some(data.status.as_str()),
+        });
+        if !is_current {
             return Ok(skipped("the review has another status by now"));
         }
-        let Some(CommitStatus { name, target_url, pipeline_id }) = found else {
+        if data.was_approved && found.as_ref().is_none_or(|status| status.state != "success") {
+            return Ok(skipped("the commit has no green status for the review"));
+        }
+        let Some(CommitStatus { name, target_url, pipeline_id, .. }) = found else {
             // The job may still be about to set it.
             return Err(Error::invalid("The commit has no status that links to the review").transient(true));
         };
@@ -161,11 +176,7 @@ impl Forge {
             let Ok(StatusPage::List(statuses) | StatusPage::Combined { statuses }) =
                 serde_json::from_slice(&answer.body)
             else {
-                let message = format!(
-                    "The commit's statuses cannot be read ({}). Check the token in the webhook's `url`.",
-                    answer.status
-                );
-                return Err(Error::invalid(message).transient(true));
+                return Err(unreadable_statuses(answer.status.as_u16()));
             };
             let is_last = statuses.len() < PAGE_SIZE;
             let found = statuses
@@ -179,9 +190,27 @@ impl Forge {
     }
 }
 
+/// The error for a response that is not a list of statuses. Only a denial is blamed on the webhook.
+fn unreadable_statuses(status: u16) -> Error {
+    let problem = format!("The commit's statuses cannot be read (status {status})");
+    let error = if status == 429 || status >= 500 {
+        let message = format!("{problem}. The repository's host is unavailable, so the delivery is retried.");
+        Error::wire(formwork_model::WireCode::InternalError, message)
+    } else {
+        Error::invalid(format!("{problem}. Check the token in the webhook's `url`."))
+    };
+    error.transient(true)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_outage_is_not_blamed_on_the_token() {
+        assert!(unreadable_statuses(401).to_string().contains("Check the token"));
+        assert!(unreadable_statuses(502).to_string().contains("is unavailable"));
+    }
 
     #[test]
     fn a_token_serves_only_the_pull_requests_of_its_repository() {

@@ -19,7 +19,7 @@ const ONCE_UNSENT: &str = "agents.created agents.updated agents.deleted audit.en
     traces.content_purged usage.threshold_crossed";
 
 /// The events about stacks.
-pub(crate) const OF_STACKS: [&str; 7] = [
+pub(crate) const OF_STACKS: [&str; 8] = [
     "stacks.operation.succeeded",
     "stacks.operation.failed",
     "stacks.emergency",
@@ -27,6 +27,7 @@ pub(crate) const OF_STACKS: [&str; 7] = [
     "stacks.review.submitted",
     "stacks.review.approved",
     "stacks.review.rejected",
+    "stacks.review.changed",
 ];
 
 /// Whether a pattern is about stacks, and matches none of their events. Other names may be an orchestration's own.

@@ -82,7 +82,8 @@ async fn discover(control: &Control, interval: Duration, tick: Duration) {
     }
 }
 
-/// At each tick, runs the stack policies and the rotations of generated values that are due.
+/// At each tick, runs the stack policies and the rotations of generated values that are due, and announces the reviews
+/// whose approval has ended.
 async fn act_on_policies(control: &Control, tick: Duration) {
     let mut timers = PolicyTimers::default();
     let mut rotations = RotationTimers::default();
@@ -95,6 +96,9 @@ async fn act_on_policies(control: &Control, tick: Duration) {
         match control.rotation_schedules().rotate_due(&mut rotations, formwork_server::plan_document).await {
             Ok(actions) => actions.into_iter().for_each(log_action),
             Err(error) => warn(&error, "cannot check the schedules of generators"),
+        }
+        if let Err(error) = control.reviews().announce_status_changes().await {
+            warn(&error, "cannot check the statuses of reviews");
         }
         // Tests count these lines to know that a policy had its chance.
         tracing::trace!("checked stack policies");

@@ -216,3 +216,40 @@ async fn an_approved_create_ends_when_another_operation_creates_its_resource() {
     world.succeeds(&apply(&world, &later, deletion).await.unwrap().operation.unwrap()).await;
     assert_differs(apply(&world, &id, creation).await, "The review is outdated");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_approval_of_a_template_outlives_an_output_that_another_review_has_added() {
+    let world = World::with(Cloud::default(), forma("a", 0)).await;
+    let deploy = |formation_id, memory: &str, outputs: Json| {
+        let resources = json!({ "Notes": { "type": "memory", "properties": { "name": memory } } });
+        let plan = PlanFormation {
+            project_id: None,
+            formation_id,
+            template: Some(TemplateInput::Json(json!({ "resources": resources, "outputs": outputs }))),
+            revision: None,
+            parameters: None,
+            observe: ObservePolicy::Live,
+            on_failure: OnFailure::Continue,
+            options: RequestOptions::default(),
+        };
+        Proposal::Deploy { plan, name: Some("bot".to_owned()) }
+    };
+    let pass = async |source: Proposal| {
+        let id = approved(&world, source.clone()).await;
+        let operation = apply(&world, &id, source).await.unwrap().operation.unwrap();
+        world.succeeds(&operation).await;
+        world.control.operations().record(&world.admin, &operation).await.unwrap().stacks.into_iter().next()
+    };
+    let bot = pass(deploy(None, "notes", json!({}))).await;
+    let reviews = world.control.reviews();
+    let proposal = deploy(bot.clone(), "renamed", json!({}));
+    let submission = Submission { proposal, plan_hash: None, environment: None, source: "rename".to_owned() };
+    let id = reviews.submit(&world.admin, submission, |_| Json::Null).await.unwrap().id;
+    reviews.approve(&world.approver().await, &id, None, None).await.unwrap();
+    pass(deploy(bot.clone(), "notes", json!({ "added": "theirs" }))).await;
+
+    let edited = deploy(bot.clone(), "renamed", json!({ "added": "mine" }));
+    assert_differs(apply(&world, &id, edited).await, "other outputs");
+    let merged = deploy(bot, "renamed", json!({ "added": "theirs" }));
+    world.succeeds(&apply(&world, &id, merged).await.unwrap().operation.unwrap()).await;
+}

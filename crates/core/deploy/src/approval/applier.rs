@@ -11,7 +11,7 @@ use formwork_access::stacks::{
     TARGET_SRN_TYPE, USE_TARGET,
 };
 use formwork_control_core::error::ControlError;
-use formwork_core_model::Timestamp;
+use formwork_core_model::{ProjectId, Timestamp};
 use formwork_iam::{Context, Srn, SrnPattern};
 use formwork_identity::{IdentityError, Principal};
 use std::sync::Arc;
@@ -31,10 +31,7 @@ impl Mandate<'_> {
         let may = |principal: &Principal, action: &str| {
             authorise::may(principal, &AccessRequest::new(action, project, stack.clone()))
         };
-        // A policy that allows `*` and denies some stacks must not gain their targets.
-        let is_granted = |action: &str| {
-            may(self.caller, action) && self.caller.subject.is_allowed_by_name(action, stack, &Context::new())
-        };
+        let is_granted = |action: &str| is_granted(self.caller, project, action, stack);
         let is_submitter = self.caller.owner == doc.submitter.owner;
         let may_apply = is_granted(APPLY_REVIEW) || is_submitter && is_granted(APPLY_OWN_REVIEW);
 
@@ -110,5 +107,29 @@ impl Approvals {
             }
         }
         Ok(approvers)
+    }
+}
+
+/// Whether a statement allows an action by its name. A policy that allows `*` and denies some stacks must not gain their
+/// targets.
+fn is_granted(caller: &Principal, project: &ProjectId, action: &str, stack: &Srn) -> bool {
+    authorise::may(caller, &AccessRequest::new(action, project, stack.clone()))
+        && caller.subject.is_allowed_by_name(action, stack, &Context::new())
+}
+
+/// Whether a caller could apply their own review of a stack once that is approved.
+pub fn may_apply_own_review(caller: &Principal, project: &ProjectId, stack: &str) -> bool {
+    let stack = Srn::new(project, STACK_SRN_TYPE, stack);
+    [APPLY_OWN_REVIEW, APPLY_REVIEW].iter().any(|action| is_granted(caller, project, action, &stack))
+}
+
+impl ReviewRecord {
+    /// Whether a caller other than its submitter could apply it once it is approved.
+    pub fn may_be_applied_by(&self, caller: &Principal) -> bool {
+        self.doc.affected.iter().all(|name| {
+            let stack = Srn::new(&self.project, STACK_SRN_TYPE, name);
+            is_granted(caller, &self.project, APPLY_REVIEW, &stack)
+                || authorise::may(caller, &AccessRequest::new(APPLY, &self.project, stack))
+        })
     }
 }

@@ -12,6 +12,7 @@ mod requirements;
 mod review;
 mod tally;
 
+pub use applier::may_apply_own_review;
 pub use comparison::{Generations, NewResources, ResourceChanges, digest_of_steps};
 pub use emergency::EmergencyReason;
 pub(crate) use guarded_places::{GuardedPlace, PlaceInventory, PlaceRecord, SharedTargets};

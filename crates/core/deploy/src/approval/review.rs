@@ -135,6 +135,9 @@ pub struct ReviewDoc {
     pub approvals: Vec<Decision>,
     /// The number that it needed when they were last counted.
     pub approvals_required: Option<u32>,
+    /// Whether webhooks last heard that it is approved, so that its pull request may show a green status.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_announced_as_approved: bool,
     /// Its rejection, or the last of enough approvals.
     pub decision: Option<Decision>,
     pub operation: Option<OperationId>,

@@ -266,6 +266,8 @@ fn a_queue_applies_each_approved_merge_of_a_push_but_not_a_reverted_one() {
     }
     week.team.forge.repository().lag = 1;
     week.merge(&batch);
+    assert!(week.team.forge.repository().comments(1)[1].contains("**Applied** by the job of a later commit"));
+
     week.repeat_job(&reverted);
 
     week.squash(&reverted);
@@ -277,4 +279,6 @@ fn a_queue_applies_each_approved_merge_of_a_push_but_not_a_reverted_one() {
     week.check_out(&week.team.applier, &last);
     week.team.expect(&week.team.apply_job(&last), true, &last, "success", "No changes");
     assert_eq!(week.team.content("f3"), None);
+    assert_eq!(week.team.review("show", &revert.review)["status"], "outdated");
+    assert!(week.team.forge.repository().comments(3)[1].contains("the review is withdrawn"));
 }

@@ -256,6 +256,7 @@ fn a_pull_request_drives_its_review_from_the_push_to_the_result() {
     gitlab_has_the_same_flow(&team);
     an_apply_before_the_merge_warns_and_a_close_reports_it(&team);
     only_the_status_of_the_planned_commit_follows_a_decision(&team);
+    a_status_stops_being_green_when_its_approval_ends(&team);
 }
 
 fn an_approved_plan_is_applied_by_the_merge(team: &Team) {
@@ -425,4 +426,22 @@ fn only_the_status_of_the_planned_commit_follows_a_decision(team: &Team) {
     team.await_status(&head, "failure");
     team.propose(9, &[("a", "nine")]);
     assert!(team.forge.repository().comments(9)[0].contains("rejected before, by ada"));
+}
+
+fn a_status_stops_being_green_when_its_approval_ends(team: &Team) {
+    let approved = |number: u64, content: &str| {
+        let (head, review) = team.propose(number, &[("a", content)]);
+        team.review("approve", &review);
+        team.await_status(&head, "success");
+        (head, review)
+    };
+    let (overtaken, _) = approved(10, "ten");
+    let (applied, review) = approved(11, "eleven");
+    team.home.run(&["review", "apply", &review]).ok();
+    team.await_status(&overtaken, "failure");
+
+    let (head, _) = approved(12, "twelve");
+    team.home.run(&["review", "require", "--stack", "site", "--approvers", "2"]).ok();
+    team.await_status(&head, "pending");
+    assert_eq!(team.forge.repository().status(&applied)["state"], "success");
 }

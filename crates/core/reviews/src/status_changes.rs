@@ -1,0 +1,77 @@
+//! Announces that a pull request's review has lost or gained its approval without a verdict.
+//!
+//! A status follows from the clock, the users, the requirements and the state. So a server compares it regularly with the
+//! one that it last announced.
+
+use crate::{Review, Reviews, sees, view, with_pull_request};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::services::notifier::described;
+use formwork_core_model::{Json, WireCode};
+use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord, ReviewStatus};
+use formwork_platform::work::Event;
+use formwork_store_core::Record as _;
+use futures_util::future::BoxFuture;
+
+impl Reviews {
+    /// Sends `stacks.review.changed` for each such review, in all projects.
+    ///
+    /// # Errors
+    /// The store fails, or a record is damaged. The other reviews are still announced.
+    pub fn announce_status_changes(&self) -> BoxFuture<'_, Result<(), ControlError>> {
+        Box::pin(async move {
+            let mut result = Ok(());
+            for object in self.reader.objects(&ReviewDoc::query()).await?.items {
+                let Ok(record) = ReviewRecord::read(object) else { continue };
+                // After a conflict, the next call sees the other request's result.
+                if may_have_changed(&record.doc)
+                    && let Err(error) = self.announce_if_changed(record).await
+                    && error.code != WireCode::VersionConflict
+                {
+                    result = Err(error);
+                }
+            }
+            result
+        })
+    }
+
+    async fn announce_if_changed(&self, stored: ReviewRecord) -> Result<(), ControlError> {
+        let mut record = self.refreshed(stored).await?;
+        let is_approved = record.doc.status == ReviewStatus::Approved;
+        if is_approved == record.doc.is_announced_as_approved {
+            return Ok(());
+        }
+        record.doc.is_announced_as_approved = is_approved;
+        let required = Requirements::load(&*self.reader, &record.project).await?;
+        let event = Event {
+            project: &record.project,
+            name: "stacks.review.changed",
+            resource_type: "review",
+            resource_id: &record.id,
+            data: &Json::Null,
+        };
+        let audience = self.notifier.audience(event, self.clock.now()).await?;
+        let mut writes = record.writes();
+        writes.extend(audience.writes(|subscriber| {
+            if !sees(subscriber, &record) {
+                return None;
+            }
+            let Review { command, stacks, changes, status, .. } = view(subscriber, record.clone(), &required);
+            let data = serde_json::json!({
+                "summary": format!("Now {}: {}", status.as_str(), described(&command, &stacks, &changes)),
+                "command": command,
+                "stacks": stacks,
+                "changes": changes,
+                "status": status,
+                "was_approved": !is_approved,
+            });
+            Some(with_pull_request(data, &record))
+        }));
+        self.commit(writes, Vec::new()).await
+    }
+}
+
+fn may_have_changed(doc: &ReviewDoc) -> bool {
+    let may_lose = doc.is_announced_as_approved && doc.status != ReviewStatus::Applied;
+    let may_gain = doc.status.is_open() && !doc.approvals.is_empty();
+    doc.report.pull_request.is_some() && (may_lose || may_gain)
+}
