@@ -70,6 +70,16 @@ pub(super) async fn resolve_in(session: &Session, call: &mut ResourceCall) -> Re
     else {
         return Ok(());
     };
+    // Such a name was valid before there were roles, so it is not refused.
+    if call.route.type_name == "policy"
+        && let Some(name) = body.get("name").and_then(Value::as_str)
+        && formwork_client::session::ROLES.contains(&name)
+    {
+        crate::ui::notice::warn(&format!(
+            "`{name}` is also a ready-made role, so `--policy {name}` will be refused as ambiguous. Rename the policy, \
+             or pass its id, and `role:{name}` for the role"
+        ));
+    }
     for (member, collection) in
         [("policy_id", POLICIES), ("policy_ids", POLICIES), ("service_account_id", USERS)]
     {

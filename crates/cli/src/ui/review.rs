@@ -31,7 +31,12 @@ pub(crate) fn list(page: Page<Review>) -> String {
     };
     let more =
         if next < page.total { format!("there are more: add `--offset {next}`\n") } else { String::new() };
-    table::uncut(columns, page.data.into_iter().map(row), &[], "no reviews") + &more
+    table::uncut(
+        columns,
+        page.data.into_iter().map(row),
+        &[],
+        "no reviews of the stacks that you may plan or approve",
+    ) + &more
 }
 
 /// The approvals of a review that needs several: `1 of 2: ada (Checked the deletes)`.

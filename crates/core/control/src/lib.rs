@@ -120,6 +120,7 @@ pub use formwork_control_core::services::rule_engine;
 pub use formwork_engine::versions::{Provider, ProviderVersion, ProviderVersions, VersionChoice};
 pub use formwork_engine::{Clock, Discovered, Discoveries, Requester, Undiscovered, progress};
 pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};
+pub use formwork_iam::ROLES;
 pub use formwork_identity::admin_token::{Home, Registration};
 pub use formwork_identity::{
     ClientReport, EnvironmentSelection, Login, LoginRecord, NewToken, NewUser, Principal, Proof, PullRequest,

@@ -35,7 +35,7 @@ pub mod stores;
 pub mod telemetry;
 
 pub use device_sign_in::DeviceSignIn;
-pub use formwork_control::EmergencyReason;
+pub use formwork_control::{EmergencyReason, ROLES};
 pub use formwork_engine::Requester;
 pub use host::{Host, Role};
 pub use interrupted::Involvement;

@@ -2,9 +2,14 @@
 
 use crate::effects::{allow, missing, referring, site, with};
 use crate::world::{Cloud, World};
-use formwork_control::{ControlError, Principal, Proposal, RequestOptions, Requirement, Role, Submission};
+use formwork_control::{
+    ClientReport, ControlError, DestroyForma, DestroySelector, ForgetResources, HostAccess, MoveResource,
+    Principal, Proposal, PullRequest, RequestOptions, Requirement, Review, ReviewStatus, Role, Submission,
+};
 use formwork_core_model::{Json, WireCode};
 use formwork_iam::{Layer, Policy, Subject};
+use formwork_plugin::{PluginError, Scope};
+use formwork_store::{MemOptions, MemStore};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -38,11 +43,13 @@ fn changed(stack: &str) -> Json {
 }
 
 async fn approved(world: &World, submitter: &Principal, approver: &Principal, forma: Json) -> String {
-    let proposal = Proposal::Apply(world.request(forma));
+    let review = submit(world, submitter, Proposal::Apply(world.request(forma))).await.unwrap();
+    world.control.reviews().approve(approver, &review.id, None, None).await.unwrap().id
+}
+
+async fn submit(world: &World, submitter: &Principal, proposal: Proposal) -> Result<Review, ControlError> {
     let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
-    let reviews = world.control.reviews();
-    let review = reviews.submit(submitter, submission, |_| Json::Null).await.unwrap();
-    reviews.approve(approver, &review.id, None, None).await.unwrap().id
+    world.control.reviews().submit(submitter, submission, |_| Json::Null).await
 }
 
 async fn apply(world: &World, caller: &Principal, id: &str) -> Result<(), ControlError> {
@@ -58,7 +65,9 @@ async fn a_developer_applies_only_their_own_approved_review() {
     let id = approved(&world, &bob, &member(&world, "ada", "approver").await, changed("prod")).await;
     for role in ["developer", "ci-plan"] {
         let other = member(&world, role, role).await;
-        assert_eq!(missing(apply(&world, &other, &id).await), ["stacks:ApplyStack stack:prod"]);
+        let refused = apply(&world, &other, &id).await;
+        assert!(refused.as_ref().unwrap_err().message.contains("`reviews:ApplyReview` is enough"));
+        assert_eq!(missing(refused), ["stacks:ApplyStack stack:prod"]);
     }
     apply(&world, &bob, &id).await.unwrap();
     assert_eq!(world.cloud().objects.values().next().unwrap()["value"], "new");
@@ -144,4 +153,129 @@ async fn approvers_are_told_that_a_secret_leaves_a_guarded_stack() {
             approved(&world, &bob, &world.approver().await, referring("web-dev", "prod", visibility)).await;
         assert_eq!(world.control.reviews().get(&bob, &id).await.unwrap().notes, notes);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_merge_job_withdraws_only_the_review_of_a_pull_request() {
+    let world = guarded_prod().await;
+    let reviews = world.control.reviews();
+    let ada = world.approver().await;
+    let merge = member(&world, "merge", "ci").await;
+    let bob = member(&world, "bob", "developer").await;
+    let by_hand = approved(&world, &bob, &ada, changed("prod")).await;
+    assert_eq!(reviews.reject(&merge, &by_hand, None).await.unwrap_err().code, WireCode::Forbidden);
+
+    let mut job = member(&world, "job", "ci-plan").await;
+    let pull_request = Some(Box::new(PullRequest {
+        url: "https://example.org/pull/1".to_owned(),
+        author: None,
+        commit: None,
+    }));
+    job.via.report = Some(Arc::new(ClientReport { pull_request, ..ClientReport::default() }));
+    let id = approved(&world, &job, &ada, changed("prod")).await;
+    assert_eq!(reviews.reject(&bob, &id, None).await.unwrap_err().code, WireCode::Forbidden);
+    assert_eq!(reviews.reject(&merge, &id, None).await.unwrap().status, ReviewStatus::Outdated);
+    assert!(apply(&world, &ada, &id).await.unwrap_err().message.contains("withdrawn"));
+}
+
+/// Makes the cloud accept only one token.
+fn accept_only(world: &World, token: &'static str) {
+    world.cloud().on_scope = Some(Box::new(move |config: &Json| {
+        if config["Token"] == token {
+            Ok(Scope::new(String::new()))
+        } else {
+            Err(PluginError::Unavailable { namespace: "MEM".into(), reason: "access denied".into() })
+        }
+    }));
+}
+
+fn with_token(token: &str) -> Json {
+    with(site("prod"), "/Targets/0/Config/Token", token.into())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wrong_or_empty_secret_of_a_target_is_not_submitted() {
+    let world = guarded_prod().await;
+    accept_only(&world, "hush-hush");
+    let bob = member(&world, "bob", "developer").await;
+    for token in ["mistyped", ""] {
+        let error =
+            submit(&world, &bob, Proposal::Apply(world.request(with_token(token)))).await.unwrap_err();
+        assert!(error.message.contains("cannot connect with its new settings"), "{error:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_developer_renews_a_revoked_secret_if_the_new_one_still_works_at_the_run() {
+    let world = guarded_prod().await;
+    accept_only(&world, "renewed-token");
+    let bob = member(&world, "bob", "developer").await;
+    let id = approved(&world, &bob, &world.approver().await, with_token("renewed-token")).await;
+    accept_only(&world, "hush-hush");
+    assert!(apply(&world, &bob, &id).await.unwrap_err().message.contains("cannot connect"));
+    accept_only(&world, "renewed-token");
+    apply(&world, &bob, &id).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_developer_destroys_and_edits_the_state_through_a_review() {
+    let options = RequestOptions::default;
+    let what = DestroySelector::Stack("prod".to_owned());
+    let destroy = DestroyForma { project_id: None, what, simulate: false, options: options() };
+    let source = "prod/prod0".to_owned();
+    let forget = ForgetResources {
+        project_id: None,
+        resources: vec![source.clone()],
+        simulate: false,
+        options: options(),
+    };
+    let rename = MoveResource {
+        project_id: None,
+        source,
+        destination: "other".to_owned(),
+        simulate: false,
+        options: options(),
+    };
+    for (proposal, remaining) in
+        [(Proposal::Destroy(destroy), 0), (Proposal::Forget(forget), 1), (Proposal::Move(rename), 1)]
+    {
+        let world = guarded_prod().await;
+        let viewer = member(&world, "vic", "viewer").await;
+        assert_eq!(submit(&world, &viewer, proposal.clone()).await.unwrap_err().code, WireCode::Forbidden);
+        let bob = member(&world, "bob", "developer").await;
+        let id = submit(&world, &bob, proposal).await.unwrap().id;
+        apply(&world, &bob, &id).await.unwrap_err();
+        world.control.reviews().approve(&world.approver().await, &id, None, None).await.unwrap();
+        apply(&world, &bob, &id).await.unwrap();
+        assert_eq!(world.cloud().objects.len(), remaining);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_submission_says_that_only_an_admin_can_apply_its_target() {
+    let clock = Arc::new(crate::Paused(tokio::time::Instant::now()));
+    let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
+    let world =
+        World::on_host("things", store, clock, Cloud::default(), true, Some(HostAccess::default())).await;
+    let bob = member(&world, "bob", "developer").await;
+    let review = submit(&world, &bob, Proposal::Apply(world.request(site("new")))).await.unwrap();
+    assert!(review.notes[0].starts_with("Only an admin can apply"), "{:?}", review.notes);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dev_target_at_the_address_of_production_is_refused_with_the_ways_on() {
+    let world = World::with(Cloud::default(), site("prod")).await;
+    let bob = member(&world, "bob", "developer").await;
+    let beside = |forma| with(forma, "/Targets/0/Config/Zone", "prod".into());
+    let error = world.apply_for(&bob, beside(site("x-dev"))).await.unwrap_err();
+    assert!(error.message.contains("have an admin apply it once"), "{error}");
+    world.apply(beside(site("x-dev"))).await.unwrap();
+    world.apply_for(&bob, beside(changed("x-dev"))).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_requirement_takes_no_pattern() {
+    let world = guarded_prod().await;
+    let refused = world.control.reviews().require(&world.admin, None, "*-prod", Requirement::default()).await;
+    assert!(refused.unwrap_err().message.contains("takes no pattern"));
 }

@@ -297,7 +297,7 @@ impl Clearance {
     }
 
     /// Whether the request was authorised to change something, and not only to plan.
-    pub(crate) fn is_for_change(&self) -> bool {
+    pub fn is_for_change(&self) -> bool {
         self.purpose.changes()
     }
 

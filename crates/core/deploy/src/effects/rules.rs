@@ -7,10 +7,12 @@ use super::address::TargetAddress;
 use super::keeper::TargetOwner;
 use super::list::Effect;
 use super::targets::{SharedTarget, TargetUsage};
+use crate::approval::may_apply_own_review;
+use crate::assess::assessment::Intent;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::{
     APPLY, CHANGE_POLICY, CHANGE_TARGET, DESTROY, FORMATION_SRN_TYPE, LIST, PLAN, POLICY_SRN_TYPE,
-    READ_SECRETS, STACK_SRN_TYPE, TARGET_SRN_TYPE, USE_TARGET,
+    READ_SECRETS, STACK_SRN_TYPE, TARGET_SRN_TYPE, USE_TARGET, stack_request,
 };
 use formwork_core_model::{ProjectId, StackId};
 use formwork_iam::{Context, Srn};
@@ -29,6 +31,24 @@ pub enum Purpose {
 }
 
 impl Purpose {
+    /// The purpose with which a destroy or a state edit is authorised. A caller who can change its stacks only through a
+    /// review needs no more than the permission to plan until the run.
+    #[must_use]
+    pub fn before_review(
+        self,
+        intent: Intent,
+        caller: &Principal,
+        project: &ProjectId,
+        stacks: &BTreeSet<String>,
+    ) -> Self {
+        let is_closed =
+            |stack: &&String| !authorise::may(caller, &stack_request(self.action(), project, stack));
+        let closed: Vec<&String> = stacks.iter().filter(is_closed).collect();
+        let needs_review =
+            !closed.is_empty() && closed.iter().all(|stack| may_apply_own_review(caller, project, stack));
+        if needs_review && matches!(intent, Intent::Preview | Intent::Review) { Self::Plan } else { self }
+    }
+
     /// The actions on a stack that are enough for this purpose. The first is the request's own.
     fn actions(self) -> &'static [&'static str] {
         match self {
@@ -310,7 +330,12 @@ impl<'a> EffectChecker<'a> {
         let reason = |whose: &str| format!("the target `{target}` has the address of {whose}");
         let mut shared = self.targets.iter().filter(|(_, shared)| is_reached(&shared.address));
         if let Some((label, _)) = shared.find(|(label, _)| !self.may_use(label)) {
-            return Some(MissingPermission::new(USE_TARGET, TARGET_SRN_TYPE, label, reason("that one")));
+            let reason = format!(
+                "{}; to do without this permission, use an existing target, give `{target}` its own user and \
+                 password, or have an admin apply it once",
+                reason("that one")
+            );
+            return Some(MissingPermission::new(USE_TARGET, TARGET_SRN_TYPE, label, reason));
         }
         let action = Purpose::Apply.formation_action(true);
         let mut formations = self.usage.of_formations.iter().filter(|(_, other)| is_reached(other));

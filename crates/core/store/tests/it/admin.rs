@@ -574,7 +574,7 @@ fn a_later_backup_only_takes_access_away() {
         });
         place.runtime.block_on(store.domain(None, None, job)).unwrap();
     };
-    let user = |role: &str, password: &str, policy: &str| json!({ "role": role, "password": password, "policy_ids": [policy] });
+    let user = |role: &str, password: &str, policy: &str| json!({ "username": "ada", "role": role, "password": password, "policy_ids": [policy] });
     set("demoted", "user", Some(user("admin", "old", "a")));
     set("promoted", "user", Some(user("user", "old", "a")));
     set("left", "user", Some(user("user", "old", "a")));
@@ -591,7 +591,7 @@ fn a_later_backup_only_takes_access_away() {
 
     let done =
         place.ledger("copy").restore_revoking(early.as_slice(), Some(&later)).unwrap().revocations.unwrap();
-    assert_eq!([done.revoked, done.changed], [["left", "replaced"], ["demoted", "rule"]]);
+    assert_eq!([done.revoked, done.changed], [["left", "replaced"], ["demoted (ada)", "rule"]]);
     let copy = place.open("copy");
     let doc = |id| place.runtime.block_on(copy.reader().object(id)).unwrap().map(|object| object.doc);
     assert_eq!(

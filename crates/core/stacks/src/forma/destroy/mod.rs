@@ -304,7 +304,8 @@ impl Formae {
             let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
             let mut named = request.what.named();
             named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
-            let p = &self.clear_destroy(p, &project, request, named, &all, going).await?;
+            let p = &self.clear_destroy(p, &project, request, named, intent).await?;
+            p.authorise(target_deletions(&all, going)).await?;
             let mut warnings = self.check_origin(&project, request, &all, &selected, &to_delete).await?;
             if let DestroySelector::Declared(forma) = &request.what {
                 warnings.extend(self.planner.check_destroyed_targets(forma, origin, &all, &selected)?);
@@ -396,15 +397,14 @@ impl Formae {
         self.pipeline.observer.declared_credentials(p, &declared, &rows, &going, places).await
     }
 
-    /// Authorises a destroy of the rows in `going`, which are in `stacks` or are targets.
+    /// Authorises a destroy in these stacks.
     async fn clear_destroy(
         &self,
         p: &Principal,
         project: &ProjectId,
         request: &DestroyForma,
         stacks: BTreeSet<String>,
-        all: &[(String, Vec<Row>)],
-        going: &BTreeSet<RowId>,
+        intent: Intent,
     ) -> Result<Clearance, ControlError> {
         // The cascade of a TTL policy reaches only the stacks that the policy's authors may destroy.
         if let (DestroySelector::Stack(expired), EXPIRER) = (&request.what, p.actor.as_str()) {
@@ -419,18 +419,11 @@ impl Formae {
             Some(forma) => self.pipeline.versions.adopt(ids(&stack_labels(forma))).await?,
             None => self.pipeline.versions.follow(ids(&stacks)).await?,
         }
-        let p = self
-            .pipeline
-            .authoriser
-            .authorise(p, project, Purpose::Destroy, Effects::on_stacks(stacks))
-            .await?;
+        let purpose = Purpose::Destroy.before_review(intent, p, project, &stacks);
+        let p = self.pipeline.authoriser.authorise(p, project, purpose, Effects::on_stacks(stacks)).await?;
         if let DestroySelector::Stack(stack) = &request.what {
             self.stacks.confine_policy_run(&p, project, stack).await?;
         }
-        let targets = all.iter().filter(|(label, _)| label == TARGET_STACK).flat_map(|(_, rows)| rows);
-        let deleted = targets.filter(|row| going.contains(&row.id));
-        let effects: Effects = deleted.map(|row| Effect::ChangeTarget(row.label.to_string())).collect();
-        p.authorise(effects).await?;
         Ok(p)
     }
 
@@ -539,4 +532,11 @@ fn has_reference(value: &Expr) -> bool {
     let mut found = false;
     value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |_| found = true));
     found
+}
+
+/// The effects of deleting the targets among the rows in `going`.
+fn target_deletions(all: &[(String, Vec<Row>)], going: &BTreeSet<RowId>) -> Effects {
+    let targets = all.iter().filter(|(label, _)| label == TARGET_STACK).flat_map(|(_, rows)| rows);
+    let deleted = targets.filter(|row| going.contains(&row.id));
+    deleted.map(|row| Effect::ChangeTarget(row.label.to_string())).collect()
 }

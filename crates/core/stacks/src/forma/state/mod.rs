@@ -313,7 +313,8 @@ impl State {
             let edited = chosen.iter().copied().chain(objects.iter().map(|named| named.group));
             let stacks: BTreeSet<String> = edited.map(|(stack, _)| stack.clone()).collect();
             let effects = Effects::on_stacks(stacks.clone());
-            let p = &self.pipeline.authoriser.authorise(p, &project, Purpose::Destroy, effects).await?;
+            let purpose = Purpose::Destroy.before_review(intent, p, &project, &stacks);
+            let p = &self.pipeline.authoriser.authorise(p, &project, purpose, effects).await?;
             let known = self.stacks.stacks_labelled(&project, &stacks).await?;
             // Use the plugin versions that these stacks were last applied with.
             self.pipeline.versions.follow(known.iter().map(|stack| stack.id.clone()).collect()).await?;

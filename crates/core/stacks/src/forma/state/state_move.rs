@@ -17,6 +17,7 @@ use formwork_control_core::query::Query;
 use formwork_core_model::{
     Catalog as _, Label, Mode, OperationKind, ProjectId, Row, StackKey, WireCode, target_stack,
 };
+use formwork_deploy::approval::may_apply_own_review;
 use formwork_deploy::assess::assessment::Intent;
 use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
@@ -76,10 +77,11 @@ impl State {
             let is_type = |name: &str| name.contains("::") || self.catalog.get(&name.into()).is_some();
             let to = destination(&request.destination, address(source), &stacks, is_type)?;
             let labels = BTreeSet::from([source.0.clone(), to.stack.to_owned()]);
+            let purpose = Purpose::Apply.before_review(intent, p, &project, &labels);
             let p = &self
                 .pipeline
                 .authoriser
-                .authorise(p, &project, Purpose::Apply, Effects::on_stacks(labels.clone()))
+                .authorise(p, &project, purpose, Effects::on_stacks(labels.clone()))
                 .await?;
 
             let known = self.stacks.stacks_labelled(&project, &labels).await?;
@@ -142,7 +144,7 @@ impl State {
     /// resource is removed when the operation ends, so its outputs move with the resource.
     pub(in crate::forma) async fn records_after_move(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         [from, to]: [Address<'_>; 2],
         is_last: bool,
@@ -182,7 +184,8 @@ impl State {
                 changes.writes.push(stack.write(project, after));
             }
             // A stack joins the plan with its settings. An output that only follows must not make the move need more rights.
-            if !authorise::may(p, &stack_request(APPLY, project, label)) {
+            let is_reviewed = !p.is_for_change() && may_apply_own_review(p, project, label);
+            if !is_reviewed && !authorise::may(p, &stack_request(APPLY, project, label)) {
                 continue;
             }
             changes.settings.extend(SettingChange::of_stack(

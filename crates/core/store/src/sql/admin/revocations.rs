@@ -41,7 +41,7 @@ pub struct LaterAccess {
 pub struct Revocations {
     /// The ids of the users, tokens, keys and logins that stay revoked.
     pub revoked: Vec<String>,
-    /// The ids of the users, keys, policies, rules and providers whose later changes are lost.
+    /// The ids of the users, keys, policies, rules and providers whose later changes are lost. A user's has their name too.
     pub changed: Vec<String>,
     /// The other restrictions that are lost or weaker.
     pub lost: Vec<LostRestriction>,
@@ -99,7 +99,12 @@ impl LaterAccess {
                         let has_changed = ["policy_ids", "ci_accounts"]
                             .into_iter()
                             .any(|name| later[name] != object.doc[name]);
-                        done.changed.extend(has_changed.then(|| object.id.clone()));
+                        if has_changed {
+                            done.changed.push(match object.doc["username"].as_str() {
+                                Some(name) => format!("{} ({name})", object.id),
+                                None => object.id.clone(),
+                            });
+                        }
                         tables.update_object(&with_later_password(object, later))?;
                     }
                     Some(later) if type_name == TOKEN || *later == object.doc => {}
