@@ -8,6 +8,9 @@ const SECRET_MARKERS: [&str; 6] =
     ["stringData", ".opaque", "SecretValue", "platform.Secret", "headers", "Authorization"];
 /// The annotation of a secret variable.
 const SENSITIVE: &str = ".Sensitive";
+/// The settings that say which source a declaration is. They are used in the clear, and so cannot be secret.
+const SOURCE_NAMES: [&str; 8] =
+    ["chart", "label", "labelPrefix", "namespace", "path", "releaseName", "repoURL", "version"];
 const FENCE: &str = "\"\"\"";
 
 /// Masks likely secrets in files that could not be evaluated. It masks the quoted text on each line that mentions a
@@ -93,6 +96,29 @@ pub fn blank(text: &mut String, range: Range<usize>) {
     text.replace_range(range, &blanked);
 }
 
+/// As [`blank`] for the declaration of a source, such as a chart, but leaves the settings that name it. Any of its
+/// values may end up in a secret.
+pub(crate) fn blank_source(text: &mut String, range: Range<usize>) {
+    let Some(original) = text.get(range.clone()).map(str::to_owned) else { return };
+    let mut start = range.start;
+    blank(text, range);
+    let mut depth = 0;
+    for member in original.split_inclusive(['{', '}', ';', '\n']) {
+        if depth == 1 && names_source(member) {
+            text.replace_range(start..start + member.len(), member);
+        }
+        depth += i32::from(member.ends_with('{')) - i32::from(member.ends_with('}'));
+        start += member.len();
+    }
+}
+
+/// Whether a member sets one of the [`SOURCE_NAMES`] to a plain string. A URL with a login or a query is not plain.
+fn names_source(member: &str) -> bool {
+    let Some((name, value)) = member.trim_end_matches([';', '}']).split_once('=') else { return false };
+    let literal = value.trim().strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    SOURCE_NAMES.contains(&name.trim()) && literal.is_some_and(|literal| !literal.contains(['"', '@', '?']))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -111,6 +137,14 @@ mod tests {
         let text = "x = new SecretValue { text = \"ä\\\"b\" }";
         assert_eq!(drawn(text), "x = new SecretValue { text = \"*****\" }");
         assert_eq!(drawn("a = \"b\"\n"), "a = \"b\"\n");
+    }
+
+    #[test]
+    fn a_source_keeps_its_names_and_none_of_its_values() {
+        let source = r#"new Chart { label = "a"; values { label = "xx" }; repoURL = "u@h"; chart = "./c" }"#;
+        let mut text = source.to_owned();
+        blank_source(&mut text, 0..source.len());
+        assert_eq!(text, source.replace("xx", "**").replace("u@h", "***"));
     }
 
     #[test]

@@ -3,12 +3,12 @@
 //! This form lies between Pkl and [`Desired`](formwork_core_model::Desired). References use the labels that the author
 //! wrote, and nothing has been compared with the state yet.
 
-use crate::conceal::{blank, blank_secret_defaults};
+use crate::conceal::{blank, blank_secret_defaults, blank_source};
 use crate::extract::{ConfigSchema, FieldHint, Schema, TerraformInstance};
 use crate::{Safeguards, SourceInputs};
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Label, NativeId, Path, Place, ReplaceOrder,
-    SourceFile, SourceMap, Span, TargetName, TypeName,
+    Children, Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Label, NativeId, Path, Place,
+    ReplaceOrder, SourceFile, SourceMap, Span, TargetName, TypeName,
 };
 use indexmap::IndexMap;
 use std::borrow::Cow;
@@ -206,11 +206,19 @@ impl Forma {
                 }
             });
         }
+        // The resources of a source have no properties in the text, so their secrets lead to its whole declaration.
+        let grouped = self.resources.iter().filter(|resource| resource.group.is_some());
+        let nodes = grouped.filter_map(|resource| self.source_map.node(&resource.path));
+        let mut sources: Vec<Span> =
+            nodes.filter(|node| matches!(node.children, Children::None)).map(|node| node.span).collect();
+        sources.dedup();
+        spans.dedup();
         let files = self.source_map.files.iter().zip(0u16..).map(|(file, number)| {
             let mut text = file.text.to_string();
             blank_secret_defaults(&mut text);
             for span in spans.iter().filter(|span| span.file == number) {
-                blank(&mut text, span.start as usize..span.end as usize);
+                let mask = if sources.contains(span) { blank_source } else { blank };
+                mask(&mut text, span.start as usize..span.end as usize);
             }
             SourceFile::new(file.name.clone(), text)
         });
