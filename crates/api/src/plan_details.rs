@@ -107,6 +107,12 @@ pub struct ChangeDetails {
     /// The resources whose ids the property `depends_on` has. That property only orders the steps.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub depends_on: Vec<String>,
+    /// The first of the unmanaged objects that are deleted with its object, each as its kind and name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub also_deletes: Vec<String>,
+    /// The number of further such objects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub also_deletes_more: Option<usize>,
 }
 
 /// The change of one object of a Terraform module.

@@ -90,6 +90,8 @@ pub struct Contents {
     pub warnings: Vec<String>,
     /// The reason why the plan may not delete the object, and what to do instead. Begin in lower case.
     pub refusal: Option<String>,
+    /// Whether the delete leaves the object where it is. The plan then shows that it only leaves the state.
+    pub stays: bool,
 }
 
 impl Contents {
@@ -104,6 +106,7 @@ impl Contents {
             blocks: false,
             warnings: Vec::new(),
             refusal: None,
+            stays: false,
         }
     }
 

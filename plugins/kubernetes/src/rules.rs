@@ -3,8 +3,9 @@
 
 use crate::helm::phase::{self, Stage};
 use crate::kinds::{self, CUSTOM_RESOURCE};
+use crate::object::claims::{CLAIM_TYPE, size_path};
 use crate::object::namespace_use::{CREATE_ANNOTATION, NAMESPACE_TYPE};
-use crate::object::{Identity, Type, group_of};
+use crate::object::{Identity, Type, group_of, quantity};
 use formwork_core_model::{Expr, NativeId, Path, TextAt, Tier, TypeName};
 
 /// Custom resources are written once their definitions and webhooks exist, and are deleted while their operators run.
@@ -80,6 +81,16 @@ pub fn declares_id(type_name: &TypeName, native_id: &NativeId, properties: TextA
 /// The annotation that lets a namespace's create use an existing one.
 pub fn create_option(type_name: &TypeName) -> Option<Path> {
     (type_name.as_str() == NAMESPACE_TYPE).then(|| Path::of(["metadata", "annotations", CREATE_ANNOTATION]))
+}
+
+/// The reason why an update cannot be undone: it enlarges a claim.
+pub fn one_way_change(type_name: &TypeName, before: TextAt<'_>, after: TextAt<'_>) -> Option<String> {
+    if type_name.as_str() != CLAIM_TYPE {
+        return None;
+    }
+    let size = size_path();
+    let (old, new) = (before(&size)?, after(&size)?);
+    quantity::is_less(&old, &new).then(|| format!("it grows from {old} to {new}, and a claim cannot shrink"))
 }
 
 /// The values of a Secret that is declared as a custom resource.

@@ -16,6 +16,8 @@ use std::fmt::Write as _;
 const MAX_RISK_LINES: usize = 16;
 /// The columns for the labels of one type, and for a plugin's warnings.
 const DETAIL_WIDTH: usize = 60;
+/// The kind of a Kubernetes claim, which is also the end of its type.
+const CLAIM: &str = "PersistentVolumeClaim";
 
 /// The parts of a stack that a plan has compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +32,8 @@ pub(super) enum Coverage {
 enum Risk {
     Replace,
     Delete,
+    /// An unmanaged object is deleted with the one that contains or owns it.
+    DeleteAlong,
     /// An adoption changes the object.
     Overwrite,
     /// The object stays, but the state loses its record and any generated secret.
@@ -52,7 +56,7 @@ impl Risk {
     fn word(self) -> &'static str {
         match self {
             Self::Replace => "replace",
-            Self::Delete => "delete",
+            Self::Delete | Self::DeleteAlong => "delete",
             Self::Overwrite => "overwrite",
             Self::Forget => "forget",
             Self::Warning => "warning",
@@ -60,7 +64,7 @@ impl Risk {
     }
 
     fn deletes(self) -> bool {
-        matches!(self, Self::Replace | Self::Delete)
+        matches!(self, Self::Replace | Self::Delete | Self::DeleteAlong)
     }
 }
 
@@ -68,7 +72,8 @@ impl Risk {
 struct ObjectAtRisk<'a> {
     type_name: &'a str,
     name: String,
-    warnings: &'a [String],
+    /// Its plugin's warnings, or the resource that it goes with.
+    note: String,
 }
 
 /// A line of the summary that names objects.
@@ -290,7 +295,14 @@ impl<'a> Summary<'a> {
                     }
                     None => label.clone(),
                 };
-                found.entry(risk).or_default().push(ObjectAtRisk { type_name, name, warnings });
+                found.entry(risk).or_default().push(ObjectAtRisk {
+                    type_name,
+                    name,
+                    note: warnings.join("; "),
+                });
+            }
+            for object in deleted_along(change, &label) {
+                found.entry(Risk::DeleteAlong).or_default().push(object);
             }
             for inner in &change.details.inner_changes {
                 let action = match ShownAction::from(inner.action.as_str()) {
@@ -299,7 +311,11 @@ impl<'a> Summary<'a> {
                 };
                 if let Some(risk) = Risk::of(&action) {
                     let name = format!("{label}/{}", inner.address);
-                    found.entry(risk).or_default().push(ObjectAtRisk { type_name, name, warnings: &[] });
+                    found.entry(risk).or_default().push(ObjectAtRisk {
+                        type_name,
+                        name,
+                        note: String::new(),
+                    });
                 }
             }
         }
@@ -308,6 +324,19 @@ impl<'a> Summary<'a> {
         }
         found
     }
+}
+
+/// The unmanaged objects that go with the object of a change, whose resource is shown as `label`.
+fn deleted_along<'a>(change: &'a Change, label: &str) -> Vec<ObjectAtRisk<'a>> {
+    let object = |type_name, name| ObjectAtRisk { type_name, name, note: format!("goes with {label}") };
+    let mut objects = Vec::new();
+    for described in &change.details.also_deletes {
+        let parts = described.split_once(" `").or_else(|| described.split_once(' '));
+        let (kind, name) = parts.unwrap_or(("object", described));
+        objects.push(object(kind, name.replace('`', "")));
+    }
+    objects.extend(change.details.also_deletes_more.map(|count| object("other objects", count.to_string())));
+    objects
 }
 
 fn address(change: &Change) -> Option<Address<'_>> {
@@ -366,20 +395,20 @@ fn is_bookkeeping(setting: &SettingChange) -> bool {
         }
 }
 
-/// One object's line: its type, its name and its plugin's warnings.
+/// One object's line: its type, its name and its note.
 fn named(object: &ObjectAtRisk<'_>) -> String {
     let mut line = format!("{}  {}", object.type_name, object.name);
-    if !object.warnings.is_empty() {
-        let _ = write!(line, "   {}", fitted(&object.warnings.join("; "), DETAIL_WIDTH));
+    if !object.note.is_empty() {
+        let _ = write!(line, "   {}", fitted(&object.note, DETAIL_WIDTH));
     }
     line
 }
 
-/// Lists objects grouped by type, on at most `most` lines. The types that a plugin warns of come first, since they may
-/// hold data.
+/// Lists objects grouped by type, on at most `most` lines. Claims and the types that a plugin warns of come first, since
+/// they may hold data.
 fn by_type(objects: &[ObjectAtRisk<'_>], most: usize) -> Vec<String> {
     let mut ordered: Vec<&ObjectAtRisk<'_>> = objects.iter().collect();
-    ordered.sort_by_key(|object| object.warnings.is_empty());
+    ordered.sort_by_key(|object| (!object.type_name.ends_with(CLAIM), object.note.is_empty()));
     let mut types: IndexMap<&str, Vec<&str>> = IndexMap::new();
     for object in ordered {
         types.entry(object.type_name).or_default().push(&object.name);
@@ -471,6 +500,18 @@ mod tests {
         let text = closing(&types);
         assert_eq!(text.lines().count(), 2 + MAX_RISK_LINES, "{text}");
         assert!(text.ends_with("  delete  and 25 more of 25 other types\n"), "{text}");
+    }
+
+    #[test]
+    fn many_deletes_do_not_hide_the_claims_that_go_with_one() {
+        let mut namespace = change("delete", "Namespace", "shop");
+        let mut contents: Vec<String> = (0..18).map(|at| format!("Kind{at} `shop/a`")).collect();
+        contents.extend((0..2).map(|at| format!("PersistentVolumeClaim `shop/data-{at}`")));
+        namespace["also_deletes"] = contents.into();
+        let mut changes: Vec<Value> = (0..40).map(|at| change("delete", &format!("T{at}"), "a")).collect();
+        changes.push(namespace);
+        let text = closing(&changes);
+        assert!(text.contains("  delete  PersistentVolumeClaim  shop/data-0, shop/data-1\n"), "{text}");
     }
 
     #[test]

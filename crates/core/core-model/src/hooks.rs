@@ -21,6 +21,9 @@ pub struct StepHooks {
     /// The hooks that the step runs, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub run: Vec<Hook>,
+    /// Those of them that only write an object, which its restore returns.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub undoable: Vec<Hook>,
     /// The hooks that its undo or its restore would run, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub on_failure: Vec<Hook>,

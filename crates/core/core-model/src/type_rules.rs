@@ -99,6 +99,12 @@ pub trait TypeRules: Send + Sync {
         None
     }
 
+    /// The reason why no update leads back from the properties `after` to those `before`, as a clause.
+    fn one_way_change(&self, before: TextAt<'_>, after: TextAt<'_>) -> Option<String> {
+        let _ = (before, after);
+        None
+    }
+
     /// The hooks of a step; `None` if its resource never has any.
     fn hooks(&self, query: &crate::HookQuery<'_>) -> Option<crate::StepHooks> {
         let _ = query;

@@ -221,6 +221,11 @@ impl TypeRules for PluginTypeRules {
         (self.hooks?.restore_group)(&self.schema.type_name, properties)
     }
 
+    /// Asks the hooks why an update cannot be undone.
+    fn one_way_change(&self, before: TextAt<'_>, after: TextAt<'_>) -> Option<String> {
+        (self.hooks?.one_way_change)(&self.schema.type_name, before, after)
+    }
+
     /// The hooks of one step of a plan, if the plugin defines any.
     fn hooks(&self, query: &formwork_core_model::HookQuery<'_>) -> Option<formwork_core_model::StepHooks> {
         (self.hooks?.step_hooks)(query)

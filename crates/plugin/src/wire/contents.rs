@@ -11,6 +11,9 @@ use crate::{
 };
 use formwork_model::Json;
 
+/// The relation of an object that stays, and so takes no others along. A field would break callers that construct the message.
+const STAYS: &str = "$stays";
+
 impl From<ManagedObject> for pb::ManagedObject {
     fn from(object: ManagedObject) -> Self {
         let fate = match object.fate {
@@ -78,7 +81,7 @@ impl From<Vec<Contents>> for pb::ContentsList {
         let message = |contents: Contents| pb::Contents {
             deleted: narrow(contents.deleted),
             managed: contents.managed.into_iter().map(narrow).collect(),
-            relation: Some(contents.relation),
+            relation: Some(if contents.stays { STAYS.to_owned() } else { contents.relation }),
             unmanaged: contents.unmanaged,
             unnamed: narrow(contents.unnamed),
             blocks: contents.blocks,
@@ -94,16 +97,18 @@ impl TryFrom<pb::ContentsList> for Vec<Contents> {
 
     fn try_from(message: pb::ContentsList) -> Result<Self, WireError> {
         let contents = |message: pb::Contents| {
+            let stays = message.relation.as_deref() == Some(STAYS);
             let empty = Contents::of(message.deleted as usize);
             Contents {
                 deleted: empty.deleted,
                 managed: message.managed.into_iter().map(|index| index as usize).collect(),
-                relation: optional_non_empty(message.relation).unwrap_or(empty.relation),
+                relation: optional_non_empty(message.relation.filter(|_| !stays)).unwrap_or(empty.relation),
                 unmanaged: message.unmanaged,
                 unnamed: message.unnamed as usize,
                 blocks: message.blocks,
                 warnings: message.warnings,
                 refusal: optional_non_empty(message.refusal),
+                stays,
             }
         };
         Ok(message.contents.into_iter().map(contents).collect())
@@ -155,7 +160,8 @@ mod tests {
     #[test]
     fn contents_are_bounded_and_survive_the_wire() {
         let refusal = Some("it is in use".to_owned());
-        let mut contents = Contents { managed: vec![1], blocks: true, refusal, ..Contents::of(3) };
+        let mut contents =
+            Contents { managed: vec![1], blocks: true, refusal, stays: true, ..Contents::of(3) };
         for number in 0..25 {
             contents.add_unmanaged(format!("file {number}"));
         }

@@ -191,6 +191,8 @@ fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
     view.overwrites_drift = details.overwrites_drift;
     view.conditional = details.is_conditional;
     view.depends_on.clone_from(&details.depends_on);
+    view.also_deletes.clone_from(&details.also_deletes);
+    view.also_deletes_more = details.also_deletes_more;
     view.keeps_object = details.keeps_object;
     view.moved_from =
         details.moved_from.iter().map(|(what, old)| ((*what).to_owned(), old.clone())).collect();

@@ -9,6 +9,7 @@ use super::{collection, find, has_expired, resolve};
 use crate::connection::{ApiResponse, Session};
 use crate::failure::{Cause, Failure};
 use crate::marks::Mark;
+use crate::object::claims::{shrink_refusal, size_path};
 use crate::object::namespace_use::NamespaceUse;
 use crate::object::replicas::replicas;
 use crate::object::{
@@ -136,12 +137,18 @@ async fn create(
                 .push(format!("{identity} already exists, so the create fails unless it is deleted first"));
         }
     }
+    validate_alone(session, declared).await.map(|()| None)
+}
+
+/// Validates a declaration regardless of the object that has its name.
+async fn validate_alone(session: &Session, declared: &DeclaredObject) -> Result<(), Failure> {
+    let identity = &declared.identity;
     // A POST is validated before its name is found to be taken.
     let parameters = PostParams { dry_run: true, field_manager: Some(MANAGER.to_owned()) };
     let objects = collection(&resolve(session, identity).await?, &identity.namespace);
     match session.send(objects.create(&parameters, declared.manifest.to_string().into_bytes())).await {
         Err(failure) if failure.cause != Cause::Conflict => Err(failure),
-        _ => Ok(None),
+        _ => Ok(()),
     }
 }
 
@@ -195,11 +202,17 @@ async fn update(
     }
     let prior = manifest_of(identity.of, prior.unwrap_or(&Json::Null));
     let count = resolve_count(session, &found.live, &prior, declared).await?;
+    if let Some(reason) = shrink_refusal(&found.live, &declared.manifest) {
+        return Err(Failure::invalid(size_path().to_string(), reason));
+    }
     // Whether the update removes fields that another field manager owns.
     let keeps_removed_fields = managed_fields_for_removal(&found.live, &prior, &declared.manifest).is_some();
     let answer = match try_update(session, &found, &prior, declared, Mode::DryRun).await {
         // A dry run cannot take fields from their managers, and what is left may be invalid beside the new ones.
-        Err(failure) if failure.cause == Cause::Invalid && keeps_removed_fields => return Ok(None),
+        Err(failure) if failure.cause == Cause::Invalid && keeps_removed_fields => {
+            let is_own = validate_alone(session, declared).await.is_err_and(|alone| alone == failure);
+            return if is_own { Err(failure) } else { Ok(None) };
+        }
         other => other?,
     };
     // Warn where the replica count will not be simply the declared one.

@@ -1,9 +1,9 @@
-//! Creates a namespace if it is missing, and deletes it when its creator and its last user are gone.
+//! Creates a namespace if it is missing, and deletes it when its creator and its last user are gone and it holds no data.
 //!
 //! Its users may be in other projects, with other states, so the namespace lists them in annotations. A namespace that
 //! Formwork did not create lists no users, and is never written.
 
-use super::contents::{Leaving, Remaining, check_unmarked, remaining};
+use super::contents::{Going, Leaving, Remaining, check_unmarked, remaining};
 use super::write::{Mode, try_create};
 use super::{LiveObject, collection, escaped, find};
 use crate::connection::Session;
@@ -17,7 +17,6 @@ use formwork_core_model::{Json, Path, sha256_hex};
 use formwork_plugin::{CallContext, Operation, Opinion, PlanChangeRequest, ProgressResult};
 use kube::core::params::{DeleteParams, Patch, PatchParams, Preconditions};
 use serde_json::json;
-use std::collections::BTreeSet;
 
 /// How often a call starts again when another user's write comes between its requests.
 const MAX_CONFLICTS: usize = 16;
@@ -128,8 +127,8 @@ pub(crate) async fn delete(session: &Session, used: &NamespaceUse) -> Result<Opt
     leaving.add(used);
     for _ in 0..MAX_CONFLICTS {
         let Some(found) = find(session, &used.namespace).await? else { return Ok(None) };
-        // The set of managed objects is empty: those that the plan deletes are gone by this time.
-        let stays = remaining(session, &found.live, &leaving, &BTreeSet::new()).await?;
+        // The objects that the plan deletes are gone by this time.
+        let stays = remaining(session, &found.live, &leaving, &Going::default()).await?;
         if is_terminating(&found.live) {
             return Ok(stays.is_none().then_some(found.live));
         }

@@ -6,8 +6,8 @@ use crate::failure::{Cause, Failure};
 use crate::kinds;
 use crate::object::namespace_use::{NAMESPACE_TYPE, NamespaceUse};
 use crate::object::{
-    Identity, Readiness, Secrets, deletion_status, dropped_fields, is_awaited, is_terminating, items,
-    pod_trouble, properties, readiness, text, timeout,
+    Identity, Readiness, Secrets, deletion_status, dropped_fields, is_awaited, is_stuck, is_terminating,
+    items, may_have_stuck_pod, pod_trouble, properties, readiness, text, timeout,
 };
 use formwork_core_model::{Json, NativeId, OperationErrorCode, Secret};
 use formwork_plugin::{Operation, ProgressResult};
@@ -187,6 +187,7 @@ impl Waits {
             Readiness::Failed(reason) => Err(format!("failed: {reason}")),
             Readiness::Stalled(reason) if wait.seconds() > STALL_SECONDS => Err(format!("failed: {reason}")),
             Readiness::Waiting(note) | Readiness::Stalled(note) => {
+                let note = stuck_pod(session, &identity, &live).await.unwrap_or(note);
                 wait.progress_or_timeout(&live, "was not ready", note)
             }
         };
@@ -241,13 +242,31 @@ pub(super) fn dropped_note(identity: &Identity, declared: &Json, answer: &Json) 
 
 /// Describes the problem of one of a workload's pods. The workload's own status only counts them.
 pub(super) async fn trouble_of_pods(session: &Session, identity: &Identity, live: &Json) -> Option<String> {
+    let pods = pods_of(session, identity, live).await?;
+    let mut pods = items(&pods).iter();
+    pods.find_map(|pod| Some(format!(" (pod `{}`: {})", text(&pod["metadata"]["name"]), pod_trouble(pod)?)))
+}
+
+/// Names the pod that holds up the rollout of a `StatefulSet`, and the command that lets it go on.
+async fn stuck_pod(session: &Session, identity: &Identity, live: &Json) -> Option<String> {
+    if !may_have_stuck_pod(live) {
+        return None;
+    }
+    let pods = pods_of(session, identity, live).await?;
+    let name = text(&items(&pods).iter().find(|pod| is_stuck(live, pod))?["metadata"]["name"]);
+    Some(format!(
+        "Kubernetes does not replace the outdated pod `{name}` while it is not ready: run `kubectl delete pod {name} -n {}`",
+        identity.namespace
+    ))
+}
+
+/// The first pods that have a workload's labels, as an array.
+async fn pods_of(session: &Session, identity: &Identity, live: &Json) -> Option<Json> {
     let labels = live["spec"]["selector"]["matchLabels"].as_object()?;
     let selector: Vec<String> = labels.iter().map(|(key, value)| format!("{key}={}", text(value))).collect();
     let parameters = ListParams::default().labels(&selector.join(",")).limit(50);
     let pods = collection(&api_of(kinds::by_manifest("v1", "Pod")?), &identity.namespace).list(&parameters);
-    let pods = session.send(pods).await.ok()?.body;
-    let mut pods = items(&pods["items"]).iter();
-    pods.find_map(|pod| Some(format!(" (pod `{}`: {})", text(&pod["metadata"]["name"]), pod_trouble(pod)?)))
+    session.send(pods).await.ok()?.body.get_mut("items").map(Json::take)
 }
 
 /// The current time, in seconds since 1970.

@@ -9,8 +9,8 @@ use crate::marks::Mark;
 use crate::object::replicas::hold_count;
 use crate::object::{
     DeclaredObject, Identity, MANAGER, TOKEN_ANNOTATION, Type, check_overwrite,
-    clear_removed_service_account, group_of, is_aggregation_remnant, is_terminating, is_unwritten,
-    managed_fields_for_removal, manifest_of, record_helms_keys, text,
+    clear_removed_service_account, group_of, is_aggregation_remnant, is_terminating, is_unwritten, items,
+    managed_fields_for_removal, manifest_of, record_helms_keys, text, unknown_fields,
 };
 use formwork_core_model::Json;
 use formwork_plugin::CallContext;
@@ -28,7 +28,7 @@ const SCHEMA_WAIT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// The kinds whose deletion includes that of their pods.
-const OWNERS_OF_PODS: [&str; 7] =
+pub(super) const OWNERS_OF_PODS: [&str; 7] =
     ["CronJob", "DaemonSet", "Deployment", "Job", "ReplicaSet", "ReplicationController", "StatefulSet"];
 
 /// Whether a write is only tried.
@@ -142,16 +142,23 @@ pub(crate) async fn update(
             let count = resolve_count(session, &found.live, &prior, declared).await?;
             // Adjust `managedFields` first, so that the apply leaves an autoscaler's count alone, and removes the
             // undeclared fields that other managers own.
+            let managers = managers_of(&found.live).to_vec();
             let mut entries = None;
             if count == Count::Left && hold_count(&mut found.live) {
                 entries = found.live["metadata"]["managedFields"].as_array().cloned();
             }
-            if let Some(entries) =
+            let Some(entries) =
                 managed_fields_for_removal(&found.live, &prior, &declared.manifest).or(entries)
-            {
-                set_managers(session, identity, &found, &entries).await?;
+            else {
+                return try_update(session, &found, &prior, declared, Mode::Write).await;
+            };
+            let adjusted = set_managers(session, identity, &found, &entries).await?;
+            let updated = try_update(session, &found, &prior, declared, Mode::Write).await;
+            if updated.as_ref().is_err_and(|failure| failure.cause != Cause::Unknown) {
+                // The update's own failure is the one to report.
+                _ = return_managers(session, &declared.identity, &managers, &adjusted).await;
             }
-            try_update(session, &found, &prior, declared, Mode::Write).await
+            updated
         };
         match outcome.await {
             Ok(answer) => return Ok(answer.body),
@@ -222,27 +229,69 @@ async fn apply(
     let request = collection(api, &identity.namespace).patch(
         &escaped(&identity.name),
         &parameters,
-        &Patch::Apply(manifest),
+        &Patch::Apply(&manifest),
     );
     session.send(request).await.map_err(|failure| match failure.cause {
         Cause::NoKind => no_kind(session, identity),
+        Cause::Malformed => match unknown_fields::explained(&failure.message, &manifest) {
+            Some(message) => Failure { message, ..failure },
+            None => failure,
+        },
         _ => failure,
     })
 }
 
-/// Replaces an object's `managedFields`, unless the object has changed since it was read.
+/// Replaces an object's `managedFields`, unless the object has changed since it was read. Returns the object.
 async fn set_managers(
     session: &Session,
     identity: &Identity,
     found: &LiveObject,
     entries: &[Json],
-) -> Result<(), Failure> {
+) -> Result<Json, Failure> {
     let version = &found.live["metadata"]["resourceVersion"];
     let patch = Patch::Merge(json!({"metadata": {"resourceVersion": version, "managedFields": entries}}));
     let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
     let request =
         collection(&found.api, &identity.namespace).patch(&escaped(&identity.name), &parameters, &patch);
-    session.send(request).await.map(drop)
+    session.send(request).await.map(|answer| answer.body)
+}
+
+fn managers_of(live: &Json) -> &[Json] {
+    items(&live["metadata"]["managedFields"])
+}
+
+/// Gives an object its `earlier` managers again after a rejected update. Reads would show the fields that were taken
+/// from them as drift. The entries that others have written since the object was `adjusted` stay.
+async fn return_managers(
+    session: &Session,
+    identity: &Identity,
+    earlier: &[Json],
+    adjusted: &Json,
+) -> Result<(), Failure> {
+    let is_same_manager = |one: &Json, other: &Json| {
+        ["manager", "operation", "apiVersion", "subresource"].iter().all(|key| one[key] == other[key])
+    };
+    for _ in 0..MAX_CONFLICTS {
+        let found = find(session, identity).await?;
+        let Some(found) = found.filter(|found| found.live["metadata"]["uid"] == adjusted["metadata"]["uid"])
+        else {
+            break;
+        };
+        let mut entries = earlier.to_vec();
+        for newer in managers_of(&found.live).iter().filter(|entry| !managers_of(adjusted).contains(entry)) {
+            entries.retain(|entry| !is_same_manager(entry, newer));
+            entries.push(newer.clone());
+        }
+        // The server ignores an empty list.
+        if entries.is_empty() {
+            entries.push(json!({}));
+        }
+        match set_managers(session, identity, &found, &entries).await {
+            Err(failure) if failure.cause == Cause::Conflict => {}
+            outcome => return outcome.map(drop),
+        }
+    }
+    Ok(())
 }
 
 /// Whether to try a custom resource again in this call. Its declaration does not depend on its CRD, which another step

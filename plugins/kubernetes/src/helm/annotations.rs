@@ -47,6 +47,15 @@ pub(crate) fn is_deleted_at(hook: &Json, moment: &str) -> bool {
     hook["kind"] != "CustomResourceDefinition" && words(policies).iter().any(|policy| policy == moment)
 }
 
+/// Whether a hook leaves an object that its manifest describes in full, so that a restore can write it again.
+pub(crate) fn is_restorable(hook: &Json) -> bool {
+    let runs_or_stores =
+        ["CustomResourceDefinition", "Job", "Namespace", "PersistentVolume", "PersistentVolumeClaim", "Pod"];
+    runs_at(hook, &["-install", "-upgrade"])
+        && !runs_or_stores.contains(&text(&hook["kind"]))
+        && !is_deleted_at(hook, "hook-succeeded")
+}
+
 /// The hooks of an event in the order in which they run: by weight, then by name, then as they were rendered.
 pub(crate) fn hooks_of<'h>(hooks: &'h [Json], event: &str) -> Vec<&'h Json> {
     let mut selected: Vec<&Json> = hooks.iter().filter(|hook| runs_at(hook, &[event])).collect();

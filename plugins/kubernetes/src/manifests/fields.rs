@@ -2,7 +2,7 @@
 
 use crate::sources::leaves::is_marker;
 use crate::table::{Shape, TABLE};
-use formwork_core_model::{Json, Suggest};
+use formwork_core_model::{Json, Path, Suggest};
 use serde_json::Map;
 
 /// The fields of `metadata` that the server sets.
@@ -34,11 +34,7 @@ impl Checker {
     /// Checks an object of a class. Nulls, `status` and the server's metadata are removed.
     pub(super) fn object(&mut self, members: &mut Map<String, Json>, class_name: &str, path: &str) {
         let class = &TABLE.classes[class_name];
-        let is_kind = class.field("kind").is_some() && class.field("metadata").is_some();
-        members.retain(|name, value| {
-            let is_servers = class_name == "meta.ObjectMeta" && SERVER_METADATA.contains(&name.as_str());
-            !(value.is_null() || is_servers || is_kind && name == "status")
-        });
+        members.retain(|name, value| !value.is_null() && !is_set_by_server(class_name, name));
         for (name, value) in members {
             let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
             if let Some(field) = class.fields_in(self.minor).find(|field| field.name == name) {
@@ -90,6 +86,43 @@ impl Checker {
             _ => self.mistakes.push(format!("`{path}` must be {}", expected(shape))),
         }
     }
+}
+
+/// Removes the fields that a minor version lacks, or else those that every version lacks, and returns their paths.
+pub(crate) fn remove_unknown(value: &mut Json, shape: &Shape, minor: Option<u32>, path: &Path) -> Vec<Path> {
+    let mut removed = Vec::new();
+    match (shape, value) {
+        (Shape::Object(class_name), Json::Object(members)) => members.retain(|name, member| {
+            if member.is_null() || is_set_by_server(class_name, name) {
+                return true;
+            }
+            let path = path.key(name.as_str());
+            let mut named = TABLE.classes[*class_name].fields.iter().filter(|field| field.name == name);
+            let Some(field) = named.find(|field| minor.is_none_or(|minor| field.minors.contains(&minor)))
+            else {
+                removed.push(path);
+                return false;
+            };
+            removed.extend(remove_unknown(member, &field.shape, minor, &path));
+            true
+        }),
+        (Shape::List(_, inner), Json::Array(items)) => {
+            for (index, item) in items.iter_mut().enumerate() {
+                removed.extend(remove_unknown(item, inner, minor, &path.index(index)));
+            }
+        }
+        _ => {}
+    }
+    removed
+}
+
+/// Whether a field is the status of a kind, or a part of the metadata that the server sets.
+fn is_set_by_server(class_name: &str, name: &str) -> bool {
+    if class_name == "meta.ObjectMeta" {
+        return SERVER_METADATA.contains(&name);
+    }
+    name == "status"
+        && ["kind", "metadata"].iter().all(|field| TABLE.classes[class_name].field(field).is_some())
 }
 
 /// Sets each quantity without a value in a map to zero, as the server does with the objects that Helm sends.

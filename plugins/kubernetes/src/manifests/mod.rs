@@ -9,7 +9,7 @@ mod yaml;
 
 pub use convert::{Converted, Options, convert};
 pub(crate) use convert::{DEFAULT_NAMESPACE, defined_scope, in_any_version, resource, tidy, without_repeats};
-pub(crate) use fields::{respell_whole_numbers, zero_null_quantities};
+pub(crate) use fields::{remove_unknown, respell_whole_numbers, zero_null_quantities};
 pub(crate) use lines::Lines;
 pub(crate) use read::read_rendered;
 pub use read::{Manifest, read};

@@ -2,6 +2,7 @@
 //! plugin returns. No I/O.
 
 mod answer;
+pub(crate) mod claims;
 mod conditions;
 mod declared;
 mod defaults;
@@ -13,13 +14,14 @@ pub(crate) mod namespace_use;
 mod overwrite;
 mod ports;
 mod projection;
-mod quantity;
+pub(crate) mod quantity;
 mod readiness;
 mod release;
 pub(crate) mod replicas;
 mod secret_keys;
 mod service_account;
 mod system;
+pub(crate) mod unknown_fields;
 
 pub(crate) use answer::{Secrets, adopted_from_helm, observed, properties, shows_helms_fields};
 pub(crate) use declared::{DeclaredObject, TOKEN_ANNOTATION, is_awaited, manifest_of, timeout};
@@ -28,7 +30,9 @@ pub(crate) use identity::{Identity, Type, group_of};
 pub(crate) use overwrite::{check_overwrite, is_unwritten};
 pub(crate) use ports::{MAX_EQUAL_PORTS, protocol_of};
 pub(crate) use projection::dropped_fields;
-pub(crate) use readiness::{Readiness, deletion_status, pod_trouble, readiness};
+pub(crate) use readiness::{
+    Readiness, deletion_status, is_stuck, may_have_stuck_pod, pod_trouble, readiness,
+};
 pub(crate) use release::managed_fields_for_removal;
 pub(crate) use secret_keys::record_helms_keys;
 pub(crate) use service_account::clear_removed_service_account;

@@ -7,6 +7,11 @@ pub(super) fn are_equal(one: &Json, other: &Json) -> bool {
     nanos(&as_text(one)).is_some_and(|value| Some(value) == nanos(&as_text(other)))
 }
 
+/// Whether two strings are quantities, of which the first is smaller.
+pub(crate) fn is_less(one: &str, other: &str) -> bool {
+    nanos(one).zip(nanos(other)).is_some_and(|(one, other)| one < other)
+}
+
 /// A quantity in billionths, if it is a whole number of them.
 fn nanos(text: &str) -> Option<i128> {
     let end = text.find(|c: char| c.is_ascii_alphabetic()).unwrap_or(text.len());

@@ -126,6 +126,24 @@ fn stateful_set(spec: &Json, status: &Json) -> Readiness {
     }
 }
 
+/// Whether an object is a `StatefulSet` whose rollout waits for a pod that is not ready, while some pods are outdated.
+pub(crate) fn may_have_stuck_pod(live: &Json) -> bool {
+    let status = &live["status"];
+    live["kind"] == "StatefulSet"
+        && live["spec"]["podManagementPolicy"] != "Parallel"
+        && status["observedGeneration"] == live["metadata"]["generation"]
+        && count(&status["readyReplicas"]).max(count(&status["updatedReplicas"])) < count(&status["replicas"])
+}
+
+/// Whether a pod of such a set is both outdated and not ready. The controller replaces pods only while all are ready.
+pub(crate) fn is_stuck(set: &Json, pod: &Json) -> bool {
+    let metadata = &pod["metadata"];
+    items(&metadata["ownerReferences"]).iter().any(|owner| owner["uid"] == set["metadata"]["uid"])
+        && metadata["labels"]["controller-revision-hash"] != set["status"]["updateRevision"]
+        && !super::is_terminating(pod)
+        && reason(&pod["status"], "Ready", "True").is_none()
+}
+
 /// Judges a Job: it is ready when it is complete or suspended.
 fn job(spec: &Json, status: &Json) -> Readiness {
     if let Some(reason) = reason(status, "Failed", "True") {

@@ -9,11 +9,13 @@ use crate::helm::annotations;
 use crate::kinds::{self, EXTRA_FIELDS, Kind, MINORS, WAIT_FOR_READY};
 use crate::manifests::{self, DEFAULT_NAMESPACE, Lines, Manifest, Options, Place};
 use crate::object::namespace_use::{CREATE_ANNOTATION, IF_MISSING, NAMESPACE_TYPE, is_created_if_missing};
+use crate::object::unknown_fields::removal_rule;
 use crate::object::{SECRET_FIELDS, group_of, text};
 use crate::schema;
 use crate::table::Shape;
 use formwork_core_model::{
-    Diagnostic, Diagnostics, Expr, ExprLeaf, Json, Path, PathPattern, Secret, Selector, Suggest,
+    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path, PathPattern, Secret, Selector,
+    Suggest,
 };
 use formwork_forma_model::expansion::{Expanded, Origin, Sharing};
 use formwork_forma_model::extract::FoundResource;
@@ -163,7 +165,36 @@ impl Object {
             let lines = files.entry(place.file.clone()).or_insert_with(read);
             place.line = lines.object_at(place.line).map_or(place.line, |object| object.line_of(path));
         }
-        located(error("", format!("{self}: {mistake}")), &place, self.is_file)
+        let found = located(error("", format!("{self}: {mistake}")), &place, self.is_file);
+        let mut unknown = remove_unknown(&mut self.manifest.clone(), self.kind(), Some(self.known_minor()));
+        unknown.retain(|path| mistake.split('`').nth(1) == Some(path.to_string().as_str()));
+        if unknown.is_empty() {
+            return found;
+        }
+        found.hint(format!("to leave the field out, add the rule {}", removal_rule(&self.manifest, &unknown)))
+    }
+
+    /// Leaves out the fields that no version of Kubernetes has, as the server does with an object from Helm 3, and
+    /// returns the warning about them. A hook is sent as Helm sends it, and a newer version is left to its cluster.
+    fn drop_unknown_fields(&mut self) -> Option<Diagnostic> {
+        if self.is_omitted
+            || self.minor != self.known_minor()
+            || annotations::events(&self.manifest).is_some()
+        {
+            return None;
+        }
+        let kind = self.kind();
+        let paths = remove_unknown(&mut self.manifest, kind, None);
+        if paths.is_empty() {
+            return None;
+        }
+        let names: Vec<String> = paths.iter().map(ToString::to_string).collect();
+        let message =
+            format!("{self} is applied without `{}`, which Kubernetes does not know", names.join("`, `"));
+        let hint =
+            format!("correct the chart's values, or add the rule {}", removal_rule(&self.manifest, &paths));
+        let found = Diagnostic::warning(DiagnosticCode::UnknownProperty, Path::root(), message);
+        Some(located(found.hint(hint), &self.place, self.is_file))
     }
 
     /// A remark on a kind that looks built in, but has no type.
@@ -185,6 +216,16 @@ impl fmt::Display for Object {
         let name = self.manifest["metadata"]["name"].as_str().filter(|name| !is_marker(name));
         name.map_or(Ok(()), |name| write!(formatter, " `{name}`"))
     }
+}
+
+/// [`manifests::remove_unknown`] for a whole object. Of a custom one, only the metadata has known fields.
+fn remove_unknown(manifest: &mut Json, kind: Option<&'static Kind>, minor: Option<u32>) -> Vec<Path> {
+    let (path, class) = match kind {
+        Some(kind) => (Path::root(), kind.class),
+        None => (Path::of(["metadata"]), "meta.ObjectMeta"),
+    };
+    let Some(value) = path.get_mut(manifest) else { return Vec::new() };
+    manifests::remove_unknown(value, &Shape::Object(class), minor, &path)
 }
 
 /// The scopes of the kinds that the CRDs among these objects define.
@@ -224,6 +265,7 @@ pub(super) fn prepared(
     }
     if is_chart {
         for object in &mut objects {
+            warnings.extend(object.drop_unknown_fields());
             if let Some(kind) = object.kind() {
                 manifests::zero_null_quantities(&mut object.manifest, &Shape::Object(kind.class));
             }

@@ -276,6 +276,20 @@ async fn a_shared_namespace_goes_only_with_its_creator_and_its_last_user() {
 }
 
 #[tokio::test]
+async fn a_shared_namespace_stays_for_data_that_came_after_the_plan() {
+    let Some(fixture) = Fixture::new(34).await else { return };
+    let name = format!("{}-data", fixture.namespace);
+    let metadata = json!({"name": name, "annotations": {"formwork/create": "if-missing"}});
+    let creator =
+        fixture.create(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})).await;
+    fixture.kubectl(&format!("create serviceaccount builder --namespace {name}"));
+    assert!(!contents(&fixture, vec![object(&creator, Fate::Deleted)]).await.stays);
+    fixture.kubectl(&format!("create secret generic theirs --namespace {name}"));
+    assert_eq!(delete(&fixture, &creator).await.operation_status, OperationStatus::Success);
+    assert_eq!(fixture.get(&format!("namespace/{name}"))["status"]["phase"], "Active");
+}
+
+#[tokio::test]
 async fn a_cluster_role_that_its_controller_brought_back_is_not_in_the_way() {
     let Some(fixture) = Fixture::new(34).await else { return };
     let name = &fixture.namespace;

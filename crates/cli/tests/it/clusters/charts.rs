@@ -11,13 +11,13 @@ use std::sync::{Arc, Mutex};
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/charts/shop");
 
 /// A project with a major version of Helm on its `PATH`.
-struct Shop {
-    project: Project,
+pub(super) struct Shop {
+    pub(super) project: Project,
     helm: PathBuf,
 }
 
 impl Shop {
-    fn new(major: u8) -> Option<Self> {
+    pub(super) fn new(major: u8) -> Option<Self> {
         let programs = or_skip(Part::Helm(major).locate())?.join("bin");
         let mut project = Project::new(34)?;
         project.home.set("PATH", programs.to_str().unwrap());
@@ -25,7 +25,7 @@ impl Shop {
     }
 
     /// Declares the release `shop` with these members, and the local chart unless they name one.
-    fn declare(&self, members: &str) {
+    pub(super) fn declare(&self, members: &str) {
         let chart = if members.contains("chart =") { String::new() } else { format!("chart = \"{CHART}\"") };
         self.project.declare(&format!(
             "new helm.Chart {{ label = \"shop\"; namespace = \"<NS>\"\n{chart}\n{members}\n}}"
@@ -33,13 +33,13 @@ impl Shop {
     }
 
     /// Writes the chart `./own` with one template.
-    fn write_own(&self, template: &str) {
+    pub(super) fn write_own(&self, template: &str) {
         self.project.home.write("own/Chart.yaml", "{apiVersion: v2, name: own, version: 1.0.0}");
         self.project.home.write("own/templates/all.yaml", template);
     }
 
     /// Runs Helm in the namespace, and returns its output or its error.
-    fn helm(&self, arguments: &[&str]) -> Result<String, String> {
+    pub(super) fn helm(&self, arguments: &[&str]) -> Result<String, String> {
         let mut command = Command::new(&self.helm);
         close_environment(&mut command, self.project.home.path())
             .current_dir(self.project.home.path())

@@ -3,6 +3,8 @@
 
 mod bad_input;
 mod capabilities;
+mod chart_failures;
+mod chart_removal;
 mod charts;
 mod contents;
 mod drift;

@@ -5,6 +5,7 @@
 use crate::approval::AppliedReview;
 use crate::approval::emergency::Emergency;
 use crate::describe::changes::PlanChange;
+use crate::describe::contents::DeletedContents;
 use crate::describe::drift::ResourceDrift;
 use crate::guards::reviewed_objects::ObjectMarks;
 use crate::guards::step_permissions::DeniedAction;
@@ -131,6 +132,8 @@ pub(crate) struct GuardFacts {
     pub(crate) places: Places,
     /// The changed records of the resources that targets have left behind, by target.
     pub(crate) displacements: BTreeMap<RowId, Displacements>,
+    /// The answers of plugins about the objects that the plan deletes.
+    pub(crate) contents: DeletedContents,
     /// Whether another operation holds a lock that the plan needs.
     pub(crate) is_locked: bool,
     /// How often the plan requires each action, for the audit log.

@@ -15,6 +15,7 @@ pub(super) mod parents;
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::prepared::PreparedPlan;
+use crate::describe::contents::DeletedContents;
 use crate::effects::Clearance;
 use crate::locate::places::Places;
 use crate::locate::scopes::{Location, ScopeSource, Scopes};
@@ -52,8 +53,9 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let found =
+    let (found, contents) =
         context.assessor.contents_of(context.clearance, context.prepared, &assessment.facts.places).await?;
+    assessment.facts.contents = contents;
     if found.has_errors() {
         let error = ControlError::invalid_template(&found).with_diagnostics(judge::errors(&found));
         assessment.refuse(RefusalKind::Invalid, error);
@@ -63,19 +65,20 @@ pub(super) async fn check(
 }
 
 impl Assessor {
-    /// The errors and warnings about the contents of all objects that a plan deletes.
+    /// The errors and warnings about the contents of all objects that a plan deletes, and the plugins' answers.
     async fn contents_of(
         &self,
         clearance: &Clearance,
         prepared: &PreparedPlan,
         places: &Places,
-    ) -> Result<Diagnostics, ControlError> {
+    ) -> Result<(Diagnostics, DeletedContents), ControlError> {
+        let mut contents = DeletedContents::new();
         let mut found = Diagnostics::default();
         let plan = &*prepared.plan;
         let project = &prepared.plan.project;
         let deletions = inventory::deletions(plan, &prepared.rows, &*self.catalog);
         if deletions.is_empty() || !Law::Contents.is_enforced() {
-            return Ok(found);
+            return Ok((found, contents));
         }
         let stack_names = self.conventions.stack_names(&*self.reader, project).await?;
         let hidden = clearance.hidden_stacks().await?;
@@ -146,11 +149,12 @@ impl Assessor {
                     _ => found.push(loss.diagnostic(same_scope, &stack_names)),
                 }
             }
+            contents.append(&mut facts.contents);
             for diagnostic in facts.diagnostics {
                 found.push(diagnostic);
             }
         }
-        Ok(found)
+        Ok((found, contents))
     }
 
     /// The rows of the project that the plan was not made from. A destroy has only the rows that it deletes.

@@ -3,6 +3,7 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent};
 use crate::describe::changes::{PlanChange, mark_overwritten_drift};
+use crate::describe::contents::add_contents;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Observation, Path, RowRef,
@@ -28,6 +29,7 @@ pub(super) async fn check(
     if !prepared.is_unattended && !deploys_formation {
         assessment.changes = reviewed_changes(context, assessment).await?;
         mark_overwritten_drift(&mut assessment.changes, context.plan, &assessment.drift);
+        add_contents(&mut assessment.changes, context.plan, &assessment.facts.contents);
     }
     Ok(())
 }

@@ -63,6 +63,8 @@ pub struct TypeHooks {
     pub step_hooks: fn(&formwork_core_model::HookQuery<'_>) -> Option<formwork_core_model::StepHooks>,
     /// The name of the objects that a restore updates together.
     pub restore_group: fn(&TypeName, &Json) -> Option<String>,
+    /// The reason why an update from the first properties to the second cannot be undone.
+    pub one_way_change: fn(&TypeName, TextAt<'_>, TextAt<'_>) -> Option<String>,
 }
 
 /// A plugin with a generated schema, and the parts of it that have been needed so far.

@@ -1262,6 +1262,7 @@ pub struct Contents {
     #[prost(uint32, repeated, tag = "2")]
     pub managed: ::prost::alloc::vec::Vec<u32>,
     /// The verb that relates the deleted object to those, such as "owns"; unset means "contains".
+    /// `$stays` means that the delete leaves the object where it is, which the plan then shows.
     #[prost(string, optional, tag = "3")]
     pub relation: ::core::option::Option<::prost::alloc::string::String>,
     /// Up to 20 of the objects that are not in the request, each as its kind and name.

@@ -308,7 +308,7 @@ async fn searches(session: &Session, deletes: &Deletes, extent: Extent) -> Resul
 }
 
 /// Whether an operator may manage the object: it is a custom resource or a CRD.
-fn may_have_operator(identity: &Identity) -> bool {
+pub(super) fn may_have_operator(identity: &Identity) -> bool {
     matches!(identity.of, Type::Custom) || identity.kind == "CustomResourceDefinition"
 }
 
@@ -329,8 +329,8 @@ fn mark_of(identity: &Identity, live: &Json) -> Option<Mark> {
     (!is_copy && !is_terminating(live)).then_some(mark)
 }
 
-/// The reason to reject an update of a `StatefulSet` with which its controller deletes marked claims.
-pub(crate) async fn scale_down_refusal(
+/// The warning about the claims that the controller deletes after an update of a `StatefulSet`. Fails if one is marked.
+pub(crate) async fn scale_down(
     session: &Session,
     set: &Identity,
     prior: &Json,
@@ -353,16 +353,19 @@ pub(crate) async fn scale_down_refusal(
         })
     };
     let claims = Listable::core(CLAIM);
+    let mut names = Vec::new();
     let mut lost = Vec::new();
     // `|_| true`: the check cannot do without this list.
     for (claim, live) in search(session, claims.as_slice(), &set.namespace, &|_| true).await? {
-        if is_scaled_away(&claim.name)
-            && let Some(mark) = mark_of(&claim, &live)
-        {
-            lost.push((claim, mark));
+        if is_scaled_away(&claim.name) {
+            names.push(claim.name.clone());
+            lost.extend(mark_of(&claim, &live).map(|mark| (claim, mark)));
         }
     }
-    Ok(cascade_refusal(&lost, "to keep it, first apply `whenScaled: Retain`"))
+    match cascade_refusal(&lost, "to keep it, first apply `whenScaled: Retain`") {
+        Some(reason) => Err(Failure::invalid("spec.replicas", reason)),
+        None => Ok((!names.is_empty()).then(|| format!("deletes its claims {}", names.join(", ")))),
+    }
 }
 
 /// Whether properties are those of a `StatefulSet` whose controller deletes the claims of the pods that it scales away.

@@ -60,7 +60,7 @@ fn is_permanent(failure: &Failure) -> bool {
 }
 
 /// Whether an API version is not one of the server's own, and so may be down for good.
-fn is_extension(api_version: &str) -> bool {
+pub(super) fn is_extension(api_version: &str) -> bool {
     kinds::all().iter().all(|kind| kind.api_version != api_version)
 }
 

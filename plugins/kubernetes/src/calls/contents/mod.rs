@@ -2,16 +2,18 @@
 //! CRD's kind, and those that the garbage collector removes with their owners.
 
 mod kept;
+mod leftovers;
 mod listing;
 mod owners;
 mod shared;
 mod unmanaged;
 
-pub(crate) use kept::{deletes_claims_when_scaled, scale_down_refusal};
+pub(crate) use kept::{deletes_claims_when_scaled, scale_down};
+pub(super) use leftovers::Going;
 pub(super) use shared::{Leaving, Remaining, remaining};
 
 use super::find;
-use super::handover::Handover;
+use super::handover::{CLAIM, Handover};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::object::namespace_use::NamespaceUse;
@@ -41,6 +43,11 @@ impl Key {
     }
 }
 
+/// The order of a list that may be cut: the objects that no manifest can create again come first.
+fn data_first(identity: &Identity) -> (bool, bool, Key) {
+    (identity.kind != CLAIM, identity.kind != "Secret", Key::of(identity))
+}
+
 /// A deleted object.
 struct Delete {
     /// Its index in the request.
@@ -63,33 +70,31 @@ struct Deletes {
 
 impl Deletes {
     /// Collects the deletes of a request, and sets aside those of namespaces that will stay.
-    async fn read(
-        session: &Session,
-        request: &ContentsRequest,
-        managed: &BTreeSet<Key>,
-    ) -> Result<Self, Failure> {
+    async fn read(session: &Session, request: &ContentsRequest) -> Result<Self, Failure> {
         let mut deletes = Self::default();
+        let mut namespaces = Vec::new();
         for (index, object) in request.objects.iter().enumerate() {
             if object.fate != Fate::Deleted {
                 continue;
             }
-            let used = use_of(object);
-            // Several resources may share one namespace. Only the first of them stands for its deletion.
-            if let Some(used) = &used {
-                let spared = if deletes.by_key.contains_key(&Key::of(&used.namespace)) {
-                    Some(Contents::of(index))
-                } else {
-                    shared::spared(session, request, index, managed).await?
-                };
-                if let Some(contents) = spared {
-                    deletes.spared.push(contents);
-                    continue;
-                }
+            if let Some(used) = use_of(object) {
+                namespaces.push((index, used.namespace));
+            } else if let Some(identity) = identity_of(object) {
+                let handover = Handover::of(&identity, &object.prior_properties, &object.desired_properties);
+                deletes.add(session, Delete { index, identity, handover }).await?;
             }
-            let identity = used.map(|used| used.namespace).or_else(|| identity_of(object));
-            let Some(identity) = identity else { continue };
-            let handover = Handover::of(&identity, &object.prior_properties, &object.desired_properties);
-            deletes.add(session, Delete { index, identity, handover }).await?;
+        }
+        // Whether a namespace stays depends on the other deletes.
+        let going = Going::of(request, &deletes);
+        for (index, identity) in namespaces {
+            // Several resources may share one namespace. Only the first of them stands for its deletion.
+            if deletes.by_key.contains_key(&Key::of(&identity)) {
+                deletes.spared.push(Contents::of(index));
+            } else if let Some(contents) = shared::spared(session, request, index, &going).await? {
+                deletes.spared.push(contents);
+            } else {
+                deletes.add(session, Delete { index, identity, handover: Handover::Nothing }).await?;
+            }
         }
         Ok(deletes)
     }
@@ -123,7 +128,7 @@ impl Deletes {
 pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Result<Vec<Contents>, Failure> {
     let managed: BTreeSet<Key> =
         request.objects.iter().filter_map(identity_of).map(|identity| Key::of(&identity)).collect();
-    let deletes = Deletes::read(session, request, &managed).await?;
+    let deletes = Deletes::read(session, request).await?;
     // Start with an empty result for each delete.
     let mut all: BTreeMap<usize, Contents> =
         deletes.spared.iter().map(|contents| (contents.deleted, contents.clone())).collect();

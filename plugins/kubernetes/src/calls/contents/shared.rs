@@ -3,15 +3,14 @@
 //! Several resources can share a namespace through `createNamespace`. The one that created it is its *owner*, and the
 //! others are its users.
 
-use super::listing::{Kinds, search};
-use super::{Key, named, use_of};
+use super::leftovers::{Going, leftovers};
+use super::unmanaged::truncated_list;
+use super::use_of;
 use crate::calls::find;
 use crate::connection::Session;
 use crate::failure::Failure;
-use crate::helm::phase;
-use crate::marks::Mark;
 use crate::object::namespace_use::{NamespaceUse, is_created_if_missing, is_left_to_users, users_of};
-use crate::object::{Identity, is_applied_by_us, is_terminating, items, text};
+use crate::object::{Identity, is_terminating, text};
 use formwork_core_model::Json;
 use formwork_plugin::{Contents, ContentsRequest, Fate};
 use std::collections::BTreeSet;
@@ -40,8 +39,10 @@ pub(crate) enum Remaining {
     Foreign,
     /// Other sources with `createNamespace` use it.
     Users,
-    /// Formwork has applied this object in it for someone else.
-    Object(Identity),
+    /// These objects in it outlast the sources.
+    Objects(Vec<Identity>),
+    /// The objects with this plural name could not be listed.
+    Unlisted(String),
 }
 
 impl fmt::Display for Remaining {
@@ -49,7 +50,11 @@ impl fmt::Display for Remaining {
         match self {
             Self::Foreign => formatter.write_str("it existed already"),
             Self::Users => formatter.write_str("another source uses it"),
-            Self::Object(identity) => write!(formatter, "Formwork has also applied {identity}"),
+            Self::Objects(objects) => {
+                let names: Vec<String> = objects.iter().map(ToString::to_string).collect();
+                write!(formatter, "it holds {}", truncated_list(&names))
+            }
+            Self::Unlisted(plural) => write!(formatter, "its `{plural}` could not be listed"),
         }
     }
 }
@@ -59,7 +64,7 @@ pub(super) async fn spared(
     session: &Session,
     request: &ContentsRequest,
     index: usize,
-    managed: &BTreeSet<Key>,
+    going: &Going,
 ) -> Result<Option<Contents>, Failure> {
     let object = &request.objects[index];
     let Some(used) = use_of(object) else { return Ok(None) };
@@ -71,25 +76,25 @@ pub(super) async fn spared(
             leaving.add(&other);
         }
     }
-    let Some(reason) = remaining(session, &found.live, &leaving, managed).await? else { return Ok(None) };
+    let Some(reason) = remaining(session, &found.live, &leaving, going).await? else { return Ok(None) };
     let mut contents = Contents::of(index);
     // The owner is being replaced by a namespace of the same name, whose create needs the old one to be gone.
     if used.user.is_none() && object.desired_properties["metadata"]["name"] == used.namespace.name {
         contents.refusal =
             Some(format!("the namespace cannot be replaced, since {reason}. Remove that first"));
     } else {
+        contents.stays = true;
         contents.warnings.push(format!("leaves the namespace in the cluster, since {reason}"));
     }
     Ok(Some(contents))
 }
 
-/// The reason why a live namespace outlasts the `leaving` resources; `None` if it is deleted. The `managed` objects are
-/// no reason: they are deleted first, or else the plan is rejected.
+/// The reason why a live namespace outlasts the `leaving` resources; `None` if it is deleted.
 pub(in crate::calls) async fn remaining(
     session: &Session,
     live: &Json,
     leaving: &Leaving,
-    managed: &BTreeSet<Key>,
+    going: &Going,
 ) -> Result<Option<Remaining>, Failure> {
     let users = users_of(live);
     let is_leaving = |user: &&str| leaving.users.contains(*user);
@@ -106,28 +111,10 @@ pub(in crate::calls) async fn remaining(
     if !is_of_sources || is_terminating(live) {
         return Ok(None);
     }
-    // Another project may use the namespace without being listed, so look for objects that Formwork has applied in it.
-    let kinds = Kinds::try_discover(session).await?;
-    let objects = search(session, &kinds.namespaced, text(&live["metadata"]["name"]), &|_| false).await?;
-    let other =
-        objects.into_iter().find(|(identity, live)| belongs_to_another_project(identity, live, managed));
-    Ok(other.map(|(identity, _)| Remaining::Object(identity)))
-}
-
-/// Whether an object shows that another project uses its namespace. A marked one rejects the delete instead.
-fn belongs_to_another_project(identity: &Identity, live: &Json, managed: &BTreeSet<Key>) -> bool {
-    // The garbage collector may not have come to a deleted owner's objects yet.
-    let has_owner = !items(&live["metadata"]["ownerReferences"]).is_empty();
-    if !is_applied_by_us(live) || has_owner || is_terminating(live) || Mark::against_delete(live).is_some() {
-        return false;
-    }
-    let is_record =
-        identity.kind == "Secret" && text(&live["metadata"]["labels"]["owner"]).starts_with("formwork");
-    if !is_record {
-        return !managed.contains(&Key::of(identity));
-    }
-    // The records of a release go with its phases.
-    identity.name.strip_prefix("formwork.helm.").is_some_and(|name| {
-        !managed.contains(&Key::of(&named(phase::API_VERSION, phase::KIND, &identity.namespace, name)))
+    let left = leftovers(session, text(&live["metadata"]["name"]), going).await?;
+    Ok(if left.objects.is_empty() {
+        left.unlisted.map(Remaining::Unlisted)
+    } else {
+        Some(Remaining::Objects(left.objects))
     })
 }

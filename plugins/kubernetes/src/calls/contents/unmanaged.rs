@@ -1,13 +1,15 @@
 //! Lists the unmanaged objects that go with a delete. A failure to list them is a warning.
 
+use super::kept::may_have_operator;
 use super::listing::{Kinds, Listable, identity_in_list, list_each};
 use super::owners::Owners;
 use super::{Delete, Deletes, Key};
 use crate::calls::handover::{CLAIM, Handover, claims_api, is_stateful_set, template_names};
 use crate::calls::list_all;
+use crate::calls::write::OWNERS_OF_PODS;
 use crate::connection::Session;
 use crate::failure::Failure;
-use crate::object::{Identity, Type, items, text};
+use crate::object::{Identity, items, text};
 use formwork_core_model::Json;
 use formwork_plugin::{Contents, ContentsRequest};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +26,8 @@ pub(super) async fn add(
     managed: &BTreeSet<Key>,
     all: &mut BTreeMap<usize, Contents>,
 ) {
+    // Claims come first, since a list is cut.
+    add_owned_claims(session, deletes, owners, request, managed, all).await;
     if !deletes.namespaces.is_empty() {
         let Kinds { namespaced: kinds, unlisted, .. } = Kinds::discover(session).await;
         for (namespace, index) in &deletes.namespaces {
@@ -39,18 +43,36 @@ pub(super) async fn add(
         };
         add_listed(session, &kinds, unlisted, "", managed, contents).await;
     }
+}
 
-    // The other dependents of a workload are only its pods, but claims hold data.
+/// Adds the claims that go with their owners. Unlike other dependents, they hold data.
+async fn add_owned_claims(
+    session: &Session,
+    deletes: &Deletes,
+    owners: &mut Owners<'_>,
+    request: &ContentsRequest,
+    managed: &BTreeSet<Key>,
+    all: &mut BTreeMap<usize, Contents>,
+) {
+    // The empty namespace is the whole cluster.
     let mut holders: BTreeMap<&str, Vec<&Delete>> = BTreeMap::new();
     for (key, delete) in &deletes.by_key {
-        let may_own = is_stateful_set(&delete.identity) || matches!(delete.identity.of, Type::Custom);
-        if may_own && !key.namespace.is_empty() && !deletes.namespaces.contains_key(&key.namespace) {
+        let may_own = if key.namespace.is_empty() {
+            may_have_operator(&delete.identity)
+        } else {
+            // The claims of other workloads last only as long as a pod.
+            is_stateful_set(&delete.identity)
+                || may_have_operator(&delete.identity)
+                || !OWNERS_OF_PODS.contains(&key.kind.as_str())
+        };
+        if may_own && !deletes.namespaces.contains_key(&key.namespace) {
             holders.entry(&key.namespace).or_default().push(delete);
         }
     }
+    let mut known = managed.clone();
     for (namespace, holders) in holders {
         // Report the claims that are lost, and then warn about those that a replaced StatefulSet keeps.
-        let claims = add_claims(session, owners, namespace, managed, all).await;
+        let claims = add_claims(session, deletes, owners, namespace, &mut known, all).await;
         for delete in holders.into_iter().filter(|delete| is_stateful_set(&delete.identity)) {
             let Some(contents) = all.get_mut(&delete.index) else { continue };
             contents.warnings.extend(match &claims {
@@ -88,8 +110,7 @@ async fn add_listed(
             }
         }
     }
-    // The objects that cannot be made again from a manifest come first, since the list is cut.
-    found.sort_by_key(|identity| (identity.kind != CLAIM, identity.kind != "Secret", Key::of(identity)));
+    found.sort_by_key(super::data_first);
     for identity in found {
         contents.add_unmanaged(identity.to_string());
     }
@@ -100,22 +121,24 @@ async fn add_listed(
     }
 }
 
-/// Adds the unmanaged claims of a namespace to the deletes of their owners. Returns the names of all its claims.
+/// Adds a namespace's claims that are not `known` to the deletes of their owners. Returns the names of all its claims.
 async fn add_claims(
     session: &Session,
+    deletes: &Deletes,
     owners: &mut Owners<'_>,
     namespace: &str,
-    managed: &BTreeSet<Key>,
+    known: &mut BTreeSet<Key>,
     all: &mut BTreeMap<usize, Contents>,
 ) -> Result<Vec<String>, Failure> {
     let mut names = Vec::new();
     for live in list_all(session, &claims_api(), namespace).await? {
         let claim = identity_in_list("v1", CLAIM, &live);
-        if !managed.contains(&Key::of(&claim)) {
+        if !deletes.namespaces.contains_key(&claim.namespace) && !known.contains(&Key::of(&claim)) {
             owners.record(&claim, Some(&live)).await?;
             for cause in owners.causes(&claim, &Json::Null, &Json::Null).await? {
                 all.entry(cause).and_modify(|contents| contents.add_unmanaged(claim.to_string()));
             }
+            known.insert(Key::of(&claim));
         }
         names.push(claim.name);
     }
@@ -158,7 +181,7 @@ fn is_generated(identity: &Identity, live: &Json) -> bool {
 }
 
 /// Joins the first [`MAX_NAMED`] names, and counts the rest.
-fn truncated_list(names: &[String]) -> String {
+pub(super) fn truncated_list(names: &[String]) -> String {
     let shown = names[..names.len().min(MAX_NAMED)].join(", ");
     match names.len().saturating_sub(MAX_NAMED) {
         0 => shown,

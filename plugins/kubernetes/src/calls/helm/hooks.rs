@@ -18,7 +18,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Holds the id of the run that created a hook.
-const RUN_ANNOTATION: &str = "formwork/hook-run";
+pub(super) const RUN_ANNOTATION: &str = "formwork/hook-run";
 /// The time that a poll leaves itself for saving its progress.
 const MARGIN: Duration = Duration::from_secs(8);
 
@@ -30,7 +30,7 @@ pub(super) enum Progress {
 }
 
 /// The identity of a hook's object. `default` is its namespace if it names none.
-fn identity(hook: &Json, default: &str) -> Identity {
+pub(super) fn identity(hook: &Json, default: &str) -> Identity {
     let metadata = &hook["metadata"];
     let namespace =
         metadata["namespace"].as_str().filter(|namespace| !namespace.is_empty()).unwrap_or(default);
@@ -38,7 +38,7 @@ fn identity(hook: &Json, default: &str) -> Identity {
 }
 
 /// The id of the run that created a live hook object.
-fn run_of(live: &Json) -> Option<&str> {
+pub(super) fn run_of(live: &Json) -> Option<&str> {
     live["metadata"]["annotations"][RUN_ANNOTATION].as_str()
 }
 
@@ -181,7 +181,12 @@ async fn step(
 }
 
 /// Creates a hook's object, annotated with the id of the run, and returns it.
-async fn create(session: &Session, hook: &Json, identity: &Identity, run: &Run) -> Result<Json, Failure> {
+pub(super) async fn create(
+    session: &Session,
+    hook: &Json,
+    identity: &Identity,
+    run: &Run,
+) -> Result<Json, Failure> {
     let mut manifest = hook.clone();
     // It has annotations, or it would not be a hook.
     manifest["metadata"]["annotations"][RUN_ANNOTATION] = run.id.as_str().into();

@@ -4,6 +4,7 @@
 
 mod earlier;
 mod generated;
+mod hook_objects;
 mod hooks;
 mod next_run;
 mod record;
@@ -152,7 +153,11 @@ pub(crate) async fn write(
         operation: context.operation.as_ref().map(ToString::to_string),
         ..Record::new(spec_of(properties)?)
     };
-    match current(session, &identity).await? {
+    let last_write = current(session, &identity).await?;
+    if let Some(old) = &last_write {
+        hook_objects::undo(session, context, &identity.namespace, old, &record).await?;
+    }
+    match last_write {
         // A record of another create. A repetition of this create would have the same token.
         Some(old) if operation == Operation::Create && old.token != record.token && !old.is_replaced => {
             let message = format!(

@@ -5,7 +5,7 @@ mod staying;
 #[cfg(test)]
 mod tests;
 
-use super::annotations::hooks_of;
+use super::annotations::{hooks_of, is_restorable};
 use super::phase::{self, Stage};
 use crate::kinds::CUSTOM_RESOURCE;
 use crate::object::{items, text};
@@ -136,8 +136,22 @@ pub fn hooks(query: &HookQuery<'_>) -> Option<StepHooks> {
     }
     if step.action != Action::Create {
         hooks.on_failure = rollback_hooks(query, &phase);
+        hooks.undoable = undoable(query, &hooks.run);
     }
     Some(hooks)
+}
+
+/// The hooks of an update whose objects a restore writes again, as the phase's present hooks describe them.
+fn undoable(query: &HookQuery<'_>, run: &[Hook]) -> Vec<Hook> {
+    let object = row_of(query, query.step).and_then(|row| row.current.as_ref());
+    let Some(old) = object.and_then(|object| Phase::stored(&object.sent)) else { return Vec::new() };
+    let has_earlier = |hook: &&Hook| {
+        let mut earlier = items(&old.properties["spec"]["hooks"]).iter();
+        earlier.any(|other| {
+            other["kind"] == hook.kind && other["metadata"]["name"] == hook.name && is_restorable(other)
+        })
+    };
+    run.iter().filter(has_earlier).cloned().collect()
 }
 
 /// Whether the plan is a restore: the rollback of a failed apply.

@@ -63,6 +63,10 @@ pub struct ChangeDetails {
     pub is_conditional: bool,
     /// The resources whose ids the property `depends_on` has.
     pub depends_on: Vec<String>,
+    /// The first of the unmanaged objects that are deleted with its object, each as its kind and name.
+    pub also_deletes: Vec<String>,
+    /// The number of further such objects.
+    pub also_deletes_more: Option<usize>,
 }
 
 impl ChangeDetails {
@@ -103,6 +107,8 @@ impl ChangeDetails {
             overwrites_drift: false,
             is_conditional: matches!(step.when, Condition::RefChanged(_)),
             depends_on: Vec::new(),
+            also_deletes: Vec::new(),
+            also_deletes_more: None,
         }
     }
 

@@ -6,6 +6,7 @@ use super::inventory::{Deletion, Lifetime, ObjectState};
 use super::judge::{self, Containment};
 use super::{DeletionSite, SameScope};
 use crate::assess::prepared::PreparedPlan;
+use crate::describe::contents::DeletedContents;
 use crate::locate::places::Places;
 use crate::locate::scopes::is_target_named;
 use crate::stages::Assessor;
@@ -30,6 +31,7 @@ const MAX_STRING: usize = 1024;
 pub(super) struct ContentsAnswer {
     /// The deletions that it answered for, as indices.
     pub(super) answered: BTreeSet<usize>,
+    pub(super) contents: DeletedContents,
     pub(super) inside: Vec<Containment>,
     /// The unmanaged contents and the plugin's warnings, or the reason why there is no answer.
     pub(super) diagnostics: Vec<Diagnostic>,
@@ -72,6 +74,9 @@ impl Assessor {
                             relation: contents.relation.clone(),
                         }
                     }));
+                    facts
+                        .contents
+                        .insert((deletion.step.row.clone(), deletion.object.native_id.clone()), contents);
                 }
             }
             Err(failure) => {

@@ -37,6 +37,7 @@ pub(super) fn warnings(
         let row = step.row.existing().and_then(|id| rows.get(id));
         let earlier = row.and_then(|row| row.current.as_ref());
         let mut reasons = Vec::from_iter(limit(plan, step, earlier, adopted.contains(&step.row)));
+        reasons.extend(one_way_change(step, catalog));
         reasons.extend(runs(plan, step));
         reasons.extend(losses(plan, step, catalog));
         if let Some(row) = row {
@@ -113,6 +114,20 @@ fn limit(plan: &Plan, step: &Step, earlier: Option<&Object>, is_adopted: bool) -
     Some(reason.to_owned())
 }
 
+/// Why the provider would reject the return of an update.
+fn one_way_change(step: &Step, catalog: &TypeCatalog) -> Option<String> {
+    let (Action::Update, Some(before), Some(after)) = (&step.action, &step.before, &step.after) else {
+        return None;
+    };
+    catalog
+        .get(&step.type_name)?
+        .one_way_change(&|path| plain_text(before, path), &|path| plain_text(after, path))
+}
+
+fn plain_text<L: Clone>(properties: &Tree<L>, path: &Path) -> Option<String> {
+    Some(properties.at(path)?.as_plain()?.as_str()?.to_owned())
+}
+
 /// Why a restore cannot return a row to the state that it has before a step.
 fn limit_of_row(step: &Step, row: &Row, catalog: &TypeCatalog) -> Option<String> {
     let object = row.current.as_ref()?;
@@ -174,9 +189,10 @@ pub(super) fn gains_safeguard(earlier: &Row, policy: DeletionPolicy, metadata: &
         || metadata.lifecycle().ignore_changes.iter().any(|path| !ignored.contains(path))
 }
 
-/// The jobs that a step runs besides its change, as clauses.
+/// The jobs that a step runs besides its change and that a restore does not undo, as clauses.
 pub(super) fn runs(plan: &Plan, step: &Step) -> Vec<String> {
-    let hooks = step.hooks.iter().flat_map(|hooks| &hooks.run);
+    let hooks =
+        step.hooks.iter().flat_map(|hooks| hooks.run.iter().filter(|hook| !hooks.undoable.contains(hook)));
     let mut runs: Vec<String> =
         hooks.map(|hook| format!("it runs the {} hook `{}`", hook.event, hook.name)).collect();
     for object in GroupChanges::of(plan, step).iter().flat_map(|group| &group.objects) {
