@@ -100,7 +100,7 @@ pub trait TypeRules: Send + Sync {
     }
 
     /// The reason why no update leads back from the properties `after` to those `before`, as a clause.
-    fn one_way_change(&self, before: TextAt<'_>, after: TextAt<'_>) -> Option<String> {
+    fn one_way_change(&self, before: crate::TextAt<'_>, after: crate::TextAt<'_>) -> Option<String> {
         let _ = (before, after);
         None
     }
