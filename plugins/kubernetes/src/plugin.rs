@@ -9,6 +9,7 @@ use crate::capabilities::CAPABILITIES;
 use crate::connection::{Connections, Servers, Session};
 use crate::failure::{Cause, Failure};
 use crate::helm::phase;
+use crate::helm::situation::{CONTENTS, OUTLINE};
 use crate::kinds::{self, CUSTOM_RESOURCE};
 use crate::object::namespace_use::NamespaceUse;
 use crate::object::{
@@ -29,6 +30,8 @@ use tokio::time::Instant;
 
 /// The first segment of the types.
 pub const NAMESPACE: &str = "K8S";
+/// The data sources with which charts see their cluster.
+const DATA_SOURCES: [&str; 3] = [CAPABILITIES, OUTLINE, CONTENTS];
 
 /// How long a request can still take effect after it was cut off. The server cancels it when its connection closes,
 /// and preconditions make a late one harmless.
@@ -125,19 +128,22 @@ impl ResourcePlugin for KubernetesPlugin {
     }
 
     fn types(&self) -> Vec<PluginType> {
-        let names =
-            kinds::all().iter().map(|kind| kind.type_name.as_str()).chain([CUSTOM_RESOURCE, CAPABILITIES]);
+        let names = kinds::all()
+            .iter()
+            .map(|kind| kind.type_name.as_str())
+            .chain([CUSTOM_RESOURCE])
+            .chain(DATA_SOURCES);
         let describe = |name: &str| {
             let mut described = PluginType::new(name);
             described.capabilities.lookup = LookupRule::Token;
-            described.capabilities.list = ![CUSTOM_RESOURCE, CAPABILITIES].contains(&name);
+            described.capabilities.list = name != CUSTOM_RESOURCE && !DATA_SOURCES.contains(&name);
             described
         };
         names.map(describe).collect()
     }
 
     fn abilities(&self, type_name: &TypeName) -> TypeAbilities {
-        if type_name.as_str() == CAPABILITIES {
+        if DATA_SOURCES.contains(&type_name.as_str()) {
             return TypeAbilities::default().with_data_source();
         }
         TypeAbilities::default().with_dry_runs().with_reads_by_list()
@@ -169,15 +175,25 @@ impl ResourcePlugin for KubernetesPlugin {
         })
     }
 
-    /// Reads the only data source: the cluster's version and APIs.
+    /// Reads the cluster's version and APIs, or answers a chart's question.
     async fn read_data(
         &self,
         context: &CallContext,
         request: DataRequest,
     ) -> Result<DataResult, PluginError> {
-        let discovered = async { calls::discover(&self.open(context, &request.target_config).await?).await };
-        Ok(match discovered.await.map_err(plain) {
-            Ok(discovery) => DataResult::new(Secret::new(serde_json::json!(discovery)), Vec::new()),
+        let answered = async {
+            let session = self.open(context, &request.target_config).await?;
+            match request.resource_type.as_str() {
+                CAPABILITIES => calls::discover(&session).await.map(|discovery| serde_json::json!(discovery)),
+                // An answer repeats the names in its question.
+                _ if !request.secret_paths.is_empty() => {
+                    Err(Failure::new(Cause::Invalid, "a chart's question cannot contain a secret"))
+                }
+                other => calls::helm::answer(&session, request.properties.expose(), other == CONTENTS).await,
+            }
+        };
+        Ok(match Box::pin(answered).await.map_err(plain) {
+            Ok(answer) => DataResult::new(Secret::new(answer), Vec::new()),
             // An error would be retried, and the cluster may not exist yet.
             Err(failure) => {
                 DataResult::rejected(vec![PropertyProblem { path: Path::root(), message: failure.message }])
@@ -213,19 +229,25 @@ impl ResourcePlugin for KubernetesPlugin {
         // These do not need every value, so they also cover what a dry run cannot try yet.
         let checked = async {
             let Ok(session) = self.open(context, &request.target_config).await else {
-                return Ok([None, None, None]);
+                return Ok(Opinion::default());
             };
             calls::check_not_removed(&session, sent).await?;
             let version = calls::preflight(&session, request.target_config.expose(), of, sent).await?;
             let untested = calls::untested(&session).await;
-            Ok([version, untested, calls::check_adoption(&session, context, of, &request).await?])
+            let times = calls::helm::kept_times(&session, of, &request).await;
+            let adoption = calls::check_adoption(&session, context, of, &request).await?;
+            Ok([version, untested, times].into_iter().flatten().fold(adoption, Opinion::warn))
         };
         let early = match checked.await {
-            Ok(warnings) => warnings,
+            Ok(opinion) => opinion,
             Err(failure) => return rejected(failure),
         };
-        // Adds the warnings of those checks.
-        let warned = |opinion: Opinion| early.iter().flatten().cloned().fold(opinion, Opinion::warn);
+        // Adds the findings of those checks.
+        let warned = |mut opinion: Opinion| {
+            opinion.warnings.extend(early.warnings);
+            opinion.changes.extend(early.changes);
+            opinion
+        };
         // A dry run needs every value, except a namespace that the plan creates.
         if !request.unknown_paths.is_empty() && !calls::has_new_namespace(&request) {
             return Ok(warned(Opinion::default()));

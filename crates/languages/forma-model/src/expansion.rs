@@ -68,9 +68,28 @@ pub trait TargetReader: Debug + Send + Sync {
     /// The properties of the resources that the source's stack has at its target, or from this source at any, by their
     /// type and the start of their ids. `None` if they cannot be listed.
     fn stored(&self, call: &SourceCall<'_>, type_name: &str, id_prefix: &str) -> Option<Vec<Json>>;
+
+    /// The resources that the source's stack has from this source. `None` if they cannot be listed.
+    fn own_resources(&self, call: &SourceCall<'_>) -> Option<Vec<StoredResource>>;
+
+    /// Reads a data source that [serves sources](crate::Lookup::serves_sources) at the source's target. The forma does
+    /// not record the answer.
+    fn look_up(&self, call: &SourceCall<'_>, type_name: &str, arguments: Json) -> TargetAnswer;
+
+    /// Whether the evaluation repeats the last one with stand-ins for secrets, and so can ask nothing new.
+    fn is_repeating(&self) -> bool;
 }
 
-/// The outcome of a lookup of capabilities.
+/// A resource in the state.
+#[derive(Clone, Debug)]
+pub struct StoredResource {
+    /// Its type.
+    pub type_name: String,
+    /// Its properties as they were last applied, with masks for their secrets.
+    pub properties: Json,
+}
+
+/// The outcome of a source's lookup.
 #[derive(Clone, Debug)]
 pub enum TargetAnswer {
     /// The plugin's answer.

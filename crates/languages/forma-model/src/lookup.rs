@@ -87,6 +87,18 @@ impl Lookup {
         type_name.split_once("::").is_some_and(|(_, name)| name == "Target::Capabilities")
     }
 
+    /// Whether a type is `NAMESPACE::Target::Outline`: the data source with which a plugin describes a target's objects to
+    /// sources. It has no effect and shows no contents, so whoever may plan may read it with any arguments.
+    pub fn names_outline(type_name: &str) -> bool {
+        type_name.split_once("::").is_some_and(|(_, name)| name == "Target::Outline")
+    }
+
+    /// Whether a type is one of the data sources that only sources read. Their failures are answers.
+    pub fn serves_sources(type_name: &str) -> bool {
+        let names = ["Target::Capabilities", "Target::Outline", "Target::Contents"];
+        type_name.split_once("::").is_some_and(|(_, name)| names.contains(&name))
+    }
+
     /// Whether it asks for the [capabilities](Self::names_capabilities) of its target.
     pub fn is_of_capabilities(&self) -> bool {
         self.kind == LookupKind::Data && Self::names_capabilities(&self.name)

@@ -13,11 +13,12 @@ use crate::object::claims::{shrink_refusal, size_path};
 use crate::object::namespace_use::NamespaceUse;
 use crate::object::replicas::replicas;
 use crate::object::{
-    DeclaredObject, Identity, MANAGER, Secrets, Type, check_overwrite, is_aggregation_remnant,
-    is_applied_by_us, is_unwritten, managed_fields_for_removal, manifest_of, properties, record_helms_keys,
+    DeclaredObject, Identity, MANAGER, Secrets, Type, check_overwrite, guarded_fields,
+    is_aggregation_remnant, is_applied_by_us, is_unwritten, managed_fields_for_removal, manifest_of,
+    properties, record_helms_keys,
 };
 use crate::{kinds, schema};
-use formwork_core_model::{Json, Path, TypeName};
+use formwork_core_model::{Json, Path, Step, TypeName};
 use formwork_plugin::{CallContext, Opinion, PlanChangeRequest, PropertyChange};
 use kube::core::params::PostParams;
 use serde_json::json;
@@ -86,26 +87,34 @@ pub(crate) async fn check_adoption(
     context: &CallContext,
     of: Type,
     request: &PlanChangeRequest,
-) -> Result<Option<String>, Failure> {
-    let Some(id) = &request.native_id else { return Ok(None) };
+) -> Result<Opinion, Failure> {
+    let Some(id) = &request.native_id else { return Ok(Opinion::default()) };
     if NamespaceUse::of_user(&request.resource_type, id).is_some() {
-        return Ok(None);
+        return Ok(Opinion::default());
     }
     let identity = Identity::parse(of, id)?;
     if identity.kind != "Secret" {
-        return Ok(None);
+        return Ok(Opinion::default());
     }
     // The dry run reports a failure, and the update checks again.
-    let Ok(Some(mut found)) = find(session, &identity).await else { return Ok(None) };
+    let Ok(Some(mut found)) = find(session, &identity).await else { return Ok(Opinion::default()) };
     // A resource with a row (a record in the state) is checked only until it has written the Secret. One that is being
     // adopted has no row and is always checked, even if an earlier resource wrote the Secret.
     if context.row.is_some() && !is_unwritten(of, &found.live, request.prior_properties.as_ref()) {
-        return Ok(None);
+        return Ok(Opinion::default());
     }
-    if let Ok(stored) = stored_manifests(session, &found.live).await {
-        record_helms_keys(&mut found.live, &stored);
+    let stored = stored_manifests(session, &found.live).await.unwrap_or_default();
+    record_helms_keys(&mut found.live, &stored);
+    let manifest = manifest_of(of, request.properties.expose());
+    let warning = check_overwrite(&identity, &found.live, &manifest)?;
+    let mut opinion = warning.into_iter().fold(Opinion::default(), Opinion::warn);
+    // The values of a takeover from Helm may not be known yet, but its write fails rather than change one.
+    if !stored.is_empty() && is_unwritten(of, &found.live, request.prior_properties.as_ref()) {
+        for field in guarded_fields(&found.live, &manifest) {
+            opinion.changes.push(PropertyChange::new(Path::of([Step::UNCHANGED, field]), None, None));
+        }
     }
-    check_overwrite(&identity, &found.live, &manifest_of(of, request.properties.expose()))
+    Ok(opinion)
 }
 
 /// Tries a create, and adds any warnings to `opinion`. Returns the server's response, or `None` if the name is taken

@@ -1,38 +1,89 @@
-//! Finds the templates that call `lookup`, which finds nothing without a cluster.
+//! Answers a chart's calls of `lookup` from a table in a private view of the chart, so that Helm needs no cluster.
 
-use super::texts::{Texts, is_template};
-use std::collections::BTreeSet;
+use super::generated_values::calls::{Run, Scope};
+use super::generated_values::copies::expression;
+use super::generated_values::view::View;
+use super::situation::{Address, Answer, Situation};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use formwork_core_model::Json;
+use serde_json::json;
+use std::fmt::Write as _;
+use std::io;
 use std::path::Path;
 
-/// The most templates that the warning names.
-const MAX_NAMED: usize = 3;
+/// The stand-ins of `lookup` and of the functions that take its results.
+pub(super) const STAND_INS: &str = include_str!("lookups.tpl");
+/// The text with which a `lookup` without an answer fails, before its arguments.
+const UNANSWERED: &str = "formwork-looks-up:";
 
-/// The warning about a chart, in a directory or an archive, that calls `lookup`.
-pub(super) fn warning(chart: &Path) -> Option<String> {
-    let texts = Texts::read(chart);
-    let calling = texts.files.iter().filter(|(parts, text)| is_used(parts) && calls_lookup(text));
-    let found: BTreeSet<String> = calling.map(|(parts, _)| parts.join("/")).collect();
-    let named: Vec<&str> = found.iter().take(MAX_NAMED).map(String::as_str).collect();
-    let more = if found.len() > MAX_NAMED { " and more" } else { "" };
-    (!found.is_empty()).then(|| {
-        format!(
-            "`lookup` always finds nothing, but is called in {}{more}. A random fallback is kept; set any other value \
-             that it would copy in `values`",
-            named.join(", ")
-        )
+/// The view in which `lookup` finds a situation's objects, each as `shown` returns it; `None` if the chart needs none.
+pub(super) fn view(
+    chart: &Path,
+    situation: &Situation,
+    shown: fn(&Json) -> Json,
+) -> io::Result<Option<View>> {
+    let finds_nothing = situation.answers.iter().all(|answer| result(answer) == json!({}));
+    if finds_nothing && !situation.is_open && !situation.ignores_fail {
+        return Ok(None);
+    }
+    let mut table = String::new();
+    for answer in &situation.answers {
+        let Address { api_version, kind, namespace, name } = &answer.address;
+        let key = STANDARD.encode(format!("{api_version}\n{kind}\n{namespace}\n{name}"));
+        let found = literal(&shown(&result(answer)));
+        _ = write!(table, "{{{{ else if eq $address `{key}` }}}}{{{{ $found = {found} }}}}");
+    }
+    let view = View::new(chart, Scope::Lookups { with_fail: situation.ignores_fail })?;
+    let stand_ins = view
+        .stand_ins(Run::First)
+        .replace("<IS_OPEN>", &situation.is_open.to_string())
+        .replace("<UNANSWERED>", UNANSWERED)
+        .replace("<STAND_IN>", &expression())
+        .replace("<ANSWERS>", &table);
+    view.define(stand_ins)?;
+    Ok(Some(view))
+}
+
+/// The map that Helm's `lookup` would return.
+fn result(answer: &Answer) -> Json {
+    let Address { api_version, kind, name, .. } = &answer.address;
+    let mut objects = answer.found.iter().map(|found| found.object.clone());
+    if name.is_empty() && !answer.is_denied {
+        let items: Vec<Json> = objects.collect();
+        return json!({"apiVersion": api_version, "kind": format!("{kind}List"), "items": items});
+    }
+    objects.next().unwrap_or_else(|| json!({}))
+}
+
+/// A value in the syntax of templates. `fromJson` would turn its integers into floats.
+fn literal(value: &Json) -> String {
+    match value {
+        Json::Null => "nil".to_owned(),
+        Json::Array(items) => format!("(list {})", items.iter().map(literal).collect::<Vec<_>>().join(" ")),
+        Json::Object(members) => {
+            let pairs = members.iter().map(|(key, member)| format!("{} {}", json!(key), literal(member)));
+            format!("(dict {})", pairs.collect::<Vec<_>>().join(" "))
+        }
+        scalar => scalar.to_string(),
+    }
+}
+
+/// The arguments of the `lookup` without an answer that a message of Helm reports.
+pub(super) fn unanswered(message: &str) -> Option<Address> {
+    let (encoded, _) = message.rsplit_once(UNANSWERED)?.1.split_once(';')?;
+    let text = String::from_utf8(STANDARD.decode(encoded).ok()?).ok()?;
+    let mut parts = text.splitn(4, '\n').map(str::to_owned);
+    Some(Address {
+        api_version: parts.next()?,
+        kind: parts.next()?,
+        namespace: parts.next()?,
+        name: parts.next()?,
     })
 }
 
-/// Whether a file is a template that counts. A library defines far more than a chart uses, and the notes are not
-/// applied.
-fn is_used(parts: &[String]) -> bool {
-    let [first, .., name] = parts else { return false };
-    let is_unused = name == "NOTES.txt" || first == "charts" && name.starts_with('_');
-    is_template(parts) && !is_unused
-}
-
 /// Whether the word `lookup` occurs in a template's `{{ … }}` actions, outside comments and strings.
-fn calls_lookup(template: &str) -> bool {
+pub(super) fn calls_lookup(template: &str) -> bool {
     if !template.contains("lookup") {
         return false;
     }
@@ -47,8 +98,6 @@ fn calls_lookup(template: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use flate2::{Compression, write::GzEncoder};
-    use std::fs;
 
     const CALL: &str = r#"{{- $old := (lookup "v1" "Secret" "a" "b").data }}"#;
 
@@ -58,32 +107,5 @@ mod tests {
         assert!(!calls_lookup(
             r#"# lookup {{ .Values.lookup }} {{- /* a lookup */}} {{ fail "no lookup here" }}"#
         ));
-    }
-
-    #[test]
-    fn templates_are_searched_in_folders_archives_and_subcharts() {
-        let directory = tempfile::tempdir().unwrap();
-        let write = |name: &str, bytes: &[u8]| {
-            let path = directory.path().join(name);
-            fs::create_dir_all(path.parent().unwrap()).unwrap();
-            fs::write(path, bytes).unwrap();
-        };
-        for name in
-            ["db/templates/a.yaml", "db/templates/_lib.tpl", "db/README.md", "shop/templates/NOTES.txt"]
-        {
-            write(name, CALL.as_bytes());
-        }
-        let shop = directory.path().join("shop");
-        assert_eq!(warning(&shop), None);
-        let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));
-        archive.append_dir_all("db", directory.path().join("db")).unwrap();
-        write("shop/charts/db.tgz", &archive.into_inner().unwrap().finish().unwrap());
-        write("shop/templates/b.yaml", CALL.as_bytes());
-        assert!(warning(&shop).unwrap().contains("in charts/db.tgz/templates/a.yaml, templates/b.yaml. "));
-        assert!(
-            warning(&shop.join("charts/db.tgz"))
-                .unwrap()
-                .contains("in templates/_lib.tpl, templates/a.yaml. ")
-        );
     }
 }

@@ -11,9 +11,11 @@
 //! | `planned/` | the hooks that a plan names |
 //! | `generated_values/` | random values and timestamps |
 //! | `needs.rs`, `overlay.rs`, `whole_version.rs` | whether a chart reads `.Capabilities`, and the template that sets them |
-//! | `lookups.rs`, `texts.rs` | the warning about `lookup`; the texts of a chart's files |
+//! | `situation.rs`, `lookups.rs`, `concealed.rs` | a chart's revision, and the objects that its `lookup` finds |
+//! | `texts.rs` | the texts of a chart's files |
 
 pub(crate) mod annotations;
+pub(crate) mod concealed;
 pub(crate) mod generated_values;
 mod lookups;
 mod metadata;
@@ -26,6 +28,7 @@ mod release;
 mod renderer;
 mod runs;
 mod settings;
+pub(crate) mod situation;
 mod store;
 mod texts;
 mod values;
@@ -34,6 +37,7 @@ mod whole_version;
 pub use planned::{hooks as step_hooks, restore_group};
 pub use program::{Helm, HelmError};
 pub use renderer::{Charts, Pins};
+pub use situation::{Outcome, Situation};
 pub use store::{Pin, Remote, Store};
 
 /// The Pkl modules: each one's path in the package, and its text.

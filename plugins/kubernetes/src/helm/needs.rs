@@ -1,9 +1,12 @@
-//! Finds out from a chart's files whether its output can depend on the cluster's version or APIs.
+//! Finds out from a chart's files whether its output can depend on the cluster, or on its release's past.
 
+use super::lookups::calls_lookup;
 use super::release::Crds;
 use super::settings::Settings;
+use super::situation::ReleaseName;
 use super::texts::{Texts, is_definition};
 use crate::sources::cluster::Needs;
+use crate::sources::release::ReleaseNeeds;
 use std::path::Path;
 
 /// Finds which facts about the cluster a chart may read, by searching its texts. `tpl` runs any string as a template,
@@ -28,6 +31,11 @@ pub(super) fn of(chart: &Path, settings: Settings, values: String) -> Needs {
     needs.reads_apis = reads_all || needs.mentions("APIVersions");
     // The last is the constraint in `Chart.yaml`.
     needs.reads_version = reads_all || needs.mentions("KubeVersion") || needs.mentions("kubeVersion");
+    let calls_lookup = is_partial || needs.texts.iter().any(|text| calls_lookup(text));
+    if calls_lookup || ["IsInstall", "IsUpgrade", ".Revision"].iter().any(|word| needs.mentions(word)) {
+        let name = ReleaseName { namespace: settings.namespace, name: settings.release };
+        needs.release = Some(ReleaseNeeds { name, calls_lookup, regenerate: settings.regenerate });
+    }
     needs
 }
 

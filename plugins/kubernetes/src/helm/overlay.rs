@@ -1,4 +1,4 @@
-//! Makes a chart see exactly the capabilities that it is given.
+//! Makes a chart see exactly the capabilities and the revision that it is given.
 //!
 //! `helm template` adds `--api-versions` to a list of its own, which has versions that no cluster serves, and some
 //! releases drop the suffix of `--kube-version`. So Helm gets a private view of the chart with one more template, which
@@ -27,6 +27,8 @@ const TEMPLATE: &str = r#"{{- define "formwork.capabilities" }}
 {{- include "formwork.capabilities" (dict "scope" $ "seen" $seen) -}}
 # The capabilities are set.
 "#;
+/// The part of the template that sets the revision, for which Helm has no flag. Subcharts have the same `.Release`.
+const REVISION: &str = "{{- $_ := set .Release `Revision` <REVISION> -}}\n# The revision is set.\n";
 /// The number of folders around the template. Helm begins with the template whose path has the most.
 const DEPTH: usize = 32;
 /// The size of a block of an archive.
@@ -46,9 +48,11 @@ pub(super) struct Overlay {
 
 impl Overlay {
     /// The view for runs whose only `--api-versions` are those of the capabilities.
-    pub(super) fn new(chart: &Path, capabilities: &Capabilities) -> Result<Self, HelmError> {
-        let Capabilities { version, minor, apis, .. } = capabilities;
-        let text = TEMPLATE.replace("<COUNT>", &apis.len().to_string());
+    pub(super) fn new(chart: &Path, capabilities: &Capabilities, revision: u64) -> Result<Self, HelmError> {
+        let Capabilities { version, minor, apis, is_exact } = capabilities;
+        let text = [if *is_exact { TEMPLATE } else { "" }, REVISION].concat();
+        let text =
+            text.replace("<REVISION>", &revision.to_string()).replace("<COUNT>", &apis.len().to_string());
         let text = text.replace("<VERSION>", version).replace("<MINOR>", minor);
         let file = format!("templates/{}formwork.yaml", "0/".repeat(DEPTH));
         let failed = |error: io::Error| format!("cannot make a temporary view of it: {error}");
@@ -57,7 +61,7 @@ impl Overlay {
         // Templates that use `.Capabilities.KubeVersion` as a whole are rewritten in a copy of the chart.
         let copy = directory.path().join("rewritten");
         let rewrite = |template: &str| whole_version::rewrite(template, !capabilities.has_suffix());
-        let is_rewritten = write_rewritten(&rewrite, chart, &copy).map_err(failed)?;
+        let is_rewritten = *is_exact && write_rewritten(&rewrite, chart, &copy).map_err(failed)?;
         let chart = if is_rewritten { copy.as_path() } else { chart };
         let text = text.replace("<IS_REWRITTEN>", &is_rewritten.to_string());
         let path = if chart.is_dir() {
@@ -80,7 +84,10 @@ impl Overlay {
     /// `.Capabilities.KubeVersion` as a map, the version is put in its place.
     pub(super) fn finish(&self, output: &str) -> Result<String, HelmError> {
         if !output.contains(&self.file) {
-            let message = format!("Helm has left out `{}`, which shows it the cluster's APIs", self.file);
+            let message = format!(
+                "Helm has left out `{}`, which shows it the cluster's APIs and its revision",
+                self.file
+            );
             return Err(
                 HelmError::from(message).hint("remove the line of `.helmignore` that matches this path")
             );
@@ -137,7 +144,9 @@ mod tests {
     #[test]
     fn only_the_user_can_read_the_view() {
         let chart = tempfile::tempdir().unwrap();
-        let Ok(overlay) = Overlay::new(chart.path(), &Capabilities::assumed(34)) else { panic!("no view") };
+        let Ok(overlay) = Overlay::new(chart.path(), &Capabilities::assumed(34), 1) else {
+            panic!("no view")
+        };
         let mode = fs::metadata(overlay.path.parent().unwrap()).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o700);
     }

@@ -87,6 +87,8 @@ impl Helm {
 /// The error for a failed run of Helm, with a hint for the common causes.
 fn explained(name: &str, stderr: &str) -> HelmError {
     let reason = stderr.find("Error: ").map_or(stderr, |start| &stderr[start + "Error: ".len()..]);
+    // Helm 4 prints the whole chain of templates first, so a question for the cluster may be far down.
+    let reason = reason.lines().find(|line| super::lookups::unanswered(line).is_some()).unwrap_or(reason);
     let lines = reason.lines().filter(|line| !line.trim().is_empty() && !line.starts_with("Use --debug"));
     let error = HelmError::from(format!(
         "{name} failed: {}",

@@ -5,13 +5,20 @@
 
 use super::annotations::{DISPOSABLE, RUNNING, events, is_kept, runs_at, runs_only_at_rollback};
 use super::generated_values::find::{Field, ReleaseContext, blanked, differences, entries};
-use super::generated_values::{DRAWN, DRAWN_PATTERNS, Entry, INDEX, JSON_MEMBER, SECRET_TYPE};
+use super::generated_values::held::{HELD, Held};
+use super::generated_values::{
+    DRAWN, DRAWN_PATTERNS, Entry, INDEX, JSON_MEMBER, SECRET_TYPE, digest_of_patterns, request_names,
+    secret_name,
+};
 use super::phase::{self, Spec, Stage, described};
+use super::situation::{Address, Digests, Outcome, Situation};
 use crate::manifests::{Manifest, Place};
 use crate::object::{SECRET_FIELDS, text};
 use crate::schema::DECODED_DATA;
 use crate::sources::leaves::Leaves;
 use crate::sources::{Document, ObjectOptions, UNINSTALL};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Path, PathPattern, Ref, RefPath, RefTarget, Secret, StackKey, Visibility,
     canonical_bytes, sha256_hex,
@@ -37,7 +44,7 @@ pub(super) enum Crds {
 }
 
 /// A release's settings.
-#[derive(Clone, Debug, Default)]
+#[derive(Default)]
 pub(super) struct Release {
     /// Its name.
     pub(super) name: String,
@@ -58,6 +65,9 @@ pub(super) struct Release {
     pub(super) rerun: String,
     /// The requests to regenerate values, by the names of objects.
     pub(super) regenerate: BTreeMap<String, String>,
+    /// A digest of the chart's values.
+    pub(super) values: String,
+    pub(super) situation: Situation,
 }
 
 /// The output of Helm, without the hooks that never run.
@@ -71,13 +81,18 @@ pub(super) struct Renderings {
     pub(super) fields: Vec<Field>,
     /// The same objects from a rendering with stand-ins for the secret values, if there are any.
     pub(super) stand_in: Option<Vec<Json>>,
+    /// A field that is made from looked-up values in a way that the plugin cannot repeat.
+    pub(super) untraced: Option<String>,
 }
 
 /// The objects of a release.
 ///
 /// # Errors
 /// The chart generates something that cannot be kept from one plan to the next.
-pub(super) fn declare(release: &Release, renderings: &Renderings) -> Result<Vec<Document>, String> {
+pub(super) fn declare(
+    release: &Release,
+    renderings: &Renderings,
+) -> Result<(Vec<Document>, Outcome), String> {
     let plain: Vec<Json> = renderings.objects.iter().map(|manifest| manifest.object.clone()).collect();
     let fields = renderings.fields.as_slice();
     // Without their generated fields, the objects are the same at each rendering.
@@ -85,10 +100,11 @@ pub(super) fn declare(release: &Release, renderings: &Renderings) -> Result<Vec<
     let mut objects: Vec<Document> =
         renderings.objects.iter().map(|manifest| document_of(manifest, is_kept(&manifest.object))).collect();
     check_keepable(fields, &renderings.objects)?;
-    // Releases that were installed without their rollback hooks must keep their revisions.
-    let applied: Vec<&Json> = stable.iter().filter(|object| !runs_only_at_rollback(object)).collect();
-    let revision = sha256_hex(&canonical_bytes(&json!([applied, release.rerun, release.regenerate])));
-    let generated = refer_to_generated(release, &revision, fields, &plain, &stable, &mut objects)?;
+    let mut digests = digests_of(release, &stable, fields);
+    let values: Vec<String> = fields.iter().map(|field| field.value(&plain).unwrap_or_default()).collect();
+    let entries = entries_of(release, &digests, renderings, &values, &stable)?;
+    digests.patterns = digest_of_patterns(&entries);
+    let generated = refer_to_generated(release, &entries, fields, &values, &stable, &mut objects);
     if let Some(stand_in) = &renderings.stand_in {
         mark_derived_secrets(&stable, &blanked(stand_in, fields), &mut objects)?;
     }
@@ -110,11 +126,30 @@ pub(super) fn declare(release: &Release, renderings: &Renderings) -> Result<Vec<
         return Err(format!("it has no objects with these values; to delete those that it had, {UNINSTALL}"));
     }
     objects.extend([
-        phase(release, Stage::Before, &revision, names, plain.is_empty()),
-        phase(release, Stage::After, &revision, Vec::new(), false),
+        phase(release, Stage::Before, &digests, names, plain.is_empty()),
+        phase(release, Stage::After, &digests, Vec::new(), false),
     ]);
     objects.extend(generated);
-    Ok(objects)
+    let mut addresses: Vec<Address> = plain.iter().map(Address::of).collect();
+    for address in addresses.iter_mut().filter(|address| address.namespace.is_empty()) {
+        address.namespace.clone_from(&release.namespace);
+    }
+    addresses.extend(renderings.definitions.iter().map(|definition| Address::of(&definition.object)));
+    let copied = entries.iter().flat_map(Entry::sources).cloned().collect();
+    Ok((objects, Outcome { unanswered: None, digests, objects: addresses, copied }))
+}
+
+/// The digests of a rendering, except that of its entries. `stable` are its objects without their generated fields.
+fn digests_of(release: &Release, stable: &[Json], fields: &[Field]) -> Digests {
+    let digest = |value: Json| sha256_hex(&canonical_bytes(&value));
+    // Releases that were installed without their rollback hooks must keep their revisions.
+    let applied: Vec<&Json> = stable.iter().filter(|object| !runs_only_at_rollback(object)).collect();
+    let rendered = digest(json!([applied, release.rerun, release.regenerate]));
+    let patterns: Vec<_> = fields.iter().map(|field| &field.pattern).collect();
+    let upgrades = release.situation.upgrades;
+    let fingerprint = digest(json!([rendered, patterns, release.chart, release.values, upgrades]));
+    let revision = if upgrades > 0 { fingerprint.clone() } else { rendered };
+    Digests { fingerprint, chart: release.chart.clone(), revision, patterns: String::new() }
 }
 
 /// The document of a rendered object. One that `stays` outlives its release, and is adopted if it exists, as after an
@@ -217,7 +252,7 @@ fn secret(value: Json) -> ExprLeaf {
 fn phase(
     release: &Release,
     stage: Stage,
-    revision: &str,
+    digests: &Digests,
     names: Vec<String>,
     only_definitions: bool,
 ) -> Document {
@@ -228,7 +263,12 @@ fn phase(
         timeout_seconds: release.timeout_seconds,
         take_over: release.takes_over.then_some(names),
         only_definitions,
-        revision: revision.to_owned(),
+        revision: digests.revision.clone(),
+        rendering: if stage == Stage::Before {
+            release.situation.record(&digests.fingerprint)
+        } else {
+            String::new()
+        },
         hooks: Vec::new(),
     };
     let mut manifest = Expr::from(json!({
@@ -237,8 +277,10 @@ fn phase(
         "metadata": {"name": stage.name(&release.name), "namespace": release.namespace},
         "spec": spec,
     }));
-    // The revision is secret, since it is a digest of rendered values that include passwords.
-    manifest.replace_plain(&Path::of(["spec", "revision"]), secret);
+    // These are secret, since they have digests of rendered values that include passwords.
+    for member in ["revision", "rendering"] {
+        manifest.replace_plain(&Path::of(["spec", member]), secret);
+    }
     let mut document = added_document(release, manifest);
     document.options.ignore_changes.extend("spec.takeOver".parse::<PathPattern>());
     document
@@ -266,30 +308,65 @@ fn check_keepable(fields: &[Field], objects: &[Manifest]) -> Result<(), String> 
     Ok(())
 }
 
-/// Replaces each generated field with a reference, and returns the Secret that they refer to. `stable` is `plain`
-/// without them.
+/// The entries of the generated fields, whose `values` are those of one rendering.
+fn entries_of(
+    release: &Release,
+    digests: &Digests,
+    renderings: &Renderings,
+    values: &[String],
+    stable: &[Json],
+) -> Result<Vec<Entry>, String> {
+    let Release { namespace, regenerate, situation, .. } = release;
+    let templates: Vec<&str> =
+        renderings.objects.iter().map(|manifest| manifest.place.file.as_str()).collect();
+    let has_upgrade_hooks =
+        renderings.objects.iter().any(|manifest| runs_at(&manifest.object, &["-upgrade"]));
+    let context = ReleaseContext {
+        objects: stable,
+        templates: &templates,
+        namespace,
+        regenerate,
+        revision: has_upgrade_hooks.then_some(digests.revision.as_str()),
+        sources: situation.sources().map(|source| (source.stand_in(), source)).collect(),
+        fingerprint: &digests.fingerprint,
+    };
+    let entries = entries(&renderings.fields, values, &context);
+    let is_known =
+        |name: &String| entries.iter().any(|entry| request_names(&entry.name, &entry.path).contains(name));
+    match regenerate.keys().find(|name| !is_known(name)) {
+        Some(name) => Err(format!(
+            "`regenerate` names `{name}`, but no object or key of that name has a generated value"
+        )),
+        None => Ok(entries),
+    }
+}
+
+/// The path of a field if someone has changed it by hand and the chart only puts that value back, so that the change
+/// is not drift.
+fn kept_edit(situation: &Situation, entry: &Entry, value: &str) -> Option<PathPattern> {
+    let [field, key] = &entry.path[..] else { return None };
+    let found = situation.found().find(|found| entry.is_in(&Address::of(&found.object)))?;
+    let as_data = if field == "stringData" { STANDARD.encode(value) } else { value.to_owned() };
+    if !found.edited.contains(key) || found.object["data"][key] != as_data {
+        return None;
+    }
+    format!("{field}[\"{key}\"]").parse().ok()
+}
+
+/// Replaces each generated field with a reference, and returns the Secret that they refer to.
 fn refer_to_generated(
     release: &Release,
-    revision: &str,
+    entries: &[Entry],
     fields: &[Field],
-    plain: &[Json],
+    values: &[String],
     stable: &[Json],
     objects: &mut [Document],
-) -> Result<Option<Document>, String> {
-    let templates: Vec<&str> = objects.iter().map(|document| document.place.file.as_str()).collect();
-    // The revision is recorded only for a release with upgrade hooks.
-    let revision = plain.iter().any(|object| runs_at(object, &["-upgrade"])).then_some(revision);
-    let values: Vec<String> = fields.iter().map(|field| field.value(plain).unwrap_or_default()).collect();
-    let Release { namespace, regenerate, .. } = release;
-    let context = ReleaseContext { objects: stable, templates: &templates, namespace, regenerate, revision };
-    let entries = entries(fields, &values, &context);
-    if let Some(name) = regenerate.keys().find(|name| entries.iter().all(|entry| entry.name != **name)) {
-        return Err(format!("`regenerate` names `{name}`, but no object of that name has a generated value"));
-    }
+) -> Option<Document> {
     if entries.is_empty() {
-        return Ok(None);
+        return None;
     }
-    let name = format!("formwork.helm.{}.generated", release.name);
+    let namespace = &release.namespace;
+    let name = secret_name(&release.name);
     let to = RefTarget::Resource {
         stack: Some(StackKey::new("".into(), release.stack.as_str())),
         type_name: Some("K8S::Core::Secret".into()),
@@ -297,9 +374,12 @@ fn refer_to_generated(
     };
     // The values that this rendering has generated, and their patterns. The plugin chooses between these and the
     // stored values.
-    let mut drawn = BTreeMap::new();
+    let held = Held::of(stable).into_text();
+    let mut drawn = BTreeMap::from([(HELD, &held)]);
     let mut patterns = BTreeMap::new();
-    for ((field, value), Entry { key, .. }) in fields.iter().zip(&values).zip(&entries) {
+    for ((field, value), entry) in fields.iter().zip(values).zip(entries) {
+        let key = entry.key.as_str();
+        objects[field.object].options.ignore_changes.extend(kept_edit(&release.situation, entry, value));
         let path = RefPath::Property(Path::of([DECODED_DATA, key]));
         let json = field.is_json.then(|| Path::of([JSON_MEMBER]));
         let reference = Ref { to: to.clone(), path, json, visibility: Visibility::Opaque };
@@ -308,7 +388,12 @@ fn refer_to_generated(
         patterns.insert(key, &field.pattern);
     }
     // Plans show these keys, so they must not depend on the patterns, which may have secrets.
-    let needs: Vec<Json> = entries.iter().map(|entry| json!([entry.key, entry.requests])).collect();
+    let mut needs: Vec<Json> = entries.iter().map(|entry| json!([entry.key, entry.requests])).collect();
+    if entries.iter().any(|entry| entry.copies.is_some()) {
+        // Each revision may add a random value to those that it copies.
+        let counts: Vec<usize> = entries.iter().map(|entry| entry.sources().len()).collect();
+        needs.push(json!([release.situation.upgrades, counts]));
+    }
     let needs = sha256_hex(json!(needs).to_string().as_bytes());
     let [drawn_key, patterns_key] = [DRAWN, DRAWN_PATTERNS].map(|start| format!("{start}{}", &needs[..8]));
     let mut manifest = Expr::from(json!({
@@ -327,7 +412,7 @@ fn refer_to_generated(
         let once = |value| ExprLeaf::Once(Box::new(Expr::Leaf(secret(value))));
         manifest.replace_plain(&Path::of(["stringData", key]), once);
     }
-    Ok(Some(added_document(release, manifest)))
+    Some(added_document(release, manifest))
 }
 
 /// Makes a secret of each value that changes with the secret values. Both renderings are without their generated
@@ -367,7 +452,7 @@ mod tests {
             ..Renderings::default()
         };
         let release = Release { name: "r".to_owned(), namespace: "shop".to_owned(), ..Release::default() };
-        declare(&release, &renderings).map(gather_hooks)
+        declare(&release, &renderings).map(|(documents, _)| gather_hooks(documents))
     }
 
     fn leaves(object: &Document) -> Vec<String> {

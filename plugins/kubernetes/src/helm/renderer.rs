@@ -1,13 +1,14 @@
 //! Renders a `Chart` that a forma names into the Kubernetes objects to declare.
 
-use super::metadata;
 use super::overlay::Overlay;
 use super::program::{HelmError, OutputReader};
 use super::release::{Release, declare, gather_hooks, protected_hook};
 use super::runs::Runs;
 use super::settings::{Origin, Settings};
+use super::situation::{Outcome, Situation};
 use super::store::{Pin, Remote, Store};
 use super::values::Values;
+use super::{lookups, metadata};
 use crate::capabilities::Capabilities;
 use crate::sources::cluster::Needs;
 use crate::sources::{Document, Rendered, Renderer, Request, error, warning};
@@ -40,7 +41,7 @@ pub struct Charts {
 impl Renderer for Charts {
     /// Renders the chart for a new cluster of the target's version.
     fn render(&self, request: &Request<'_>) -> Result<Rendered, Vec<Diagnostic>> {
-        self.render_for(request, &Capabilities::assumed(request.minor))
+        self.render_for(request, &Capabilities::assumed(request.minor), &Situation::default())
     }
 
     /// Searches the chart's files and values for uses of the cluster's version and APIs.
@@ -58,8 +59,9 @@ impl Renderer for Charts {
         &self,
         request: &Request<'_>,
         capabilities: &Capabilities,
+        situation: &Situation,
     ) -> Result<Rendered, Vec<Diagnostic>> {
-        self.rendered(request, capabilities).map_err(|error| vec![*error])
+        self.rendered(request, capabilities, situation).map_err(|error| vec![*error])
     }
 
     fn is_chart(&self) -> bool {
@@ -90,6 +92,7 @@ impl Charts {
         &self,
         request: &Request<'_>,
         capabilities: &Capabilities,
+        situation: &Situation,
     ) -> Result<Rendered, Box<Diagnostic>> {
         let settings = Settings::of(request)?;
         let label = request.label;
@@ -103,8 +106,10 @@ impl Charts {
         })?;
         let values = values.with_secret_settings(request.secret_settings);
         let (path, chart) = self.locate(&settings).map_err(|failure| diagnostic("chart", label, failure))?;
-        // Helm adds API versions of its own. The overlay, a view of the chart with one more template, hides those.
-        let overlay = capabilities.is_exact.then(|| Overlay::new(&path, capabilities)).transpose();
+        // Helm adds API versions of its own, and has only the revision 1. One more template corrects both.
+        let needs_overlay = capabilities.is_exact || situation.upgrades > 0;
+        let overlay =
+            needs_overlay.then(|| Overlay::new(&path, capabilities, situation.upgrades + 1)).transpose();
         let overlay = overlay.map_err(|failure| diagnostic("chart", label, failure))?;
         let mut runs = Runs {
             helm: &self.store.helm,
@@ -112,6 +117,7 @@ impl Charts {
             overlay: overlay.as_ref(),
             settings: &settings,
             capabilities,
+            situation,
             values: &values,
             reader: OutputReader::default(),
             is_in_doubt: false,
@@ -121,14 +127,28 @@ impl Charts {
             let message = values.secrets.redact(&failure.message).into_owned();
             diagnostic("", label, HelmError { message, ..failure })
         };
-        let (renderings, warnings) = runs.renderings().map_err(|failure| {
+        let renderings = runs.renderings();
+        let unanswered = renderings.as_ref().err().and_then(|failure| lookups::unanswered(&failure.message));
+        if situation.is_open && unanswered.is_some() {
+            return Ok(Rendered {
+                outcome: Outcome { unanswered, ..Outcome::default() },
+                ..Rendered::default()
+            });
+        }
+        let (renderings, warnings) = renderings.map_err(|failure| {
             // A chart that Helm cannot even load is a mistake in `chart`, not in the values.
             match self.store.helm.show(&path) {
                 Ok(_) => failed(failure),
                 Err(unloadable) => diagnostic("chart", label, unloadable),
             }
         })?;
+        if let Some(field) = &renderings.untraced {
+            let reason = format!("Formwork cannot compute {field} from the values that `lookup` finds");
+            return Err(Box::new(failed(reason.into()).refined(ErrorCode::EmptyChartLookup)));
+        }
         let release = Release {
+            values: values.digest(&settings.values_files),
+            situation: situation.clone(),
             name: settings.release,
             namespace: settings.namespace,
             stack: request.stack.to_owned(),
@@ -140,11 +160,9 @@ impl Charts {
             rerun: settings.rerun,
             regenerate: settings.regenerate,
         };
-        let documents = declare(&release, &renderings).map_err(|reason| failed(reason.into()))?;
+        let (documents, outcome) = declare(&release, &renderings).map_err(|reason| failed(reason.into()))?;
         let of_chart = |text: String| warning("", format!("In the chart `{label}`, {text}"));
-        let of_lookups =
-            super::lookups::warning(&path).map(|text| of_chart(text).refined(ErrorCode::EmptyChartLookup));
-        Ok(Rendered { documents, warnings: warnings.into_iter().map(of_chart).chain(of_lookups).collect() })
+        Ok(Rendered { documents, warnings: warnings.into_iter().map(of_chart).collect(), outcome })
     }
 
     /// The chart's directory or archive, and its name and version.

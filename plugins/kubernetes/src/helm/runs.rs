@@ -5,20 +5,23 @@
 
 use super::annotations::{RUNNING, events, runs_at};
 use super::generated_values::calls::{DOUBT, Run, Scope};
-use super::generated_values::find::{Field, differing_paths, is_generated, other_differences};
+use super::generated_values::copies::with_samples;
+use super::generated_values::find::{Field, other_differences};
 use super::generated_values::pattern::Pattern;
+use super::generated_values::traces::add_copies;
 use super::generated_values::view::View;
+use super::lookups;
 use super::overlay::Overlay;
 use super::phase::described;
 use super::program::{Helm, HelmError, OutputReader};
 use super::release::Renderings;
 use super::settings::Settings;
+use super::situation::Situation;
 use super::texts::{Texts, is_definition};
 use super::values::Values;
 use crate::capabilities::Capabilities;
 use crate::manifests::Manifest;
 use formwork_core_model::{Json, sha256_hex};
-use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::path::Path;
 
@@ -36,6 +39,7 @@ pub(super) struct Runs<'a> {
     pub(super) overlay: Option<&'a Overlay>,
     pub(super) settings: &'a Settings,
     pub(super) capabilities: &'a Capabilities,
+    pub(super) situation: &'a Situation,
     pub(super) values: &'a Values,
     pub(super) reader: OutputReader,
     /// Whether the chart calls a function whose result may equal its stand-in by chance.
@@ -48,14 +52,15 @@ struct Findings {
     fields: Vec<Field>,
     /// The objects with the first stand-ins, unless they equal the real ones.
     expected: Option<Vec<Json>>,
-    warnings: Vec<String>,
 }
 
 impl Runs<'_> {
     /// Renders the chart as often as it takes, and returns the warnings too.
     pub(super) fn renderings(&mut self) -> Result<(Renderings, Vec<String>), HelmError> {
         let values = self.values;
-        let original = self.overlay.map_or(self.chart, |overlay| overlay.path.as_path());
+        let overlaid = self.overlay.map_or(self.chart, |overlay| overlay.path.as_path());
+        let answered = lookups::view(overlaid, self.situation, Json::clone).map_err(unwritable)?;
+        let original = answered.as_ref().map_or(overlaid, View::path);
         // 1. Render the chart as it is.
         let all = self.all(original, Some("--include-crds"), &values.real)?;
         let (definitions, objects) = all.into_iter().partition(|manifest| is_in_crds(&manifest.place.file));
@@ -64,7 +69,8 @@ impl Runs<'_> {
         let marked = View::new(original, Scope::All).map_err(unwritable)?;
         let found = self.with_stand_ins(&marked, &objects)?;
         let has_stand_ins = found.is_some();
-        let Findings { mut fields, expected, mut warnings } = found.unwrap_or_default();
+        let Findings { mut fields, expected } = found.unwrap_or_default();
+        let mut warnings = Vec::new();
         // Whether objects equal those of the first stand-ins, apart from the generated fields.
         let is_expected = |objects: &Objects, fields: &[Field]| {
             let objects = plain(objects);
@@ -83,7 +89,7 @@ impl Runs<'_> {
         let real =
             sorted.as_ref().map_or(Ok(original), |view| view.prepare(Run::First)).map_err(unwritable)?;
         if has_stand_ins && !is_explained {
-            objects = self.objects(real, None, &values.real)?;
+            objects = self.objects(real, &values.real)?;
         }
         // 4. If differences remain, two real renderings show which fields vary.
         if !is_explained && !is_expected(&objects, &fields) {
@@ -94,13 +100,20 @@ impl Runs<'_> {
             {
                 fields.clear();
             }
-            let again = plain(&self.objects(real, None, &values.real)?);
+            let again = plain(&self.objects(real, &values.real)?);
             warnings.extend(self.add_unexplained(&own, &again, &mut fields)?);
         }
-        let mut renderings = Renderings { definitions, objects, fields, stand_in: None };
-        // 5. Render it with stand-ins for the secret values, to find the fields that depend on secrets.
+        // 5. Render it with samples for the looked-up values, to check that the plugin can put in the real ones.
+        let mut untraced = None;
+        if self.situation.sources().next().is_some() {
+            let expected = expected.unwrap_or_else(|| plain(&objects));
+            let sampled = self.with_samples(overlaid)?;
+            untraced = add_copies(&mut objects, &mut fields, &expected, &plain(&sampled)).err();
+        }
+        let mut renderings = Renderings { definitions, objects, fields, stand_in: None, untraced };
+        // 6. Render it with stand-ins for the secret values, to find the fields that depend on secrets.
         if let Some(stand_in) = &values.stand_in {
-            let objects = self.objects(real, None, stand_in).map_err(|_| {
+            let objects = self.objects(real, stand_in).map_err(|_| {
                 let reason = "it renders only with the real secrets in `values`, so they cannot be protected";
                 HelmError::from(reason.to_owned())
                     .hint("put the secret into a Secret that the chart can name")
@@ -113,18 +126,12 @@ impl Runs<'_> {
     /// Compares the real objects with those of the stand-ins. `None` if the chart does not render with them.
     fn with_stand_ins(&mut self, view: &View, real: &[Manifest]) -> Result<Option<Findings>, HelmError> {
         let is_real = |objects: &Objects| objects.iter().map(object_of).eq(real.iter().map(object_of));
-        // A chart may refuse an upgrade, for lack of the passwords that `lookup` would find.
-        let upgrade = self.with_first(view, Some("--is-upgrade"))?;
-        // If neither the stand-ins nor an upgrade change anything, the chart generates nothing.
-        if !self.is_in_doubt && upgrade.as_ref().is_some_and(is_real) {
-            return Ok(Some(Findings::default()));
-        }
-        let Some(first) = self.with_first(view, None)? else { return Ok(None) };
+        let Some(first) = self.with_first(view)? else { return Ok(None) };
         let mut findings = Findings::default();
         if self.is_in_doubt || !is_real(&first) {
             let values = self.values;
             // The generated fields are those that differ between the first and the second stand-ins.
-            let second = self.objects(view.prepare(Run::Second).map_err(unwritable)?, None, &values.real);
+            let second = self.objects(view.prepare(Run::Second).map_err(unwritable)?, &values.real);
             let Some(second) = unless_refused(second)?.filter(|second| second.len() == first.len()) else {
                 return Ok(None);
             };
@@ -132,23 +139,30 @@ impl Runs<'_> {
             findings.fields = Field::all(&expected, &plain(&second));
             findings.expected = Some(expected);
         }
-        if let Some(upgrade) = upgrade {
-            findings.warnings = upgrade_warnings(&first, &upgrade, &findings.fields);
-        }
         Ok(Some(findings))
     }
 
     /// The objects with the first stand-ins; `None` if the chart fails.
-    fn with_first(&mut self, view: &View, flag: Option<&str>) -> Result<Option<Objects>, HelmError> {
+    fn with_first(&mut self, view: &View) -> Result<Option<Objects>, HelmError> {
         let values = self.values;
         if !self.is_in_doubt {
             // The probe fails with `DOUBT` if the chart calls a function whose result may equal its stand-in by chance.
-            match self.objects(view.prepare(Run::Probe).map_err(unwritable)?, flag, &values.real) {
+            match self.objects(view.prepare(Run::Probe).map_err(unwritable)?, &values.real) {
                 Err(failure) if failure.message.contains(DOUBT) => self.is_in_doubt = true,
                 outcome => return unless_refused(outcome),
             }
         }
-        unless_refused(self.objects(view.prepare(Run::First).map_err(unwritable)?, flag, &values.real))
+        unless_refused(self.objects(view.prepare(Run::First).map_err(unwritable)?, &values.real))
+    }
+
+    /// The objects with the first stand-ins, and with samples for the looked-up values; none if the chart fails.
+    fn with_samples(&mut self, chart: &Path) -> Result<Objects, HelmError> {
+        let values = self.values;
+        let closed = Situation { is_open: false, ..self.situation.clone() };
+        let sampled = lookups::view(chart, &closed, with_samples).map_err(unwritable)?;
+        let view = View::new(sampled.as_ref().map_or(chart, View::path), Scope::All).map_err(unwritable)?;
+        let objects = self.objects(view.prepare(Run::First).map_err(unwritable)?, &values.real);
+        Ok(unless_refused(objects)?.unwrap_or_default())
     }
 
     /// Adds the fields that differ between two real renderings although no stand-in shows why, and returns the warning
@@ -203,6 +217,9 @@ impl Runs<'_> {
     fn all(&mut self, chart: &Path, flag: Option<&str>, values: &str) -> Result<Vec<Manifest>, HelmError> {
         let mut arguments = self.settings.arguments(chart, self.capabilities);
         arguments.extend(flag.map(Into::into));
+        if self.situation.upgrades > 0 {
+            arguments.push("--is-upgrade".into());
+        }
         let mut output = self.values.run(self.helm, &arguments, values)?;
         if let Some(overlay) = self.overlay {
             output = overlay.finish(&output)?;
@@ -211,8 +228,8 @@ impl Runs<'_> {
     }
 
     /// [`Self::all`] without the hooks that never run.
-    fn objects(&mut self, chart: &Path, flag: Option<&str>, values: &str) -> Result<Objects, HelmError> {
-        let all = self.all(chart, flag, values)?;
+    fn objects(&mut self, chart: &Path, values: &str) -> Result<Objects, HelmError> {
+        let all = self.all(chart, None, values)?;
         Ok(self.running(all))
     }
 
@@ -269,40 +286,4 @@ fn all_match(fields: &[Field], objects: &[Json]) -> bool {
 fn listed(names: &[String]) -> String {
     let more = if names.len() > MAX_NAMED { " and more" } else { "" };
     format!("{}{more}", names[..names.len().min(MAX_NAMED)].join(", "))
-}
-
-/// Names the templates that render other objects for an upgrade than for an installation, and the fields that differ. A
-/// generated one is kept anyway.
-fn upgrade_warnings(install: &[Manifest], upgrade: &[Manifest], fields: &[Field]) -> Vec<String> {
-    let files: BTreeSet<&str> =
-        install.iter().chain(upgrade).map(|manifest| manifest.place.file.as_str()).collect();
-    let mut other_objects = Vec::new();
-    let mut other_fields = Vec::new();
-    for file in files {
-        // The objects of one template are paired by their order.
-        let own: Vec<usize> = (0..install.len()).filter(|at| install[*at].place.file == file).collect();
-        let others: Vec<&Manifest> = upgrade.iter().filter(|manifest| manifest.place.file == file).collect();
-        if own.len() != others.len() {
-            other_objects.push(file);
-            continue;
-        }
-        for (at, other) in own.into_iter().zip(others) {
-            let object = &install[at].object;
-            for path in
-                differing_paths(object, &other.object).iter().filter(|path| !is_generated(fields, at, path))
-            {
-                let field = if path.is_root() { "the fields".to_owned() } else { format!("`{path}`") };
-                other_fields.push(format!("{field} of {}", described(object)));
-            }
-        }
-    }
-    let lead = "`.Release.IsUpgrade` is always false, but decides";
-    let mut warnings = Vec::new();
-    if !other_objects.is_empty() {
-        warnings.push(format!("{lead} which objects there are in {}", other_objects.join(", ")));
-    }
-    if !other_fields.is_empty() {
-        warnings.push(format!("{lead} {}", listed(&other_fields)));
-    }
-    warnings
 }

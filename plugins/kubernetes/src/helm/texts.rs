@@ -84,7 +84,7 @@ impl Texts {
 }
 
 /// Whether a file is in a `templates/` directory.
-pub(super) fn is_template(parts: &[String]) -> bool {
+fn is_template(parts: &[String]) -> bool {
     parts.iter().any(|part| part == "templates")
 }
 

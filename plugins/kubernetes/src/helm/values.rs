@@ -1,10 +1,11 @@
 //! A chart's `values`, as the text that Helm reads from its standard input.
 
 use super::program::{Helm, HelmError};
-use formwork_core_model::{Expr, ExprLeaf, Json, Path, Segment};
+use formwork_core_model::{Expr, ExprLeaf, Json, Path, Segment, canonical_bytes, sha256_hex};
 use formwork_secret::Redactor;
 use std::ffi::OsString;
 use std::fmt::Write as _;
+use std::path::PathBuf;
 
 /// The least integer that a template prints with an exponent if Helm has read it from a file.
 const LARGE: u64 = 1_000_000;
@@ -51,6 +52,15 @@ impl Values {
             }
         }
         self
+    }
+
+    /// A digest of these values and of the files that they override, without the files' comments.
+    pub(super) fn digest(&self, files: &[PathBuf]) -> String {
+        let texts: Vec<String> = files.iter().filter_map(|file| std::fs::read_to_string(file).ok()).collect();
+        let mut lines: Vec<&str> = texts.iter().flat_map(|text| text.lines()).map(str::trim_end).collect();
+        lines.retain(|line| !line.is_empty() && !line.trim_start().starts_with('#'));
+        let own: Json = serde_json::from_str(&self.real).unwrap_or_default();
+        sha256_hex(&canonical_bytes(&serde_json::json!([lines, own])))
     }
 
     /// Runs Helm with a text of these values as its input.

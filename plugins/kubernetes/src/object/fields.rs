@@ -30,6 +30,13 @@ pub(super) fn is_ours(entry: &Json) -> bool {
     entry["manager"] == MANAGER && entry["operation"] == "Apply"
 }
 
+/// Whether Formwork has written the present value of a key in an object's `data`. Without any managers, as after some
+/// restores, that is assumed.
+pub(crate) fn is_our_data(live: &Json, key: &str) -> bool {
+    let has = |entry: &Json| !entry["fieldsV1"]["f:data"][format!("f:{key}")].is_null();
+    entries(live).is_empty() || entries(live).iter().any(|entry| entry["manager"] == MANAGER && has(entry))
+}
+
 /// Whether Formwork has applied an annotation of an object.
 pub(crate) fn is_our_annotation(live: &Json, key: &str) -> bool {
     let has = |entry: &Json| !entry["fieldsV1"]["f:metadata"]["f:annotations"][format!("f:{key}")].is_null();

@@ -46,6 +46,19 @@ pub(crate) fn check_overwrite(
     Err(Failure::new(Cause::Invalid, message))
 }
 
+/// The fields of a manifest that [`check_overwrite`] keeps from changing anything, since the Secret has all their keys.
+pub(crate) fn guarded_fields(live: &Json, manifest: &Json) -> Vec<&'static str> {
+    if manifest["metadata"]["annotations"][OVERWRITE_ANNOTATION] == "true" {
+        return Vec::new();
+    }
+    let adds_no_key = |field: &&str| {
+        manifest[*field]
+            .as_object()
+            .is_some_and(|values| values.keys().all(|key| live["data"][key].is_string()))
+    };
+    SECRET_FIELDS.into_iter().filter(adds_no_key).collect()
+}
+
 /// The live keys that a manifest changes or removes. A value that is not known yet is `null`, and does not count.
 fn overwritten<'l>(live: &'l Json, manifest: &Json) -> Vec<&'l str> {
     let decoded = |value: &str| STANDARD.decode(value.replace(['\r', '\n'], "")).ok();

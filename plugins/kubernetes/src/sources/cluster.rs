@@ -2,10 +2,10 @@
 //! installs.
 
 use super::definitions::{self, CRD_TYPE, SeenApis};
+use super::release::ReleaseNeeds;
 use super::{Rendered, Request};
 use crate::capabilities::{CAPABILITIES, Capabilities, Discovery, api_version_of};
-use crate::helm::phase;
-use crate::kinds::{CUSTOM_RESOURCE, MINORS};
+use crate::kinds::MINORS;
 use crate::object::{group_of, items};
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Expr, Json, Path};
 use formwork_forma_model::Lookup;
@@ -30,6 +30,8 @@ pub struct Needs {
     pub(crate) texts: Vec<String>,
     /// The YAML of the CRDs that it has whatever it sees.
     pub(crate) definitions: Vec<String>,
+    /// Its release, if it reads that or looks objects up.
+    pub(crate) release: Option<ReleaseNeeds>,
 }
 
 impl Needs {
@@ -234,34 +236,6 @@ impl ClusterLookup<'_> {
 /// The capabilities of a cluster, to which the renderer may add nothing; `None` if its version is malformed.
 fn exact_capabilities(discovery: &Discovery) -> Option<Capabilities> {
     Some(Capabilities { is_exact: true, ..Capabilities::of_cluster(discovery)? })
-}
-
-/// Drops the warning about Helm's `lookup`, unless a plan is about to install the chart or another version of it.
-pub(super) fn drop_known_warning(call: &SourceCall<'_>, request: &Request<'_>, rendered: &mut Rendered) {
-    let is_lookup_warning = |warning: &Diagnostic| warning.precise_code == Some(ErrorCode::EmptyChartLookup);
-    if !rendered.warnings.iter().any(is_lookup_warning) {
-        return;
-    }
-    let is_installed = |reader: &dyn TargetReader| {
-        let phases =
-            reader.stored(call, CUSTOM_RESOURCE, &format!("{}/{}/", phase::API_VERSION, phase::KIND));
-        let stored: Vec<_> =
-            phases.into_iter().flatten().filter_map(|properties| release_of(&properties.into())).collect();
-        let own = rendered.documents.iter().rev().find_map(|document| release_of(&document.object));
-        own.is_some_and(|own| stored.contains(&own))
-    };
-    if request.command != "apply" || call.surroundings.reader.is_some_and(is_installed) {
-        rendered.warnings.retain(|warning| !is_lookup_warning(warning));
-    }
-}
-
-/// The name of a phase's release, and the name and version of its chart.
-fn release_of(object: &Expr) -> Option<[Json; 2]> {
-    if object.at(&Path::of(["apiVersion"]))?.into_plain()? != phase::API_VERSION {
-        return None;
-    }
-    let member = |name: &str| object.at(&Path::of(["spec", name]))?.into_plain();
-    Some([member("release")?, member("chart")?])
 }
 
 /// Explains the mistakes of objects that were rendered for another version than the one that they are checked against.

@@ -106,7 +106,7 @@ fn render(request: &Request<'_>) -> Result<Rendered, Diagnostic> {
             unstable::flag(&mut own.object, &other.object);
         }
     }
-    Ok(Rendered { documents: objects.into_iter().map(Document::rendered).collect(), warnings: Vec::new() })
+    Ok(Rendered { documents: objects.into_iter().map(Document::rendered).collect(), ..Rendered::default() })
 }
 
 /// Runs `kubectl kustomize` once.

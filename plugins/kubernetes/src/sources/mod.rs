@@ -14,13 +14,16 @@ mod marks;
 mod objects;
 mod patch;
 pub mod program;
+pub(crate) mod release;
 mod rules;
+mod stages;
 #[cfg(test)]
 mod tests;
 mod unstable;
 mod versions;
 
 use crate::capabilities::Capabilities;
+use crate::helm::{Outcome, Situation};
 use crate::kinds::MINORS;
 use crate::manifests::{Manifest, Place, Problem};
 use formwork_core_model::{
@@ -53,11 +56,16 @@ pub trait Renderer: Send + Sync {
         Ok(cluster::Needs::default())
     }
 
-    /// Renders the documents for a cluster. It is called once for each distinct request and capabilities.
+    /// Renders the documents for a cluster. It is called once for each distinct set of arguments.
     ///
     /// # Errors
     /// As for [`render`](Self::render).
-    fn render_for(&self, request: &Request<'_>, _: &Capabilities) -> Result<Rendered, Vec<Diagnostic>> {
+    fn render_for(
+        &self,
+        request: &Request<'_>,
+        _: &Capabilities,
+        _: &Situation,
+    ) -> Result<Rendered, Vec<Diagnostic>> {
         self.render(request)
     }
 
@@ -127,6 +135,8 @@ pub struct Rendered {
     pub documents: Vec<Document>,
     /// Remarks about them.
     pub warnings: Vec<Diagnostic>,
+    /// For a chart, the facts that decide about its next revision.
+    pub outcome: Outcome,
 }
 
 /// One object of a source. It has no `Debug`, since the values of a Secret are not marked yet.
@@ -213,6 +223,8 @@ pub struct Sources {
     rendered: Mutex<HashMap<String, Rendered>>,
     /// The secret settings that any call has named, by the label of the source.
     secret_settings: Mutex<HashMap<String, Vec<Path>>>,
+    /// The situation that each chart was last rendered in, by its label.
+    situations: Mutex<HashMap<String, Situation>>,
     schemas: objects::Schemas,
     /// The minor version of a source and a target that name none.
     default_minor: u32,
@@ -226,6 +238,7 @@ impl Sources {
             command: command.to_owned(),
             renderers: Vec::new(),
             rendered: Mutex::default(),
+            situations: Mutex::default(),
             secret_settings: Mutex::default(),
             schemas: objects::Schemas::default(),
             default_minor: *MINORS.end(),
@@ -285,22 +298,7 @@ impl Sources {
             command: &self.command,
             target_config: call.target_config,
         };
-        // Render the documents for the cluster's version and APIs.
-        let render = |seen: &Capabilities| self.render(call.renderer, &**renderer, &request, seen);
-        let needs = renderer.needs(&request)?;
-        let (mut rendered, capabilities) = cluster::rendered(call, &request, &needs, &render, expansion)?;
-        cluster::drop_known_warning(call, &request, &mut rendered);
-        // Apply namespaces and rules, let the renderer arrange the result, and convert it into resources.
-        let Rendered { documents, warnings: mut found } = rendered;
-        let objects = objects::prepared(documents, &request, renderer.is_chart(), &mut found)?;
-        let documents = renderer.arrange(&request, objects)?;
-        let mut resources = objects::resources(documents, &request, &self.schemas, &mut found);
-        if let Err(mistakes) = &mut resources {
-            cluster::note_versions(mistakes, &request, &capabilities);
-        }
-        expansion.resources = resources?;
-        expansion.found.extend(found);
-        Ok(())
+        stages::expand(self, call, &**renderer, &request, expansion)
     }
 
     /// Renders a source, or returns the cached output of an equal request. An output without objects is an error.
@@ -310,16 +308,18 @@ impl Sources {
         renderer: &dyn Renderer,
         request: &Request<'_>,
         capabilities: &Capabilities,
+        situation: &Situation,
     ) -> Result<Rendered, Vec<Diagnostic>> {
         let settings = wire::write_value(request.settings);
-        let key = json!([name, request.label, request.stack, request.minor, settings, capabilities]);
+        let key =
+            json!([name, request.label, request.stack, request.minor, settings, capabilities, situation]);
         let key = sha256_hex(key.to_string().as_bytes());
         let mut cache = self.rendered.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = cache.get(&key) {
             return Ok(known.clone());
         }
-        let output = renderer.render_for(request, capabilities)?;
-        if output.documents.is_empty() {
+        let output = renderer.render_for(request, capabilities, situation)?;
+        if output.documents.is_empty() && output.outcome.unanswered.is_none() {
             return Err(vec![no_objects_error(
                 "",
                 &format!("The source `{}` has no objects", request.label),

@@ -2,7 +2,7 @@
 
 use formwork_core_model::{ErrorCode, Expr, Json, Path, Severity};
 use formwork_forma_model::expansion::{
-    Expander as _, Expansion, SourceCall, Surroundings, TargetAnswer, TargetReader,
+    Expander as _, Expansion, SourceCall, StoredResource, Surroundings, TargetAnswer, TargetReader,
 };
 use formwork_plugin_kubernetes::helm::{Charts, Helm, Pin, Pins, Remote, Store};
 use formwork_plugin_kubernetes::sources::Sources;
@@ -75,6 +75,18 @@ impl TargetReader for Server {
 
     fn stored(&self, _: &SourceCall<'_>, _: &str, _: &str) -> Option<Vec<Json>> {
         self.stored.clone()
+    }
+
+    fn own_resources(&self, _: &SourceCall<'_>) -> Option<Vec<StoredResource>> {
+        None
+    }
+
+    fn look_up(&self, _: &SourceCall<'_>, _: &str, _: Json) -> TargetAnswer {
+        TargetAnswer::Unsupported
+    }
+
+    fn is_repeating(&self) -> bool {
+        false
     }
 }
 
@@ -307,13 +319,10 @@ fn only_a_chart_that_reads_its_capabilities_asks_for_them() {
 }
 
 #[test]
-fn the_warning_about_lookup_comes_once_for_each_version_of_a_chart() {
+fn a_lookup_that_the_server_cannot_answer_finds_nothing_with_a_warning() {
     let Some(site) = Site::new(3) else { return };
     site.write("templates/a.yaml", &showing("a", r#"{{ len (lookup "v1" "Secret" "a" "b") }}"#));
-    for (installed, expected) in [("own 0.9.0", &[ErrorCode::EmptyChartLookup][..]), ("own 1.0.0", &[])] {
-        let phase =
-            json!({ "apiVersion": "helm.formwork/v1", "spec": { "release": "shop", "chart": installed } });
-        let server = Server { stored: Some(vec![phase]), ..Server::serving(&json!({})) };
-        assert_eq!(codes(&site.expand_own(&server)), expected);
-    }
+    let expansion = site.expand_own(&Server::serving(&json!({})));
+    assert_eq!(seen(&expansion), ["0"]);
+    assert_eq!(codes(&expansion), [ErrorCode::EmptyChartLookup]);
 }

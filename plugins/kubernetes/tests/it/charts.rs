@@ -100,12 +100,12 @@ fn a_chart_is_rendered_only_as_often_as_its_random_values_need() {
     let weekday = "f: {{ now | date \"Monday\" }}";
     let cases: [(&[&str], usize, &[&str]); 7] = [
         (&["a: x"], 2, &[]),
-        (&[by_mode], 3, &[]),
-        (&[random], 4, &["data.a"]),
-        (&[at_install], 4, &["data.b"]),
-        (&[random, refusal], 4, &["data.a"]),
-        (&[around], 4, &["data.e"]),
-        (&[weekday], 5, &["data.f"]),
+        (&[by_mode], 2, &[]),
+        (&[random], 3, &["data.a"]),
+        (&[at_install], 3, &["data.b"]),
+        (&[random, refusal], 3, &["data.a"]),
+        (&[around], 3, &["data.e"]),
+        (&[weekday], 4, &["data.f"]),
     ];
     for (data, runs, expected) in cases {
         site.declare(data);
@@ -113,12 +113,6 @@ fn a_chart_is_rendered_only_as_often_as_its_random_values_need() {
         assert_eq!(generated(&rendered.unwrap()), expected, "{data:?}");
         assert_eq!(commands, vec!["template"; runs], "{data:?}");
     }
-    site.declare(&[by_mode, at_install]);
-    let warnings = site.render("./own").0.unwrap().warnings;
-    assert!(
-        warnings[0].message.ends_with("is always false, but decides `data.c` of ConfigMap `a`"),
-        "{warnings:?}"
-    );
 }
 
 /// The entries of the generated values, by the last step of their paths.

@@ -4,7 +4,9 @@ use super::{AnswerSource, Lookups, Server};
 use formwork_api::view::decode;
 use formwork_api::{FormaResource, HttpMethod, LookupRequest};
 use formwork_core_model::{Json, Secret};
-use formwork_forma::expansion::{Expander, Expansion, SourceCall, Surroundings, TargetAnswer, TargetReader};
+use formwork_forma::expansion::{
+    Expander, Expansion, SourceCall, StoredResource, Surroundings, TargetAnswer, TargetReader,
+};
 use formwork_forma::{Forma, Lookup, LookupKind, wire};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -224,6 +226,34 @@ impl TargetReader for InformedSources {
             found.extend(own.filter_map(|resource| resource.properties.clone()));
         }
         Some(found)
+    }
+
+    fn own_resources(&self, call: &SourceCall<'_>) -> Option<Vec<StoredResource>> {
+        let server = self.server()?;
+        let mut log = self.log();
+        let mut found = Vec::new();
+        for stack in stack_labels(call) {
+            let query = format!("stack:{}", Json::from(stack));
+            let listed = log.stored.entry(query).or_insert_with_key(|query| stored_resources(server, query));
+            for resource in
+                listed.as_ref()?.iter().filter(|resource| resource.group.as_deref() == Some(call.label))
+            {
+                if let Some(properties) = resource.properties.clone() {
+                    found.push(StoredResource { type_name: resource.type_name.clone(), properties });
+                }
+            }
+        }
+        Some(found)
+    }
+
+    fn look_up(&self, call: &SourceCall<'_>, type_name: &str, arguments: Json) -> TargetAnswer {
+        let mut question = question(call, type_name);
+        question.arguments = Some(arguments);
+        self.ask(&question)
+    }
+
+    fn is_repeating(&self) -> bool {
+        self.log().is_repeating
     }
 }
 

@@ -56,7 +56,7 @@ impl Lookups {
             let p = &self.pipeline.authoriser.authorise_lookup(p, &project, Purpose::Plan).await?;
             self.projects.check_project_exists(&project).await?;
             match request.kind {
-                LookupKind::Data if Lookup::names_capabilities(&request.name) => {
+                LookupKind::Data if Lookup::serves_sources(&request.name) => {
                     self.planner.read_capabilities(p, &project, request).await
                 }
                 LookupKind::Data => self.planner.read_data(p, &project, request).await,

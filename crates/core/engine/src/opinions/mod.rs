@@ -202,7 +202,10 @@ impl Observer {
         };
         let texts = answer.problems.iter().map(|problem| problem.message.as_str());
         let texts = texts.chain(answer.warnings.iter().map(String::as_str)).take(MAX_MESSAGES);
-        let of_source = resolver.request.desired.map(|desired| redactor.with_names(desired, texts));
+        let of_source = resolver
+            .request
+            .desired
+            .map(|desired| redactor.with_names(desired, resolver.request.rows, texts));
         Ok(Opinion {
             changes: changes.into_iter().map(shown).collect(),
             replace_paths: answer.replace_paths,

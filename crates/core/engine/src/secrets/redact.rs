@@ -3,7 +3,7 @@
 
 use crate::secrets::find_by_digest::Recogniser;
 use crate::secrets::quoted_parts::PartRedactor;
-use formwork_core_model::{Desired, Json, Plan, Planned, SecretSlots, StepId};
+use formwork_core_model::{Desired, Json, Plan, Planned, Row, SecretSlots, StepId};
 use formwork_engine_core::{SecretFill, SecretPiece};
 use formwork_secret::Redactor;
 use std::borrow::Cow;
@@ -56,10 +56,11 @@ impl OperationRedactor {
         self
     }
 
-    /// Keeps the names in a whole source readable in these messages, which may be about its other resources.
+    /// Keeps the names in a whole source and in its rows readable in these messages, which may be about other resources.
     pub(crate) fn with_names<'m>(
         &self,
         desired: &Desired,
+        rows: &[Row],
         mut messages: impl Iterator<Item = &'m str>,
     ) -> Cow<'_, Self> {
         // Collecting the names takes time, and few messages need them.
@@ -69,6 +70,9 @@ impl OperationRedactor {
         let mut redactor = self.clone();
         for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
             redactor.parts.add_names(&resource.properties);
+        }
+        for object in rows.iter().filter_map(|row| row.current.as_ref()) {
+            redactor.parts.add_names(&object.sent);
         }
         Cow::Owned(redactor)
     }

@@ -207,9 +207,15 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         if self.consultation.opinions.ignores_dry_runs {
             return verdict;
         }
+        // The state lacks an adopted object's secrets, so they are written, but they are no change.
+        if case.adopts {
+            let is_change =
+                |change: &&PatchOp| !provider::unchanged(opinion).any(|path| path.contains(&change.path));
+            return ChangeDecision::Update { patch: patch.iter().filter(is_change).cloned().collect() };
+        }
         // The dry run compares with the live object. An earlier write may have changed the object without reaching the
         // resources that refer to it.
-        if subject.certainty != Certainty::Certain || case.is_resolving() || case.adopts {
+        if subject.certainty != Certainty::Certain || case.is_resolving() {
             return verdict;
         }
         // An unchanged path that was never sent is a secret output.

@@ -1,21 +1,24 @@
 //! Fills the Secret that holds a release's *generated values*: those that a chart renders differently each time, such
 //! as random passwords. To *settle* them is to choose between the stored, the live and the newly generated value.
 
+use super::copies::Originals;
 use super::record::Record;
 use super::{identity_of, phase_of, releases};
-use crate::calls::find;
+use crate::calls::{collection, find, resolve};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
-use crate::helm::annotations::runs_at;
+use crate::helm::annotations::{events, is_kept, runs_at};
 use crate::helm::generated_values::settle::{self, Known, Settled};
-use crate::helm::generated_values::{DRAWN, DRAWN_PATTERNS, Entry, INDEX, SECRET_TYPE};
+use crate::helm::generated_values::{DRAWN, DRAWN_PATTERNS, Entry, INDEX, SECRET_TYPE, secret_name};
 use crate::helm::phase::Stage;
-use crate::object::{DeclaredObject, Identity, is_applied_by_us};
+use crate::helm::situation::{Address, ReleaseName};
+use crate::object::{DeclaredObject, Identity, Type, is_applied_by_us, items, manifest_of};
 use crate::schema::DECODED_DATA;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_core_model::{Json, Path, Step};
-use formwork_plugin::{Opinion, PropertyChange};
+use formwork_plugin::{Opinion, PlanChangeRequest, PropertyChange};
+use kube::core::params::ListParams;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
@@ -107,7 +110,7 @@ async fn fill(session: &Session, declared: &mut DeclaredObject) -> Result<Option
         return Ok(None);
     }
     let invalid = || Failure::new(Cause::Invalid, format!("{identity} has no valid `{INDEX}`"));
-    let entries: Vec<Entry> = parsed(&manifest["data"][INDEX]).ok_or_else(invalid)?;
+    let mut entries: Vec<Entry> = parsed(&manifest["data"][INDEX]).ok_or_else(invalid)?;
     let is_owned_by_helm = match release_of(identity) {
         Some(release) => releases::is_visibly_owned_by_helm(session, &identity.namespace, release).await?,
         None => false,
@@ -125,6 +128,21 @@ async fn fill(session: &Session, declared: &mut DeclaredObject) -> Result<Option
                 known.foreign.insert(entry.key.clone());
             }
         }
+    }
+    for old in &known.earlier {
+        if old.kind == "Secret" && entries.iter().all(|entry| entry.key != old.key) {
+            let stays = |live: Json| {
+                let is_declared = entries.iter().any(|entry| entry.is_in(&Address::of(&live)));
+                !is_declared && (is_kept(&live) || events(&live).is_some())
+            };
+            if live_object(session, old).await?.is_some_and(stays) {
+                known.left_behind.insert(old.key.clone());
+            }
+        }
+    }
+    let originals = Originals::read(session, &entries).await?;
+    for entry in &mut entries {
+        originals.fill(entry, &mut known)?;
     }
     let settled = settle::settle(&entries, &known).map_err(|reason| Failure::new(Cause::Invalid, reason))?;
     // Write the chosen values and their index, and have both forms of each redacted from messages.
@@ -173,4 +191,42 @@ fn live_value(entry: &Entry, live: &Json) -> Option<String> {
         }
         _ => entry.value_in(live),
     }
+}
+
+/// The entries that a release's Secret has.
+pub(super) async fn stored_entries(session: &Session, release: &ReleaseName) -> Result<Vec<Entry>, Failure> {
+    let identity = identity_of("v1", "Secret", &release.namespace, &secret_name(&release.name));
+    Ok(find(session, &identity)
+        .await?
+        .and_then(|found| parsed(&found.live["data"][INDEX]))
+        .unwrap_or_default())
+}
+
+/// The warning that the update of an object keeps the times that its chart has generated, which Helm would renew.
+pub(crate) async fn kept_times(session: &Session, of: Type, request: &PlanChangeRequest) -> Option<String> {
+    let identity = Identity::parse(of, request.native_id.as_ref()?).ok()?;
+    let manifest = manifest_of(of, request.properties.expose());
+    // A generated field is a secret.
+    if request.secret_paths.is_empty() || manifest["type"] == SECRET_TYPE {
+        return None;
+    }
+    let api = resolve(session, &identity_of("v1", "Secret", "", "")).await.ok()?;
+    let parameters = ListParams::default().fields(&format!("type={SECRET_TYPE}"));
+    let list = session.send(collection(&api, &identity.namespace).list(&parameters)).await.ok()?.body;
+    let mut remarks = Vec::new();
+    for secret in items(&list["items"]) {
+        let entries: Vec<Entry> = parsed(&secret["data"][INDEX]).unwrap_or_default();
+        for entry in entries.iter().filter(|entry| entry.kind == identity.kind && entry.name == identity.name)
+        {
+            if let Some(stored) = secret["data"][&entry.key].as_str().and_then(decoded)
+                && entry.pattern.as_ref().is_some_and(|pattern| pattern.has_time(&stored))
+                && entry.value_in(&manifest) == Some(stored)
+            {
+                let field = entry.path.join(".");
+                remarks
+                    .push(format!("keeps the time in `{field}`. To renew it, {}", entry.regenerate_hint()));
+            }
+        }
+    }
+    (!remarks.is_empty()).then(|| remarks.join(". It also "))
 }

@@ -2,17 +2,20 @@
 //!
 //! A write only saves a [`Record`] of the work to do. Polls do the work, so that a hook survives a restart.
 
+mod copies;
 mod earlier;
 mod generated;
 mod hook_objects;
 mod hooks;
 mod next_run;
+mod queries;
 mod record;
 mod releases;
 mod renames;
 
 pub(crate) use earlier::settle_update;
-pub(crate) use generated::{settle, try_settle};
+pub(crate) use generated::{kept_times, settle, try_settle};
+pub(crate) use queries::answer;
 pub(crate) use releases::stored_manifests;
 pub(crate) use renames::renames;
 
@@ -69,6 +72,7 @@ pub(crate) async fn dry_run(session: &Session, properties: &Json, is_new: bool) 
         // Decide on the run as `write` would, but save nothing.
         let old = Record::load(session, &phase_of(namespace, &spec.release, spec.stage)).await?;
         old.iter().try_for_each(|old| check_has_templates(&old.spec, &spec))?;
+        old.iter().try_for_each(|old| queries::check_history_was_read(&old.spec, &spec))?;
         let mut record = Record::new(Spec { hooks: items(&properties["spec"]["hooks"]).to_vec(), ..spec });
         match old {
             Some(old) => record.follow(old),
@@ -169,6 +173,7 @@ pub(crate) async fn write(
         Some(old) if is_restore(context) => record.restore(old),
         Some(old) => {
             check_has_templates(&old.spec, &record.spec)?;
+            queries::check_history_was_read(&old.spec, &record.spec)?;
             record.follow(old);
         }
         None if operation == Operation::Update => {

@@ -68,6 +68,16 @@ async fn latest(session: &Session, namespace: &str, release: &str) -> Result<Opt
         .filter(|revision| revision.status != "uninstalled"))
 }
 
+/// The number of the last revision that Helm has made of a release, before or without a takeover.
+pub(super) async fn last_number(session: &Session, namespace: &str, release: &str) -> Result<u64, Failure> {
+    for owner in [HELM, OURS] {
+        if let Some(last) = revisions(session, namespace, release, owner).await?.pop() {
+            return Ok(last.number);
+        }
+    }
+    Ok(1)
+}
+
 /// Whether Helm has the release installed.
 pub(super) async fn is_owned_by_helm(
     session: &Session,

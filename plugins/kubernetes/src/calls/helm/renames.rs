@@ -88,6 +88,7 @@ mod tests {
                 take_over: None,
                 only_definitions: false,
                 revision: String::new(),
+                rendering: String::new(),
                 hooks: vec![json!({"metadata": {"annotations": {"helm.sh/hook": event}}})],
             };
             let new =

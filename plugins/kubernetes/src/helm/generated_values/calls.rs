@@ -4,6 +4,7 @@
 //! Helm takes no functions from outside, so each call becomes an `include` of a stand-in: `randAlpha 8` becomes
 //! `list 8 | include "formwork.randAlpha"`. That also works for a call whose last argument comes through a pipe.
 
+use crate::helm::lookups;
 use std::fmt::Write as _;
 
 /// The text with which a [probe](Run::Probe) fails.
@@ -11,6 +12,8 @@ pub(crate) const DOUBT: &str = "formwork-probe-is-in-doubt";
 
 /// The definitions of the stand-ins.
 const STAND_INS: &str = include_str!("stand_ins.tpl");
+/// The stand-in of `tpl`, which rewrites the calls in its string.
+const OF_TPL: &str = include_str!("strings.tpl");
 /// The random and time-dependent functions that return a string.
 const STRINGS: [&str; 16] = [
     "ago",
@@ -46,8 +49,17 @@ const CERTIFICATES: [&str; 7] = [
 pub(crate) enum Scope {
     /// Only those whose order is random, so that the output is one that Helm could print.
     Order,
-    /// All of them.
+    /// All whose results are random or depend on the time.
     All,
+    /// `lookup`, and the functions that would hide the stand-ins of its values.
+    Lookups { with_fail: bool },
+}
+
+impl Scope {
+    /// The start of the names of its stand-ins. A view for lookups can be inside another view.
+    pub(super) fn prefix(self) -> &'static str {
+        if matches!(self, Self::Lookups { .. }) { "formwork.lookups." } else { "formwork." }
+    }
 }
 
 /// The stand-ins of one rendering.
@@ -70,29 +82,42 @@ struct Call {
 }
 
 /// The rewriter of templates.
-pub(super) struct Rewriter(Vec<Call>);
+pub(super) struct Rewriter {
+    pub(super) scope: Scope,
+    calls: Vec<Call>,
+}
 
 impl Rewriter {
     /// Builds the table of replacements for the functions in `scope`.
     pub(super) fn new(scope: Scope) -> Self {
+        let prefix = scope.prefix();
         let with_arguments = |(name, conversion): (&'static str, &str)| Call {
             name,
             start: "list".to_owned(),
-            end: format!(" | include `formwork.{name}`{conversion}"),
+            end: format!(" | include `{prefix}{name}`{conversion}"),
         };
         // These can be arguments themselves, without parentheses.
         let without_arguments = |(name, conversion): (&'static str, &str)| Call {
             name,
-            start: format!("(include `formwork.{name}` 0{conversion})"),
+            start: format!("(include `{prefix}{name}` 0{conversion})"),
             end: String::new(),
         };
-        // `tpl` can hide any call.
-        let mut calls =
-            Vec::from([("keys", " | fromJsonArray | toStrings"), ("tpl", "")].map(with_arguments));
-        calls.push(Call {
+        // These return more than text, through a map that they get as their first argument.
+        let with_result = |name: &'static str| Call {
             start: "list ($formwork# := dict)".to_owned(),
-            ..with_arguments(("values", " | get $formwork#"))
-        });
+            ..with_arguments((name, " | get $formwork#"))
+        };
+        // `tpl` can hide any call.
+        let mut calls = vec![with_arguments(("tpl", ""))];
+        if let Scope::Lookups { with_fail } = scope {
+            calls.push(with_result("lookup"));
+            calls.extend(["sha1sum", "sha256sum", "urlquery"].map(|name| with_arguments((name, ""))));
+            if with_fail {
+                calls.push(with_arguments(("fail", "")));
+            }
+        } else {
+            calls.extend([with_arguments(("keys", " | fromJsonArray | toStrings")), with_result("values")]);
+        }
         if scope == Scope::All {
             calls.extend(STRINGS.map(|name| with_arguments((name, ""))));
             calls.extend(CERTIFICATES.map(|name| with_arguments((name, " | fromJson"))));
@@ -101,18 +126,21 @@ impl Rewriter {
                 [("uuidv4", ""), ("now", " | toDate `2006-01-02T15:04:05Z07:00`")].map(without_arguments),
             );
         }
-        Self(calls)
+        Self { scope, calls }
     }
 
     /// The template that defines the stand-ins.
     pub(super) fn stand_ins(&self, run: Run) -> String {
         let mut table = String::new();
-        for Call { name, start, end } in &self.0 {
+        for Call { name, start, end } in &self.calls {
             _ = write!(table, " \"{name}\" (list \"{start}\" \"{end}\")");
         }
-        let names: Vec<&str> = self.0.iter().map(|call| call.name).collect();
+        let names: Vec<&str> = self.calls.iter().map(|call| call.name).collect();
         let doubt = if run == Run::Probe { format!("fail `{DOUBT}`") } else { "``".to_owned() };
-        STAND_INS
+        let own = if matches!(self.scope, Scope::Lookups { .. }) { lookups::STAND_INS } else { STAND_INS };
+        [own, OF_TPL]
+            .concat()
+            .replace("formwork.", self.scope.prefix())
             .replace("<CALLS>", &table)
             .replace("<NAMES>", &names.join("|"))
             .replace("<FIRST>", &(run != Run::Second).to_string())
@@ -144,7 +172,7 @@ impl Rewriter {
             if is_last || token == "|" || token == ")" {
                 output.push_str(&std::mem::take(&mut end));
             }
-            if let Some(call) = self.0.iter().find(|call| call.name == token) {
+            if let Some(call) = self.calls.iter().find(|call| call.name == token) {
                 let depth = outer.len().to_string();
                 output.push_str(&call.start.replace('#', &depth));
                 if !call.end.is_empty() {

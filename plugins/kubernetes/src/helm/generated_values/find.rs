@@ -1,9 +1,10 @@
 //! Finds the generated fields of a chart, such as random passwords, by comparing two renderings. In each, the random
 //! and time-dependent functions are replaced by different *stand-ins*, which return fixed values.
 
+use super::copies::{Copies, Source};
 use super::groups::groups;
 use super::pattern::Pattern;
-use super::{Entry, Nature, stored_text};
+use super::{Entry, Nature, request_names, stored_text};
 use crate::object::{group_of, text};
 use formwork_core_model::{Json, Path, Segment, canonical_bytes, sha256_hex};
 use serde_json::json;
@@ -62,7 +63,7 @@ pub(crate) fn is_generated(fields: &[Field], object: usize, path: &Path) -> bool
 }
 
 /// The places in which two values differ.
-pub(crate) fn differing_paths(own: &Json, other: &Json) -> Vec<Path> {
+fn differing_paths(own: &Json, other: &Json) -> Vec<Path> {
     let below = |step: Path, own: &Json, other: &Json| -> Vec<Path> {
         differing_paths(own, other).iter().map(|rest| step.join(rest)).collect()
     };
@@ -111,6 +112,27 @@ pub(crate) struct ReleaseContext<'a> {
     pub(crate) regenerate: &'a BTreeMap<String, String>,
     /// See [`Entry::revision`].
     pub(crate) revision: Option<&'a str>,
+    /// The looked-up values, by their stand-ins.
+    pub(crate) sources: BTreeMap<String, &'a Source>,
+    /// See [`Copies::rendering`].
+    pub(crate) fingerprint: &'a str,
+}
+
+impl ReleaseContext<'_> {
+    /// The looked-up values that a field is made from, if there are any.
+    fn copies(&self, field: &Field) -> Option<Copies> {
+        let mut used = BTreeSet::new();
+        field.pattern.with_copies(&mut |stand_in| {
+            used.insert(stand_in.to_owned());
+            None
+        });
+        let sources: Vec<Source> =
+            used.iter().filter_map(|word| self.sources.get(word).copied()).cloned().collect();
+        if sources.is_empty() {
+            return None;
+        }
+        Some(Copies { rendering: self.fingerprint.to_owned(), sources, digests: Vec::new() })
+    }
 }
 
 /// The entry of each field. `values` are those of one rendering.
@@ -132,11 +154,15 @@ pub(crate) fn entries(fields: &[Field], values: &[String], context: &ReleaseCont
     let entry = |(at, field): (usize, &Field)| {
         let object = &context.objects[field.object];
         let members = || (0..fields.len()).filter(|other| groups[*other] == groups[at]);
+        let copies = context.copies(field);
         // A value only serves to restart pods if its whole group consists of pod template annotations.
-        let restarts =
-            members().all(|other| are_of_pods[other]) && !field.is_json && !field.pattern.has_credentials();
+        let restarts = members().all(|other| are_of_pods[other])
+            && !field.is_json
+            && !field.pattern.has_credentials()
+            && copies.is_none();
         let requests: BTreeSet<String> = members()
-            .filter_map(|other| context.regenerate.get_key_value(name_of(&fields[other])))
+            .flat_map(|other| request_names(name_of(&fields[other]), &paths[other]))
+            .filter_map(|name| context.regenerate.get_key_value(&name))
             .map(|(name, request)| format!("{name}={request}"))
             .collect();
         let api_version = text(&object["apiVersion"]);
@@ -166,6 +192,7 @@ pub(crate) fn entries(fields: &[Field], values: &[String], context: &ReleaseCont
             is_json: field.is_json,
             is_irregular: !field.pattern.matches(&values[at]),
             revision: context.revision.map(str::to_owned),
+            copies,
         }
     };
     fields.iter().enumerate().map(entry).collect()

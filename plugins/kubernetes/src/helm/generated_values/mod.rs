@@ -8,21 +8,27 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `calls.rs`, `stand_ins.tpl`, `view.rs` | a private view of the chart that calls the stand-ins |
+//! | `calls.rs`, `stand_ins.tpl`, `strings.tpl`, `view.rs` | a private view of the chart that calls the stand-ins |
 //! | `pattern.rs`, `pem.rs` | the fixed text and the generated parts of a field; the contents of certificates |
 //! | `find.rs`, `groups.rs` | from the renderings to the entries |
-//! | `settle.rs` | the value of each entry, in the plugin |
+//! | `copies.rs`, `traces.rs` | the values that `lookup` finds, and the fields that are made from them |
+//! | `settle.rs`, `held.rs` | the value of each entry, in the plugin |
 
 pub(crate) mod calls;
+pub(crate) mod copies;
 pub(crate) mod find;
 mod groups;
+pub(crate) mod held;
 pub(crate) mod pattern;
 mod pem;
 pub(crate) mod settle;
+pub(crate) mod traces;
 pub(crate) mod view;
 
+use super::situation::Address;
 use crate::object::items;
-use formwork_core_model::Json;
+use copies::{Copies, Source};
+use formwork_core_model::{Json, sha256_hex};
 use pattern::Pattern;
 use serde::{Deserialize, Serialize};
 
@@ -74,6 +80,9 @@ pub(crate) struct Entry {
     /// would run no hook. It is not stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) revision: Option<String>,
+    /// The looked-up values that it is made from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) copies: Option<Copies>,
 }
 
 /// The purpose of a generated value.
@@ -94,6 +103,26 @@ impl Entry {
         format!("`{}` of {} `{}`", self.path.join("."), self.kind, self.name)
     }
 
+    pub(crate) fn sources(&self) -> &[Source] {
+        self.copies.as_ref().map_or(&[], |copies| &copies.sources)
+    }
+
+    /// Whether it is a field of this object.
+    pub(crate) fn is_in(&self, object: &Address) -> bool {
+        self.kind == object.kind
+            && self.name == object.name
+            && (object.namespace.is_empty() || self.namespace == object.namespace)
+    }
+
+    /// The advice to set `regenerate` for the field, with a number above those of its current requests.
+    pub(crate) fn regenerate_hint(&self) -> String {
+        let numbers =
+            self.requests.iter().filter_map(|request| request.rsplit('=').next()?.parse::<u32>().ok());
+        let next = u64::from(numbers.max().unwrap_or(0)) + 1;
+        let [narrowest, _] = request_names(&self.name, &self.path);
+        format!("set `regenerate {{ [\"{narrowest}\"] = \"{next}\" }}`")
+    }
+
     /// The field's value in an object, as it is stored.
     pub(crate) fn value_in(&self, object: &Json) -> Option<String> {
         let mut value = object;
@@ -112,4 +141,29 @@ fn stored_text(value: &Json, is_json: bool) -> String {
         Json::String(text) => text.clone(),
         other => other.to_string(),
     }
+}
+
+/// The names by which `regenerate` selects a field: `OBJECT/KEY` if it is a key of a Secret or a ConfigMap, and `OBJECT`.
+pub(crate) fn request_names(object: &str, path: &[String]) -> [String; 2] {
+    let narrowest = match path {
+        [field, key] if ["data", "stringData", "binaryData"].contains(&field.as_str()) => {
+            format!("{object}/{key}")
+        }
+        _ => object.to_owned(),
+    };
+    [narrowest, object.to_owned()]
+}
+
+/// The name of a release's Secret of generated values.
+pub(crate) fn secret_name(release: &str) -> String {
+    format!("formwork.helm.{release}.generated")
+}
+
+/// A digest that is the same for entries as they are declared and as they are stored, which seals their passwords.
+pub(crate) fn digest_of_patterns(entries: &[Entry]) -> String {
+    let comparable = |entry: &Entry| {
+        let pattern = entry.pattern.as_ref().filter(|pattern| !pattern.has_credentials());
+        serde_json::json!([entry.key, entry.requests, pattern])
+    };
+    sha256_hex(entries.iter().map(comparable).collect::<Json>().to_string().as_bytes())
 }

@@ -4,6 +4,7 @@
 //! therefore depends on everything that the field depends on, but not on randomness or the clock. Patterns hold
 //! secrets, and so have no `Debug`.
 
+use super::copies::{Replace, replaced};
 use super::pem::CertificateSubject;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -90,6 +91,51 @@ impl Pattern {
     /// The pattern of a field of which nothing is known but a digest of its inputs.
     pub(crate) fn opaque(digest: String) -> Self {
         Self { layers: 0, parts: vec![Part::Lines { digest }] }
+    }
+
+    /// The pattern of a field without generated parts.
+    pub(crate) fn literal(text: &str) -> Self {
+        Self { layers: 0, parts: vec![Part::Text(text.to_owned())] }
+    }
+
+    /// The pattern with values in place of the stand-ins that `lookup` has returned; `None` if one is not text where
+    /// it has to be.
+    pub(crate) fn with_copies(&self, replace: Replace<'_>) -> Option<Self> {
+        let mut filled = self.clone();
+        for part in &mut filled.parts {
+            if let Part::Text(text) | Part::Hash { password: text } = part {
+                *text = String::from_utf8(replaced(text, replace)).ok()?;
+            }
+        }
+        Some(filled)
+    }
+
+    /// Builds a value of this pattern from the generated parts of one whose pattern differs only in its text.
+    pub(crate) fn with_parts_of(&self, other: &Self, value: &str) -> Option<String> {
+        let captures = if self.is_literal() { Vec::new() } else { other.captures(value)? };
+        if captures.len() == self.generated_parts().count() { self.completed(captures) } else { None }
+    }
+
+    pub(super) fn is_literal(&self) -> bool {
+        self.generated_parts().next().is_none()
+    }
+
+    /// Whether the fixed text contains a text.
+    pub(super) fn has_in_text(&self, wanted: &str) -> bool {
+        self.parts.iter().any(|part| matches!(part, Part::Text(text) if text.contains(wanted)))
+    }
+
+    /// Whether a generated part of a value looks like a date, or like the seconds since 1970.
+    pub(crate) fn has_time(&self, value: &str) -> bool {
+        let is_time = |number: &str| match number.len() {
+            4 | 8 | 12 | 14 => number.starts_with("20"),
+            length => length >= 10,
+        };
+        self.generated_parts().zip(self.captures(value).unwrap_or_default()).any(|(part, text)| {
+            matches!(part, Part::Drawn { is_distinctive: false, .. })
+                && text.len() >= "20060102".len()
+                && text.split(|letter: char| !letter.is_ascii_digit()).any(is_time)
+        })
     }
 
     /// The SHA-256 digest of the pattern's JSON form.
@@ -215,7 +261,7 @@ impl Pattern {
     }
 
     /// The text of each generated part of a value.
-    fn captures(&self, value: &str) -> Option<Vec<String>> {
+    pub(super) fn captures(&self, value: &str) -> Option<Vec<String>> {
         let mut captures = capture(&self.parts, &self.decode_layers(value)?, &mut HashSet::new())?;
         captures.reverse();
         Some(captures)
@@ -339,7 +385,7 @@ pub(super) fn is_hash_of(hash: &str, password: &[u8]) -> bool {
 }
 
 /// The text that a value encodes, if it is base64.
-fn decoded(value: &str) -> Option<String> {
+pub(super) fn decoded(value: &str) -> Option<String> {
     String::from_utf8(STANDARD.decode(value).ok()?).ok().filter(|text| !text.is_empty())
 }
 

@@ -3,6 +3,7 @@
 //!
 //! A *drawn* value is one that a rendering has newly generated. It is used only if no stored or live value is kept.
 
+use super::held::{HELD, Held};
 use super::pattern::Pattern;
 use super::{Entry, Nature};
 use formwork_core_model::sha256_hex;
@@ -28,6 +29,8 @@ pub(crate) struct Known {
     pub(crate) drawn_patterns: BTreeMap<String, Pattern>,
     /// Whether the drawn values were sent before.
     pub(crate) were_drawn_sent: bool,
+    /// The keys of the earlier entries whose objects leave the release without being deleted.
+    pub(crate) left_behind: BTreeSet<String>,
 }
 
 /// The contents of the release's Secret.
@@ -52,6 +55,13 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String
         let Some(value) = value else { continue };
         let mut remarks = Vec::new();
         let outcome = match (old, &entry.pattern) {
+            (_, Some(pattern)) if entry.copies.is_some() => {
+                Ok(follow_copies(entry, pattern, old, value, known))
+            }
+            // The chart has stopped looking the value up, so its pattern does not say which part is generated.
+            (Some(old), Some(pattern)) if old.copies.is_some() => {
+                adopt(entry, pattern, value, known, &mut remarks)
+            }
             (Some(old), Some(pattern)) => {
                 remarks.extend(unchecked_warning(entry, pattern, old));
                 follow(entry, pattern, old, value, known).map(Some)
@@ -84,6 +94,7 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String
         entries.iter().partition(|entry| values.contains_key(&entry.key));
     check_no_new_ties(&kept, known)?;
     // A field without a value copies that of an equal field, or else gets the drawn one.
+    let mut drawn = Vec::new();
     for entry in new {
         let twin = kept.iter().find(|other| other.twins == entry.twins);
         let partner = kept.iter().find(|other| other.group == entry.group && other.nature != Nature::Restart);
@@ -91,13 +102,15 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String
             (Some(twin), _) => values.get(&twin.key).cloned(),
             (None, Some(other)) => return Err(misfit_message(entry, "is new, and would not fit", other)),
             (None, None) => {
-                check_no_rename(entry, entries, known)?;
+                drawn.push(entry);
                 known.drawn_value(entry)
             }
         };
-        let lost = || format!("the generated value of {} is lost: {}", entry.shown(), regenerate_hint(entry));
+        let lost =
+            || format!("the generated value of {} is lost: {}", entry.shown(), entry.regenerate_hint());
         values.insert(entry.key.clone(), value.ok_or_else(lost)?);
     }
+    check_no_rename(&drawn, &values, known)?;
     let entries = entries.iter().map(|entry| known.to_store(entry, &values[&entry.key])).collect();
     Ok(Settled { entries, values, warnings })
 }
@@ -226,8 +239,29 @@ fn follow(
             "{} has a generated part, and does not fit these `values`. Formwork 0.2.0 did not record which part that is, \
              so apply once with the values that the field was made from, and then repeat the change. Or {}",
             entry.shown(),
-            regenerate_hint(entry)
+            entry.regenerate_hint()
         )
+    })
+}
+
+/// The value of a field that is made from looked-up values, which are fixed text in its pattern. Any random parts
+/// beside them stay if they can, and are otherwise drawn again, as by Helm.
+fn follow_copies(
+    entry: &Entry,
+    pattern: &Pattern,
+    old: Option<&Entry>,
+    value: &str,
+    known: &Known,
+) -> Option<String> {
+    // Helm's checksum may be of other random values than it has installed, and a takeover restarts no pod.
+    if known.foreign.contains(&entry.key) && entry.path.iter().any(|step| step == "annotations") {
+        return Some(value.to_owned());
+    }
+    pattern.conformed(value).or_else(|| {
+        let earlier = old?.pattern.as_ref()?;
+        // The password of a list's last user must not become that of a new one too.
+        let is_copied = earlier.captures(value)?.iter().any(|part| pattern.has_in_text(part));
+        if is_copied { None } else { pattern.carried_over(earlier, value) }
     })
 }
 
@@ -238,7 +272,7 @@ fn unchecked_warning(entry: &Entry, pattern: &Pattern, old: &Entry) -> Option<St
         format!(
             "keeps {}, whose inputs Formwork 0.2.0 did not record. If it depends on a value that has changed, {}",
             entry.shown(),
-            regenerate_hint(entry)
+            entry.regenerate_hint()
         )
     })
 }
@@ -264,7 +298,7 @@ fn follow_without_pattern(
     let field = entry.shown();
     warnings.push(format!(
         "keeps the password hash in {field}. If that password has changed, {}",
-        regenerate_hint(entry)
+        entry.regenerate_hint()
     ));
     Ok(value.to_owned())
 }
@@ -294,7 +328,7 @@ fn adopt(
         warnings.push(format!(
             "keeps the live value of {field}, which is unlike those that the chart generates. To replace it, {} \
              after the takeover",
-            regenerate_hint(entry)
+            entry.regenerate_hint()
         ));
         return Ok(Some(value.to_owned()));
     }
@@ -308,7 +342,7 @@ fn adopt(
     Err(format!(
         "{field} has a value that the chart would not generate from these `values`. To keep it, set it in them. To \
          replace it, {}",
-        regenerate_hint(entry)
+        entry.regenerate_hint()
     ))
 }
 
@@ -321,7 +355,7 @@ fn next_restart_value(entry: &Entry, pattern: &Pattern, value: &str) -> String {
 fn check_no_new_ties(kept: &[&Entry], known: &Known) -> Result<(), String> {
     let earlier_group = |entry: &Entry| {
         let old = known.earlier_with_same_key(entry)?;
-        let have_patterns = old.pattern.is_some() && entry.pattern.is_some();
+        let have_patterns = old.pattern.is_some() && entry.pattern.is_some() && old.copies.is_none();
         if have_patterns && entry.nature != Nature::Restart { Some(old.group) } else { None }
     };
     for (at, entry) in kept.iter().enumerate() {
@@ -336,20 +370,43 @@ fn check_no_new_ties(kept: &[&Entry], known: &Known) -> Result<(), String> {
     Ok(())
 }
 
-/// Rejects a new field of a Secret while an earlier one disappears, since that suggests a renamed Secret or key, whose
-/// value would be lost. A new request to regenerate overrides this.
-fn check_no_rename(entry: &Entry, entries: &[Entry], known: &Known) -> Result<(), String> {
-    let is_gone = |old: &&Entry| old.kind == "Secret" && entries.iter().all(|other| other.key != old.key);
-    match known.earlier.iter().find(is_gone) {
-        Some(old) if entry.kind == "Secret" && !known.has_new_request(entry) => Err(format!(
-            "{} would get a new value, and that of {} would be lost. Copy that from the cluster into the chart's \
-             `values`, or {}",
-            entry.shown(),
-            old.shown(),
-            regenerate_hint(entry)
-        )),
-        _ => Ok(()),
+/// Rejects a new random value in a Secret while an earlier one is lost, since that suggests a renamed Secret or key. A
+/// new request to regenerate such a value overrides this.
+fn check_no_rename(drawn: &[&Entry], values: &Values, known: &Known) -> Result<(), String> {
+    let is_new = |entry: &&Entry| {
+        entry.kind == "Secret"
+            && known.earlier_with_same_key(entry).is_none()
+            && !entry.pattern.as_ref().is_some_and(Pattern::is_literal)
+    };
+    let new: Vec<&Entry> = drawn.iter().copied().filter(is_new).collect();
+    if new.is_empty() || new.iter().any(|entry| known.has_new_request(entry)) {
+        return Ok(());
     }
+    let mut held = Held::parse(known.drawn.get(HELD).map_or("", String::as_str));
+    for value in values.values() {
+        held.add(value);
+    }
+    let is_lost = |old: &&Entry| {
+        let Some(value) = known.stored.get(&old.key) else { return false };
+        let parts = old.pattern.as_ref().map(|pattern| pattern.distinctive_parts(value)).unwrap_or_default();
+        let is_held = held.has(value) || !parts.is_empty() && parts.iter().all(|part| held.has(part));
+        // A copy of another field was not the value's only place.
+        let is_original = old
+            .sources()
+            .iter()
+            .all(|source| old.is_in(&source.object) && source.key() == old.path.last().map(String::as_str));
+        let is_dropped = !values.contains_key(&old.key) && !known.left_behind.contains(&old.key);
+        old.kind == "Secret" && is_dropped && is_original && !is_held
+    };
+    let Some(old) = known.earlier.iter().find(is_lost) else { return Ok(()) };
+    let successor = new.iter().find(|entry| entry.path == old.path).unwrap_or(&new[0]);
+    Err(format!(
+        "{} would get a new value, and that of {} would be lost. Copy that from the cluster into the chart's \
+         `values`, or {}",
+        successor.shown(),
+        old.shown(),
+        successor.regenerate_hint()
+    ))
 }
 
 fn cannot_change_message(entry: &Entry) -> String {
@@ -357,7 +414,7 @@ fn cannot_change_message(entry: &Entry) -> String {
         "{} has a generated part, and cannot take this change without regenerating that. Copy the generated part \
          from the cluster into the chart's `values`, or {}",
         entry.shown(),
-        regenerate_hint(entry)
+        entry.regenerate_hint()
     )
 }
 
@@ -367,15 +424,8 @@ fn misfit_message(entry: &Entry, relation: &str, other: &Entry) -> String {
          or {}",
         entry.shown(),
         other.shown(),
-        regenerate_hint(other)
+        other.regenerate_hint()
     )
-}
-
-/// The advice to set `regenerate` for the entry's object, with a number above those of its current requests.
-fn regenerate_hint(entry: &Entry) -> String {
-    let numbers = entry.requests.iter().filter_map(|request| request.rsplit('=').next()?.parse::<u32>().ok());
-    let next = u64::from(numbers.max().unwrap_or(0)) + 1;
-    format!("set `regenerate {{ [\"{}\"] = \"{next}\" }}`", entry.name)
 }
 
 #[cfg(test)]
@@ -401,6 +451,7 @@ mod tests {
             is_json: false,
             is_irregular: false,
             revision: None,
+            copies: None,
         }
     }
 
@@ -428,7 +479,9 @@ mod tests {
         assert_eq!(values(&[entry("a", "y:***")], &known).unwrap(), ["y:old"]);
         let longer = || entry("a", "x:****");
         let message = values(&[longer()], &known).unwrap_err();
-        assert!(message.starts_with("`data.a` of Secret `db`") && message.contains("regenerate { [\"db\"]"));
+        assert!(
+            message.starts_with("`data.a` of Secret `db`") && message.contains("regenerate { [\"db/a\"]")
+        );
         assert_eq!(values(&[requested("db=1", longer())], &known).unwrap(), ["new"]);
     }
 
@@ -457,6 +510,15 @@ mod tests {
         let message = values(&[requested("db=2", entry("b", "***"))], &known).unwrap_err();
         assert!(message.contains("would be lost") && message.contains("= \"3\""), "{message}");
         assert_eq!(values(&[requested("db=3", entry("b", "***"))], &known).unwrap(), ["new"]);
+    }
+
+    #[test]
+    fn a_value_that_the_new_objects_still_have_is_not_lost() {
+        let mut known = applied(entry("a", "********"), "0ldValue");
+        assert!(values(&[entry("c", "***")], &known).is_err());
+        let held = Held::of(&[serde_json::json!({"args": ["--id=0ldValue"]})]);
+        known.drawn.insert(HELD.to_owned(), held.into_text());
+        assert_eq!(values(&[entry("c", "***")], &known).unwrap(), ["new"]);
     }
 
     #[test]

@@ -10,8 +10,6 @@ use std::io::{self, Read};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
-/// The template that defines the stand-ins for the chart and its subcharts.
-const STAND_INS: &str = "templates/_formwork_stand_ins.tpl";
 /// The most bytes of an archive after decompression.
 const MAX_ARCHIVE_BYTES: u64 = 256 << 20;
 /// The most levels of folders and archives that are rewritten.
@@ -81,19 +79,35 @@ impl View {
 
     /// Gives the view the stand-ins of a run, and returns its path.
     pub(crate) fn prepare(&self, run: Run) -> io::Result<&Path> {
-        let stand_ins = self.rewriter.stand_ins(run).into_bytes();
+        self.define(self.stand_ins(run))?;
+        Ok(self.path())
+    }
+
+    /// The path for Helm.
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The template that defines the stand-ins of a run, for the chart and its subcharts.
+    pub(crate) fn stand_ins(&self, run: Run) -> String {
+        self.rewriter.stand_ins(run)
+    }
+
+    /// Adds that template to the view.
+    pub(crate) fn define(&self, stand_ins: String) -> io::Result<()> {
+        let file = format!("templates/_{}tpl", self.rewriter.scope.prefix());
         match &self.form {
             Form::Original => {}
             Form::Directory => {
                 fs::create_dir_all(self.path.join("templates"))?;
-                fs::write(self.path.join(STAND_INS), stand_ins)?;
+                fs::write(self.path.join(file), stand_ins)?;
             }
             Form::Archive(files) => {
-                let added = (PathBuf::from(STAND_INS), stand_ins);
+                let added = (PathBuf::from(file), stand_ins.into_bytes());
                 fs::write(&self.path, pack(files.iter().chain([&added]), Compression::none())?)?;
             }
         }
-        Ok(&self.path)
+        Ok(())
     }
 }
 

@@ -15,7 +15,7 @@ use formwork_forma_model::{Annotations, Forma, Lookup};
 use serde_json::json;
 
 impl FormaPlanner {
-    /// Reads the capabilities of a target. If that fails, the values have the reason.
+    /// Reads a target's capabilities, or another data source for sources. If that fails, the values have the reason.
     ///
     /// # Errors
     /// `VALIDATION_FAILED` if the request is malformed, or no plugin has the type.

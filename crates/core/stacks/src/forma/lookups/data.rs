@@ -133,8 +133,9 @@ impl FormaPlanner {
             p.authorise_lookup(&input.desired, &input.rows).await?;
             // As in a plan: a caller who may only plan must not make a provider read with inputs that were never applied.
             let has_no_inputs = asked.is_of_capabilities() && asked.arguments == json!({});
+            let is_outline = Lookup::names_outline(&asked.name);
             if !(p.may_connect()
-                || is_stored && has_no_inputs
+                || is_stored && (has_no_inputs || is_outline)
                 || is_stored && !is_masked && self.stacks.was_applied(p, project, &asked).await?)
             {
                 return Err(p.refusal_to_look_up(&target).await?);

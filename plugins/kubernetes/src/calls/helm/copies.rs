@@ -1,0 +1,93 @@
+//! Reads the values that a chart has looked up, and puts them in place of their stand-ins.
+
+use super::identity_of;
+use crate::calls::find;
+use crate::connection::Session;
+use crate::failure::{Cause, Failure};
+use crate::helm::generated_values::Entry;
+use crate::helm::generated_values::copies::Source;
+use crate::helm::generated_values::pattern::Pattern;
+use crate::helm::generated_values::settle::Known;
+use crate::helm::situation::Address;
+use crate::object::is_our_data;
+use formwork_core_model::{Json, sha256_hex};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The live objects that entries copy from.
+pub(super) struct Originals(BTreeMap<Address, Json>);
+
+impl Originals {
+    pub(super) async fn read(session: &Session, entries: &[Entry]) -> Result<Self, Failure> {
+        let addresses: BTreeSet<Address> =
+            entries.iter().flat_map(Entry::sources).map(|source| source.object.clone()).collect();
+        let mut objects = BTreeMap::new();
+        for address in addresses {
+            let identity =
+                identity_of(&address.api_version, &address.kind, &address.namespace, &address.name);
+            identity.check()?;
+            if let Some(found) = find(session, &identity).await? {
+                objects.insert(address, found.live);
+            }
+        }
+        Ok(Self(objects))
+    }
+
+    fn value(&self, source: &Source) -> Option<Vec<u8>> {
+        source.value_in(self.0.get(&source.object)?)
+    }
+
+    /// Whether a value has changed since these stored entries copied it, other than by the release's own writes.
+    pub(super) fn have_changed(&self, stored: &[Entry]) -> bool {
+        let is_own_write = |source: &Source| {
+            let written = self.0.get(&source.object).zip(source.key());
+            stored.iter().any(|entry| entry.is_in(&source.object))
+                && written.is_none_or(|(live, key)| is_our_data(live, key))
+        };
+        let copies = stored.iter().filter_map(|entry| entry.copies.as_ref());
+        copies.flat_map(|copies| copies.sources.iter().zip(&copies.digests)).any(|(source, digest)| {
+            !is_own_write(source) && self.value(source).is_some_and(|value| sha256_hex(&value) != *digest)
+        })
+    }
+
+    /// Replaces the stand-ins in an entry's pattern, and in its newly generated value.
+    pub(super) fn fill(&self, entry: &mut Entry, known: &mut Known) -> Result<(), Failure> {
+        let (Some(mut copies), Some(pattern)) = (entry.copies.clone(), entry.pattern.clone()) else {
+            return Ok(());
+        };
+        let old = known.earlier.iter().find(|old| old.key == entry.key).and_then(|old| old.copies.clone());
+        let applied = old.filter(|old| old.rendering == copies.rendering);
+        let values: Option<Vec<Vec<u8>>> = copies.sources.iter().map(|source| self.value(source)).collect();
+        let present = known.stored.get(&entry.key).or_else(|| known.live.get(&entry.key));
+        let filled = match (values, present) {
+            (Some(values), _) if applied.is_none() || present.is_none() => {
+                copies.digests = values.iter().map(|value| sha256_hex(value)).collect();
+                let by_stand_in: BTreeMap<String, Vec<u8>> =
+                    copies.sources.iter().map(Source::stand_in).zip(values).collect();
+                pattern.with_copies(&mut |stand_in| by_stand_in.get(stand_in).cloned())
+            }
+            // The same rendering has been applied, which may have changed or deleted the originals.
+            (_, Some(value)) => {
+                copies = applied.unwrap_or(copies);
+                Some(Pattern::literal(value))
+            }
+            (_, None) => None,
+        };
+        let Some(filled) = filled else {
+            let message = format!(
+                "{} copies a value that is gone, or is not text. To look it up again, set the chart's `rerun` to a \
+                 new text",
+                entry.shown()
+            );
+            return Err(Failure::new(Cause::Invalid, message));
+        };
+        let first = known.drawn_patterns.remove(&entry.key).unwrap_or(pattern);
+        if let Some(value) =
+            known.drawn.remove(&entry.key).and_then(|drawn| filled.with_parts_of(&first, &drawn))
+        {
+            known.drawn.insert(entry.key.clone(), value);
+        }
+        entry.pattern = Some(filled);
+        entry.copies = Some(copies);
+        Ok(())
+    }
+}

@@ -1,0 +1,26 @@
+{{- /*
+The stand-in of `lookup`, and of the functions that would hide the stand-in of a looked-up value. Those print a mark with
+their argument, from which copies.rs computes the result.
+*/ -}}
+
+{{- /* As for `values`, the result goes into the first argument, and the text is its key there. */ -}}
+{{- define "formwork.lookup" }}
+  {{- $address := rest . | toStrings | join "\n" | b64enc }}
+  {{- $found := dict }}
+  {{- if false }}<ANSWERS>
+  {{- else if <IS_OPEN> }}{{ fail (print "<UNANSWERED>" $address ";") }}
+  {{- end }}
+  {{- $_ := set (first .) "found" $found }}found
+{{- end }}
+
+{{- /* The arguments are the start of the mark, the function's argument, and its real result. */ -}}
+{{- define "formwork.deferred" }}
+  {{- if regexMatch "<STAND_IN>" (index . 1) }}{{ first . }}{{ index . 1 | b64enc }}FWEND{{ else }}{{ last . }}{{ end }}
+{{- end }}
+{{- define "formwork.sha256sum" }}{{ include "formwork.deferred" (list "FWSHA256" (first .) (sha256sum (first .))) }}{{ end }}
+{{- define "formwork.sha1sum" }}{{ include "formwork.deferred" (list "FWSHA1" (first .) (sha1sum (first .))) }}{{ end }}
+{{- define "formwork.urlquery" }}
+  {{- range . }}{{ include "formwork.deferred" (list "FWQUERY" (toString .) (urlquery .)) }}{{ end }}
+{{- end }}
+{{- define "formwork.fail" }}{{ end }}
+

@@ -1,0 +1,230 @@
+//! What a chart sees of its release and of the cluster's objects, and the questions with which the client finds that
+//! out. No I/O.
+//!
+//! A release records its *situation*, so that an unchanged chart is rendered again exactly as it was applied.
+
+use super::generated_values::copies::Source;
+use crate::object::text;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use formwork_core_model::Json;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::collections::BTreeSet;
+
+/// The data source that answers a [`Query`] for anyone who may plan. Objects have stand-ins for their contents.
+pub(crate) const OUTLINE: &str = "K8S::Target::Outline";
+/// The same for a caller who may apply. Only Secrets and the objects that may have Formwork's secrets have stand-ins.
+pub(crate) const CONTENTS: &str = "K8S::Target::Contents";
+/// The only argument and the only attribute of both: JSON in a string, which no layer between reads or reorders.
+pub(crate) const MESSAGE: &str = "message";
+/// Takes the place of a [`Recorded`] in a phase that was rendered without the record which its release has.
+pub(crate) const UNREAD: &str = "?";
+
+/// The circumstances of a rendering. The default is an installation whose `lookup` finds nothing.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Situation {
+    /// The number of revisions before this one.
+    pub(crate) upgrades: u64,
+    pub(crate) answers: Vec<Answer>,
+    /// Whether a `lookup` without an answer ends the rendering, instead of finding nothing.
+    pub(crate) is_open: bool,
+    /// Whether `fail` does nothing, since the chart would object to the values that are hidden from it.
+    pub(crate) ignores_fail: bool,
+    pub(crate) recording: Recording,
+}
+
+/// What the release's first phase says of a situation.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Recording {
+    #[default]
+    Nothing,
+    Whole,
+    /// [`UNREAD`].
+    Unread,
+}
+
+impl Situation {
+    /// The objects that `lookup` finds.
+    pub(crate) fn found(&self) -> impl Iterator<Item = &Found> {
+        self.answers.iter().flat_map(|answer| &answer.found)
+    }
+
+    /// The values that have stand-ins.
+    pub(crate) fn sources(&self) -> impl Iterator<Item = &Source> {
+        self.found().flat_map(|found| &found.sources)
+    }
+
+    /// The text for the `rendering` of the release's first phase.
+    pub(super) fn record(&self, fingerprint: &str) -> String {
+        match self.recording {
+            Recording::Nothing => String::new(),
+            Recording::Unread => UNREAD.to_owned(),
+            Recording::Whole => {
+                let situation = Self { is_open: false, ..self.clone() };
+                // The text is a secret, so without the encoding its names would be masked in messages.
+                STANDARD
+                    .encode(json!(Recorded { situation, fingerprint: fingerprint.to_owned() }).to_string())
+            }
+        }
+    }
+}
+
+/// The situation that a release was last applied in.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Recorded {
+    pub(crate) situation: Situation,
+    /// See [`Digests::fingerprint`].
+    pub(crate) fingerprint: String,
+}
+
+impl Recorded {
+    /// Reads the `rendering` of a phase; `None` if that records no situation.
+    pub(crate) fn parse(rendering: &str) -> Option<Self> {
+        serde_json::from_slice(&STANDARD.decode(rendering).ok()?).ok()
+    }
+}
+
+/// The arguments of a `lookup`. Without a name, it asks for a list.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Address {
+    pub(crate) api_version: String,
+    pub(crate) kind: String,
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+}
+
+impl Address {
+    pub(crate) fn of(object: &Json) -> Self {
+        Self {
+            api_version: text(&object["apiVersion"]).to_owned(),
+            kind: text(&object["kind"]).to_owned(),
+            namespace: text(&object["metadata"]["namespace"]).to_owned(),
+            name: text(&object["metadata"]["name"]).to_owned(),
+        }
+    }
+
+    /// Whether both are of one object. A manifest may name a namespace for a kind that has none.
+    pub(crate) fn is_same_object(&self, other: &Self) -> bool {
+        let has_no_namespace = self.namespace.is_empty() || other.namespace.is_empty();
+        self.kind == other.kind
+            && self.name == other.name
+            && (has_no_namespace || self.namespace == other.namespace)
+    }
+
+    pub(crate) fn is_of_secret(&self) -> bool {
+        self.api_version == "v1" && self.kind == "Secret"
+    }
+
+    /// The object or the list, as messages name it.
+    pub(crate) fn shown(&self) -> String {
+        if self.name.is_empty() {
+            format!("the objects of the kind {}", self.kind)
+        } else {
+            format!("{} `{}`", self.kind, self.name)
+        }
+    }
+}
+
+/// The result of a `lookup`.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Answer {
+    pub(crate) address: Address,
+    pub(crate) found: Vec<Found>,
+    /// Whether the target's credentials may not read it.
+    pub(crate) is_denied: bool,
+}
+
+/// A live object, with stand-ins for the values that may be secret.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Found {
+    pub(crate) object: Json,
+    /// The values that the stand-ins are for.
+    pub(crate) sources: Vec<Source>,
+    /// The keys of its `data` that someone other than Formwork has written last.
+    pub(crate) edited: Vec<String>,
+    /// Whether Formwork has applied it.
+    pub(crate) is_applied: bool,
+    /// Whether [`CONTENTS`] would show more of it.
+    pub(crate) has_more: bool,
+}
+
+/// A question to the plugin.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Query {
+    /// Asks for a [`History`].
+    History(ReleaseName),
+    /// Asks whether the release was applied with these digests. The answer is null if its records cannot tell.
+    IsApplied(ReleaseName, Digests),
+    /// Asks for an [`Answer`] to each.
+    Objects(Vec<Address>),
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct ReleaseName {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+}
+
+/// The cluster's records of a release.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct History {
+    pub(crate) standing: Standing,
+    /// The number of its latest revision.
+    pub(crate) revision: u64,
+    /// The situation of that revision, if that is recorded.
+    pub(crate) situation: Option<Situation>,
+    /// The requests to regenerate that have been honoured.
+    pub(crate) requests: BTreeSet<String>,
+    /// Whether someone has changed a value since the release copied it.
+    pub(crate) has_outdated_copies: bool,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Standing {
+    #[default]
+    Absent,
+    /// Helm has the release.
+    OfHelm,
+    /// Its installation has begun, but has not succeeded.
+    Unfinished,
+    Installed,
+}
+
+/// The identity of a rendering. The digests cover secrets, so the plugin compares them and never returns one.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Digests {
+    /// Covers the chart's version, its values, its revision's number and all that it renders.
+    pub(crate) fingerprint: String,
+    /// For a release without a recorded situation: the chart's name and version, the revision of its phases, and the
+    /// patterns of its generated fields.
+    pub(crate) chart: String,
+    pub(crate) revision: String,
+    pub(crate) patterns: String,
+}
+
+/// What a rendering has shown besides its documents.
+#[derive(Clone, Default)]
+pub struct Outcome {
+    /// The `lookup` at which the rendering of an open situation has ended, without documents.
+    pub(crate) unanswered: Option<Address>,
+    pub(crate) digests: Digests,
+    /// The chart's objects and hooks.
+    pub(crate) objects: Vec<Address>,
+    /// The looked-up values that they are made from.
+    pub(crate) copied: Vec<Source>,
+}
+
+impl Outcome {
+    pub(crate) fn has(&self, address: &Address) -> bool {
+        self.objects.iter().any(|own| own.is_same_object(address))
+    }
+}

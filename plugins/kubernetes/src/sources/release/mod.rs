@@ -1,0 +1,150 @@
+//! Renders a chart for its release, as Helm would: as an installation, or as the next revision with `lookup` answered
+//! from the cluster. While nothing has changed, the chart sees again what it saw at its last apply.
+//!
+//! | file | job |
+//! |---|---|
+//! | `mod.rs` | whether a plan makes a new revision |
+//! | `revision.rs` | the rendering of a new revision |
+//! | `observer.rs` | the questions to the cluster and to the state |
+
+mod observer;
+mod revision;
+
+use super::{Rendered, warning};
+use crate::capabilities::Capabilities;
+use crate::helm::generated_values::copies::Source;
+use crate::helm::situation::{Address, History, Outcome, Query, Recording, ReleaseName, Situation, Standing};
+use formwork_core_model::{Diagnostic, ErrorCode};
+use formwork_forma_model::expansion::{Expanded, SourceCall, TargetReader};
+use observer::Observer;
+use revision::Revision;
+use std::collections::BTreeMap;
+
+type Fallible<T> = Result<T, Vec<Diagnostic>>;
+
+/// A release whose chart can tell an upgrade from an installation.
+pub(crate) struct ReleaseNeeds {
+    pub(crate) name: ReleaseName,
+    pub(crate) calls_lookup: bool,
+    /// The chart's `regenerate`.
+    pub(crate) regenerate: BTreeMap<String, String>,
+}
+
+/// The stages that a source passes through.
+pub(super) trait Stages {
+    /// Renders it once.
+    fn render(&self, capabilities: &Capabilities, situation: &Situation) -> Fallible<Rendered>;
+
+    /// Renders it with the capabilities that it is to see.
+    fn for_cluster(&self, render: super::cluster::Render<'_>) -> Fallible<(Rendered, Capabilities)>;
+
+    /// Turns its documents into resources, and adds the warnings about them.
+    fn resources(&self, rendering: Rendering, warnings: &mut Vec<Diagnostic>) -> Fallible<Vec<Expanded>>;
+
+    /// Renders it in a situation that is already known.
+    fn in_situation(&self, situation: Situation) -> Fallible<Rendering> {
+        let (rendered, capabilities) = self.for_cluster(&|seen| self.render(seen, &situation))?;
+        Ok(Rendering { rendered, capabilities, situation })
+    }
+}
+
+/// A source's output, and what it has seen.
+#[derive(Clone)]
+pub(super) struct Rendering {
+    pub(super) rendered: Rendered,
+    pub(super) capabilities: Capabilities,
+    pub(super) situation: Situation,
+}
+
+/// Renders a chart for its release. A destroy makes no new revision.
+pub(super) fn rendered(
+    call: &SourceCall<'_>,
+    reader: &dyn TargetReader,
+    needs: &ReleaseNeeds,
+    stages: &dyn Stages,
+    is_destroy: bool,
+) -> Fallible<Rendering> {
+    let observer = Observer::new(call, reader, &needs.name);
+    let history = observer.history();
+    if is_destroy {
+        let applied = history.ok().and_then(|history| history.situation).unwrap_or_default();
+        return stages.in_situation(applied).or_else(|_| stages.in_situation(Situation::default()));
+    }
+    let history = match history {
+        Ok(history) => history,
+        Err(reason) => return without_history(&observer, stages, &reason),
+    };
+    let next = || Revision::new(&observer, needs, &history, stages).rendered();
+    if matches!(history.standing, Standing::Absent | Standing::OfHelm) || history.has_outdated_copies {
+        return next();
+    }
+    let Ok(repeated) = stages.in_situation(history.situation.clone().unwrap_or_default()) else {
+        return next();
+    };
+    let outcome = &repeated.rendered.outcome;
+    let is_applied: Option<bool> =
+        observer.require(&Query::IsApplied(needs.name.clone(), outcome.digests.clone()))?;
+    let is_in_state = || {
+        stages
+            .resources(repeated.clone(), &mut Vec::new())
+            .is_ok_and(|resources| observer.has_stored(&resources))
+    };
+    if !is_applied.unwrap_or_else(is_in_state) {
+        return next();
+    }
+    if needs.calls_lookup {
+        let news = new_values(&observer, &history, outcome)?;
+        if !news.is_empty()
+            && let Ok(upgrade) = next()
+            && upgrade.rendered.outcome.copied.iter().any(|source| news.contains(source))
+        {
+            return Ok(upgrade);
+        }
+    }
+    Ok(repeated)
+}
+
+/// Renders an installation for a cluster that cannot be asked. It may not exist yet.
+fn without_history(observer: &Observer<'_>, stages: &dyn Stages, reason: &str) -> Fallible<Rendering> {
+    let recording = if observer.has_stored_situation() { Recording::Unread } else { Recording::Nothing };
+    let mut rendering = stages.in_situation(Situation { recording, ..Situation::default() })?;
+    let predicate = format!(
+        "cannot see its release, and is rendered as an installation whose `lookup` finds nothing ({reason})"
+    );
+    rendering.rendered.warnings.push(lookup_warning(observer.label(), &predicate));
+    Ok(rendering)
+}
+
+/// The values that an unchanged chart might copy if it looked again: those that were changed by hand in its own
+/// objects, and those of other Secrets that it did not find.
+fn new_values(observer: &Observer<'_>, history: &History, outcome: &Outcome) -> Fallible<Vec<Source>> {
+    let answers = history.situation.iter().flat_map(|situation| &situation.answers);
+    let mut addresses: Vec<Address> = Vec::new();
+    for answer in answers {
+        let is_missed_secret = answer.address.is_of_secret() && answer.found.is_empty();
+        if is_missed_secret || outcome.has(&answer.address) {
+            addresses.push(answer.address.clone());
+        }
+    }
+    if history.situation.is_none() {
+        addresses.extend(outcome.objects.iter().filter(|address| address.is_of_secret()).cloned());
+    }
+    if addresses.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut news = Vec::new();
+    for found in observer.look_up(addresses, history.standing)?.iter().flat_map(|answer| &answer.found) {
+        for source in &found.sources {
+            let is_edited = found.edited.iter().any(|key| source.key() == Some(key));
+            if (is_edited || !outcome.has(&source.object)) && !outcome.copied.contains(source) {
+                news.push(source.clone());
+            }
+        }
+    }
+    Ok(news)
+}
+
+/// A warning that `lookup` finds less than it might. `predicate` continues the sentence "The chart `LABEL` …".
+fn lookup_warning(label: &str, predicate: &str) -> Diagnostic {
+    warning("", format!("The chart `{label}` {predicate}")).refined(ErrorCode::EmptyChartLookup)
+}

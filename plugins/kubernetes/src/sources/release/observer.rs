@@ -1,0 +1,167 @@
+//! Asks the cluster and the state about a release.
+
+use super::Fallible;
+use crate::helm::phase;
+use crate::helm::situation::{
+    Address, Answer, CONTENTS, Found, History, MESSAGE, OUTLINE, Query, ReleaseName, Standing,
+};
+use crate::kinds;
+use crate::object::items;
+use crate::sources::error;
+use crate::sources::leaves::{Leaves, is_marker};
+use formwork_core_model::{ErrorCode, Json, mask};
+use formwork_forma_model::expansion::{Expanded, SourceCall, StoredResource, TargetAnswer, TargetReader};
+use serde::de::DeserializeOwned;
+use serde_json::json;
+use std::cell::OnceCell;
+
+/// The annotations with which Helm marks the objects of a release.
+const RELEASE_NAME: &str = "meta.helm.sh/release-name";
+const RELEASE_NAMESPACE: &str = "meta.helm.sh/release-namespace";
+
+/// The way to ask about one release.
+pub(super) struct Observer<'a> {
+    call: &'a SourceCall<'a>,
+    reader: &'a dyn TargetReader,
+    release: &'a ReleaseName,
+    stored: OnceCell<Vec<StoredResource>>,
+}
+
+impl<'a> Observer<'a> {
+    pub(super) fn new(
+        call: &'a SourceCall<'a>,
+        reader: &'a dyn TargetReader,
+        release: &'a ReleaseName,
+    ) -> Self {
+        Self { call, reader, release, stored: OnceCell::new() }
+    }
+
+    /// The chart's label.
+    pub(super) fn label(&self) -> &str {
+        self.call.label
+    }
+
+    fn ask<T: DeserializeOwned>(&self, type_name: &str, query: &Query) -> Result<T, String> {
+        match self.reader.look_up(self.call, type_name, json!({ MESSAGE: json!(query).to_string() })) {
+            TargetAnswer::Values(values) => {
+                serde_json::from_str(values[MESSAGE].as_str().unwrap_or_default())
+                    .map_err(|_| "the server's answer cannot be read".to_owned())
+            }
+            TargetAnswer::Failed(reason) => Err(reason),
+            TargetAnswer::Unsupported => Err("the server is too old to ask the cluster".to_owned()),
+        }
+    }
+
+    pub(super) fn history(&self) -> Result<History, String> {
+        self.ask(OUTLINE, &Query::History(self.release.clone()))
+    }
+
+    /// Asks a cluster that has answered before, so that a guess would be wrong.
+    pub(super) fn require<T: DeserializeOwned>(&self, query: &Query) -> Fallible<T> {
+        self.ask(OUTLINE, query).map_err(|reason| {
+            let message = format!("The chart `{}` cannot read from its cluster: {reason}", self.label());
+            vec![error("", message).refined(ErrorCode::LookupFailed)]
+        })
+    }
+
+    /// Looks objects up, with as many of their contents as the caller may see.
+    pub(super) fn look_up(&self, addresses: Vec<Address>, standing: Standing) -> Fallible<Vec<Answer>> {
+        let query = Query::Objects(addresses);
+        let mut answers: Vec<Answer> = self.require(&query)?;
+        if answers.iter().flat_map(|answer| &answer.found).any(|found| found.has_more) {
+            answers = self.ask(CONTENTS, &query).unwrap_or(answers);
+        }
+        for found in answers.iter_mut().flat_map(|answer| &mut answer.found) {
+            self.complete(found, standing);
+        }
+        Ok(answers)
+    }
+
+    /// Gives an object of the release Helm's annotations, by which charts recognise their own, and the values that
+    /// the state shows anyway. Only such an object counts as edited.
+    fn complete(&self, found: &mut Found, standing: Standing) {
+        let address = Address::of(&found.object);
+        let stored = self.stored().iter().find(|resource| address_of(resource).is_same_object(&address));
+        // The state shows nothing of a chart that has a new label or stack.
+        let may_be_own = self.stored().is_empty() && standing == Standing::Installed && found.is_applied;
+        if stored.is_some() || may_be_own {
+            let annotations = &mut found.object["metadata"]["annotations"];
+            annotations[RELEASE_NAME] = self.release.name.as_str().into();
+            annotations[RELEASE_NAMESPACE] = self.release.namespace.as_str().into();
+        }
+        let Some(stored) = stored.filter(|_| standing != Standing::OfHelm) else {
+            found.edited.clear();
+            return;
+        };
+        for source in std::mem::take(&mut found.sources) {
+            let is_edited = found.edited.iter().any(|key| source.key() == Some(key));
+            let plain =
+                stored.properties.pointer(&source.pointer).filter(|value| value.is_string() && !is_edited);
+            match plain.zip(found.object.pointer_mut(&source.pointer)) {
+                Some((plain, value)) => value.clone_from(plain),
+                None => found.sources.push(source),
+            }
+        }
+    }
+
+    /// Whether a looked-up object belongs to the release.
+    pub(super) fn is_own(&self, found: &Found) -> bool {
+        let annotations = &found.object["metadata"]["annotations"];
+        annotations[RELEASE_NAME] == self.release.name
+            && annotations[RELEASE_NAMESPACE] == self.release.namespace
+    }
+
+    /// The chart's resources in the state; none if they cannot be listed.
+    fn stored(&self) -> &[StoredResource] {
+        self.stored.get_or_init(|| self.reader.own_resources(self.call).unwrap_or_default())
+    }
+
+    /// Whether the state says that the release has recorded a situation.
+    pub(super) fn has_stored_situation(&self) -> bool {
+        let mut all = self.stored().iter().map(|resource| &resource.properties);
+        all.any(|properties| phase::is_declared(properties) && !properties["spec"]["rendering"].is_null())
+    }
+
+    /// Whether the state has these resources and no others, as far as it shows. A namespace may be another source's.
+    pub(super) fn has_stored(&self, resources: &[Expanded]) -> bool {
+        let counts = |type_name: &str| kinds::by_type(type_name).is_none_or(|kind| kind.kind != "Namespace");
+        let stored: Vec<&StoredResource> =
+            self.stored().iter().filter(|old| counts(&old.type_name)).collect();
+        let declared: Vec<&Expanded> =
+            resources.iter().filter(|new| counts(new.schema.type_name.as_str())).collect();
+        let is_stored = |new: &&Expanded| {
+            let properties = Leaves::default().hide(new.properties.clone());
+            stored.iter().any(|old| {
+                old.type_name == new.schema.type_name.as_str()
+                    && old.properties["metadata"]["name"] == properties["metadata"]["name"]
+                    && (!new.ignore_changes.is_empty() || may_be_equal(&properties, &old.properties))
+            })
+        };
+        stored.is_empty() || stored.len() == declared.len() && declared.iter().all(is_stored)
+    }
+}
+
+fn address_of(resource: &StoredResource) -> Address {
+    let mut address = Address::of(&resource.properties);
+    if let Some(kind) = kinds::by_type(&resource.type_name) {
+        kind.kind.clone_into(&mut address.kind);
+    }
+    address
+}
+
+/// Whether a declared value and a stored one differ at most in their secrets and references.
+fn may_be_equal(declared: &Json, stored: &Json) -> bool {
+    match (declared, stored) {
+        _ if declared == stored || declared.as_str().is_some_and(is_marker) || *stored == mask() => true,
+        (Json::Array(_), Json::Array(_) | Json::Null) => {
+            items(declared).len() == items(stored).len()
+                && items(declared).iter().zip(items(stored)).all(|(new, old)| may_be_equal(new, old))
+        }
+        (Json::Object(members), Json::Object(_) | Json::Null) => {
+            let mut keys =
+                members.keys().chain(stored.as_object().into_iter().flat_map(serde_json::Map::keys));
+            keys.all(|key| may_be_equal(&declared[key], &stored[key]))
+        }
+        _ => false,
+    }
+}
