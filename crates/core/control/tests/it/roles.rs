@@ -190,7 +190,8 @@ fn accept_only(world: &World, token: &'static str) {
 }
 
 fn with_token(token: &str) -> Json {
-    with(site("prod"), "/Targets/0/Config/Token", token.into())
+    let schema = json!({ "Hints": { "Token": { "CreateOnly": false } } });
+    with(with(site("prod"), "/Targets/0/ConfigSchema", schema), "/Targets/0/Config/Token", token.into())
 }
 
 #[tokio::test(start_paused = true)]
