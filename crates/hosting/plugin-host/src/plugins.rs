@@ -79,8 +79,8 @@ pub struct Plugin {
     pub faults: Vec<Fault>,
     supervisor: Option<Arc<Supervisor>>,
     hosted: Option<Arc<Hosted>>,
-    /// The data source of its targets' [capabilities](Lookup::names_capabilities). No schema declares it, and no list shows it.
-    capabilities_type: Option<Arc<PluginTypeRules>>,
+    /// The data sources that [serve sources](Lookup::serves_sources). No schema declares them, and no list shows them.
+    types_for_sources: Vec<Arc<PluginTypeRules>>,
     /// Its types, if it has an index.
     pub(crate) indexed: Option<Arc<IndexedTypes>>,
     pub(crate) generated: Option<Arc<Generated>>,
@@ -168,7 +168,7 @@ impl Plugins {
             let hosted = plugin.hosted.clone()?;
             let names = plugin.types.iter().map(|rules| rules.schema().type_name.clone());
             let mut own: Vec<TypeName> = names.filter(|name| self.claimants(name).count() == 1).collect();
-            own.extend(plugin.capabilities_type.iter().map(|rules| rules.schema().type_name.clone()));
+            own.extend(plugin.types_for_sources.iter().map(|rules| rules.schema().type_name.clone()));
             Some((hosted as Arc<dyn ResourcePlugin>, own))
         };
         self.installed.iter().filter_map(registration).collect()
@@ -209,8 +209,8 @@ impl Catalog for Plugins {
         if let Some(rules) = self.indexed_type(name) {
             return Some(rules);
         }
-        // The data source for a target's capabilities is served, but is in no schema.
-        let mut unlisted = self.installed.iter().filter_map(|plugin| plugin.capabilities_type.clone());
+        // The data sources for sources are served, but are in no schema.
+        let mut unlisted = self.installed.iter().flat_map(|plugin| plugin.types_for_sources.iter().cloned());
         if let Some(rules) = unlisted.find(|rules| rules.schema().type_name == *name) {
             return Some(rules);
         }
@@ -329,7 +329,7 @@ impl Plugin {
             faults: Vec::new(),
             supervisor: None,
             hosted: None,
-            capabilities_type: None,
+            types_for_sources: Vec::new(),
             indexed: None,
             generated: None,
             host_settings: ManifestSettings::default(),
@@ -568,15 +568,13 @@ impl Plugin {
                 None => rules,
             }));
         }
-        // A served type that the schema lacks is a fault, except for the data source of a target's capabilities.
+        // A served type that the schema lacks is a fault, except for the data sources for sources.
         let declared: BTreeSet<&str> = resources.iter().map(|resource| resource.type_name.as_str()).collect();
         for name in served.keys().filter(|name| !declared.contains(**name)) {
             match &self.hosted {
-                Some(hosted)
-                    if Lookup::names_capabilities(name) && is_in_namespace(name, &self.namespace) =>
-                {
-                    let rules = PluginTypeRules::without_properties((*name).into());
-                    self.capabilities_type = Some(Arc::new(rules.served_by(&**hosted)));
+                Some(hosted) if Lookup::serves_sources(name) && is_in_namespace(name, &self.namespace) => {
+                    let rules = PluginTypeRules::for_sources((*name).into());
+                    self.types_for_sources.push(Arc::new(rules.served_by(&**hosted)));
                 }
                 _ => self.faults.push(Fault::Undeclared { type_name: (*name).to_owned() }),
             }

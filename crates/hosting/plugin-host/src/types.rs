@@ -92,9 +92,11 @@ impl PluginTypeRules {
         }
     }
 
-    /// A type that has no descriptor, because it takes no properties.
-    pub(crate) fn without_properties(type_name: TypeName) -> Self {
-        Self { unavailable: None, ..Self::unknown(type_name, String::new()) }
+    /// A data source that only sources read. It has no descriptor, and its one property is a message for its plugin.
+    pub(crate) fn for_sources(type_name: TypeName) -> Self {
+        let properties = [("message".into(), PropertySchema::new(Kind::Any, ""))].into();
+        let schema = Arc::new(Schema { type_name: type_name.clone(), doc: "".into(), properties });
+        Self { schema, unavailable: None, ..Self::unknown(type_name, String::new()) }
     }
 
     /// A copy of the type that is marked unavailable.

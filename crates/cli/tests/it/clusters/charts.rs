@@ -50,7 +50,7 @@ impl Shop {
     }
 
     /// Whether each of these objects exists.
-    fn has<const N: usize>(&self, objects: [&str; N]) -> [bool; N] {
+    pub(super) fn has<const N: usize>(&self, objects: [&str; N]) -> [bool; N] {
         let all =
             self.project.kubectl("get secrets,configmaps,serviceaccounts,jobs,deployments --output=name");
         objects.map(|object| all.lines().any(|line| line.ends_with(&format!("/{object}"))))
@@ -110,11 +110,6 @@ fn a_chart_is_installed_upgraded_and_destroyed_by_helms_conventions() {
     let job = project.get("job/migrate")["metadata"]["uid"].clone();
     let other_host = token.replace('{', "{ host = \"other\";");
     shop.declare(&other_host);
-    assert_shows(
-        &project.run("plan").exits(1),
-        &["`stringData.url` of Secret `login` has a generated part", "`rerun`"],
-    );
-    shop.declare(&format!("{other_host}; rerun = \"1\""));
     assert_eq!(shop.hooks("plan").len(), 3);
     shop.declare("values { greeting = \"hi\" }");
     assert_eq!(
@@ -123,7 +118,7 @@ fn a_chart_is_installed_upgraded_and_destroyed_by_helms_conventions() {
     );
     project.apply().ok();
     let second = shop.generated();
-    assert!(first[..2] == second[..2] && first[2] != second[2], "only the pods' checksum changes");
+    assert_eq!(first, second, "as with Helm, the checksum of the password stays too");
     assert!(shop.has(["post-upgrade"])[0] && project.get("job/migrate")["metadata"]["uid"] != job);
 
     shop.declare("releaseName = \"store\"; values { greeting = \"hi\" }");
@@ -171,6 +166,13 @@ spec: {clusterIP: None, ports: [{port: {{ randInt 1000 9000 }} }]}
     assert_eq!(data("url"), before[0].replace("staging", "production"));
     assert_ne!(data("login"), before[1]);
     project.assert_plans_nothing();
+
+    let hook =
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: hook, annotations: {helm.sh/hook: pre-upgrade}}}";
+    project.home.write("own/templates/hook.yaml", hook);
+    project.apply().ok();
+    declare("stage = \"staging\"; [\"length\"] = 20");
+    assert_shows(&project.run("plan").exits(1), &["would not run the chart's upgrade hooks", "`rerun`"]);
 }
 
 #[test]
@@ -266,10 +268,7 @@ stringData: {user: shop, pin: {{ .Values.pin | default "changeme" }}, token: t{{
     assert_shows(&refused, &refusal);
     assert!(!refused.shown().contains("canary") && !refused.shown().contains("Y2FuYXJ5"));
     declare("values { pin = \"canary\" }; rules { new { retain = true } }");
-    assert_shows(
-        &project.apply().ok(),
-        &["`lookup` always finds nothing, but is called in templates/all.yaml"],
-    );
+    assert_shows(&project.apply().ok(), &["takes over Helm's release `shop`"]);
     assert_eq!(values(), installed);
 
     let handed_back = project.run("destroy --query stack:s --yes").ok().shown();

@@ -5,6 +5,7 @@ mod bad_input;
 mod capabilities;
 mod chart_failures;
 mod chart_removal;
+mod chart_upgrades;
 mod charts;
 mod contents;
 mod drift;

@@ -352,6 +352,17 @@ async fn capabilities_need_only_the_right_to_plan_and_their_failure_is_an_answer
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_planner_may_ask_for_the_outline_of_an_object_but_not_for_its_contents() {
+    let scene = Scene::with_a().await;
+    let planner = scene.allowed("stacks:PlanStack", "*");
+    for (name, is_refused) in [("TF::Target::Outline", false), ("TF::Target::Contents", true)] {
+        let request = LookUp { name: name.to_owned(), ..data("here".into(), json!({ "name": "any" })) };
+        let values = scene.control.lookups().read(&planner, &request).await.unwrap().values;
+        assert_eq!(values[Lookup::FAILURE].is_string(), is_refused, "{values}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn no_object_of_a_source_is_deleted_on_a_guess() {
     let scene = Scene::with_a().await;
     let mut both = forma(&json!({ "a": { "name": "a" }, "b": { "name": "b" } }));

@@ -361,6 +361,8 @@ impl Catalog for Types {
     }
 
     fn names(&self) -> Vec<TypeName> {
-        [THING, TRIED, DATA, CAPABILITIES].map(TypeName::from).into()
+        [THING, TRIED, DATA, CAPABILITIES, "TF::Target::Outline", "TF::Target::Contents"]
+            .map(TypeName::from)
+            .into()
     }
 }
