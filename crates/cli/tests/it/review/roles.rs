@@ -126,10 +126,10 @@ forma {{
         by(&home, &bob, &format!("apply main.pkl --review {}", text(&review, "id")))
     };
 
-    for wrong in ["mistyped", ""] {
+    for (wrong, problem) in [("mistyped", "authentication failed"), ("", "must not be empty")] {
         declare(&format!(r#"password = "{wrong}""#));
         let stderr = by(&home, &bob, "plan main.pkl --submit").exits(1).stderr;
-        assert!(stderr.contains("password"), "{stderr}");
+        assert!(stderr.contains(problem), "{stderr}");
     }
     let stderr = apply_reviewed(r#"password = "mistyped"; lockTimeoutSeconds = 9"#).exits(1).stderr;
     assert!(stderr.contains("cannot connect with its new settings"), "{stderr}");
