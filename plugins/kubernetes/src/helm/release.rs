@@ -135,8 +135,7 @@ pub(super) fn declare(
         address.namespace.clone_from(&release.namespace);
     }
     addresses.extend(renderings.definitions.iter().map(|definition| Address::of(&definition.object)));
-    let copied = entries.iter().flat_map(Entry::sources).cloned().collect();
-    Ok((objects, Outcome { unanswered: None, digests, objects: addresses, copied }))
+    Ok((objects, Outcome { unanswered: None, digests, objects: addresses, entries }))
 }
 
 /// The digests of a rendering, except that of its entries. `stable` are its objects without their generated fields.

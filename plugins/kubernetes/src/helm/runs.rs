@@ -217,7 +217,7 @@ impl Runs<'_> {
     fn all(&mut self, chart: &Path, flag: Option<&str>, values: &str) -> Result<Vec<Manifest>, HelmError> {
         let mut arguments = self.settings.arguments(chart, self.capabilities);
         arguments.extend(flag.map(Into::into));
-        if self.situation.upgrades > 0 {
+        if self.situation.upgrades > 0 && !self.situation.hides_upgrade {
             arguments.push("--is-upgrade".into());
         }
         let mut output = self.values.run(self.helm, &arguments, values)?;

@@ -3,6 +3,7 @@
 //!
 //! A release records its *situation*, so that an unchanged chart is rendered again exactly as it was applied.
 
+use super::generated_values::Entry;
 use super::generated_values::copies::Source;
 use crate::object::text;
 use base64::Engine as _;
@@ -27,6 +28,8 @@ pub(crate) const UNREAD: &str = "?";
 pub struct Situation {
     /// The number of revisions before this one.
     pub(crate) upgrades: u64,
+    /// Whether `.Release.IsInstall` is true all the same, so that the chart generates its values.
+    pub(crate) hides_upgrade: bool,
     pub(crate) answers: Vec<Answer>,
     /// Whether a `lookup` without an answer ends the rendering, instead of finding nothing.
     pub(crate) is_open: bool,
@@ -181,6 +184,8 @@ pub(crate) struct History {
     pub(crate) revision: u64,
     /// The situation of that revision, if that is recorded.
     pub(crate) situation: Option<Situation>,
+    /// The keys of its generated fields.
+    pub(crate) generated: BTreeSet<String>,
     /// The requests to regenerate that have been honoured.
     pub(crate) requests: BTreeSet<String>,
     /// Whether someone has changed a value since the release copied it.
@@ -219,11 +224,15 @@ pub struct Outcome {
     pub(crate) digests: Digests,
     /// The chart's objects and hooks.
     pub(crate) objects: Vec<Address>,
-    /// The looked-up values that they are made from.
-    pub(crate) copied: Vec<Source>,
+    /// Their generated and copied fields.
+    pub(crate) entries: Vec<Entry>,
 }
 
 impl Outcome {
+    pub(crate) fn copies(&self, source: &Source) -> bool {
+        self.entries.iter().any(|entry| entry.sources().contains(source))
+    }
+
     pub(crate) fn has(&self, address: &Address) -> bool {
         self.objects.iter().any(|own| own.is_same_object(address))
     }

@@ -189,3 +189,59 @@ fn a_plan_names_the_time_that_it_keeps_and_the_way_to_renew_it() {
     apply(&shop, &format!("values {{ word = \"two\" }}; {remedy}"));
     assert!(secret(&shop, "login", "changed") > first);
 }
+
+#[test]
+fn a_password_stays_if_the_chart_takes_it_out_of_a_longer_value() {
+    for extraction in ["($old | fromYaml).word", "$old | splitList ` ` | last"] {
+        let template = r#"
+{{- $word := randAlpha 16 }}
+{{- with $old := lookup "v1" "Secret" .Release.Namespace "db" | dig "data" "file" "" | b64dec }}{{ $word = EXTRACTION }}{{ end }}
+{apiVersion: v1, kind: Secret, metadata: {name: db}, data: {file: {{ print "word: " $word | b64enc }} }}
+"#;
+        let Some(shop) = with_chart(3, &template.replace("EXTRACTION", extraction)) else { return };
+        apply(&shop, "");
+        let before = secret(&shop, "db", "file");
+        apply(&shop, "rerun = \"1\"");
+        assert_eq!(secret(&shop, "db", "file"), before);
+    }
+}
+
+#[test]
+fn a_password_that_only_an_installation_generates_is_kept_and_can_be_regenerated() {
+    let template = r#"
+{{- $word := randAlpha 16 | b64enc }}
+{{- if .Release.IsUpgrade }}{{ $word = lookup "v1" "Secret" .Release.Namespace "db" | dig "data" "word" "" }}{{ end }}
+{apiVersion: v1, kind: Secret, metadata: {name: db}, data: {word: "{{ $word }}", other: {{ randAlpha 9 | b64enc }} }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 0
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}, annotations: {sum: "{{ print $word " " (randAlpha 10) | sha256sum }}"}}
+    spec: {containers: [{name: web, image: web}]}
+"#;
+    let Some(shop) = with_chart(3, template) else { return };
+    apply(&shop, "");
+    let before = secret(&shop, "db", "word");
+    apply(&shop, "rerun = \"1\"");
+    assert_eq!(secret(&shop, "db", "word"), before);
+    let web = shop.project.get("deployment/web");
+    assert_eq!(web["spec"]["template"]["metadata"]["annotations"]["sum"].as_str().unwrap().len(), 64);
+    assert!(apply(&shop, "regenerate { [\"db\"] = \"1\" }").contains("is rendered as an installation"));
+    let renewed = secret(&shop, "db", "word");
+    assert!(renewed.len() == 16 && renewed != before);
+}
+
+#[test]
+fn a_restore_leaves_nothing_to_record() {
+    let template = "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {word: {{ randAlpha 16 }} }}\n---\n\
+        {apiVersion: v1, kind: ConfigMap, metadata: {name: {{ .Values.hook }}, annotations: {helm.sh/hook: post-upgrade}}}";
+    let Some(shop) = with_chart(3, template) else { return };
+    apply(&shop, "values { hook = \"valid\" }");
+    shop.declare("chart = \"./own\"; values { hook = \"NOT_VALID\" }");
+    shop.project.run("apply --yes --on-failure restore").exits(1);
+    assert!(apply(&shop, "values { hook = \"valid\" }").contains("No changes"));
+}

@@ -118,7 +118,9 @@ fn a_chart_is_installed_upgraded_and_destroyed_by_helms_conventions() {
     );
     project.apply().ok();
     let second = shop.generated();
-    assert_eq!(first, second, "as with Helm, the checksum of the password stays too");
+    assert_eq!(first[..2], second[..2]);
+    let password = project.kubectl("get secret login --output=go-template={{.data.password|base64decode}}");
+    assert_eq!(second[2]["checksum/login"], formwork_core_model::sha256_hex(password.as_bytes()));
     assert!(shop.has(["post-upgrade"])[0] && project.get("job/migrate")["metadata"]["uid"] != job);
 
     shop.declare("releaseName = \"store\"; values { greeting = \"hi\" }");

@@ -107,6 +107,13 @@ pub(crate) fn unchanged(opinion: &Opinion) -> impl Iterator<Item = Path> {
     })
 }
 
+/// The part of an adoption's patch that changes the object. The state lacks the object's secrets, so they are written even
+/// if a dry run has found that they stay.
+pub(crate) fn changes_of_adoption(patch: &[PatchOp], opinion: &Opinion) -> Vec<PatchOp> {
+    let is_change = |change: &&PatchOp| !unchanged(opinion).any(|path| path.contains(&change.path));
+    patch.iter().filter(is_change).cloned().collect()
+}
+
 /// Turns a replacement into an update if a dry run accepted every change that would force it.
 pub(crate) fn in_place_if_accepted(verdict: ChangeDecision, opinion: &Opinion) -> ChangeDecision {
     let is_accepted =

@@ -129,7 +129,9 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
             && match own {
                 ChangeDecision::Update { .. } => true,
                 ChangeDecision::Replace { .. } => self.may_try_in_place(case),
-                ChangeDecision::Undetermined { .. } => self.awaits_draw(case.node.stack, &bag.to_planned()),
+                ChangeDecision::Undetermined { .. } => {
+                    case.adopts || self.awaits_draw(case.node.stack, &bag.to_planned())
+                }
                 _ => false,
             };
         if subject.certainty == Certainty::Tainted || !(abilities.plans || is_dry_run) {
@@ -207,11 +209,8 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         if self.consultation.opinions.ignores_dry_runs {
             return verdict;
         }
-        // The state lacks an adopted object's secrets, so they are written, but they are no change.
         if case.adopts {
-            let is_change =
-                |change: &&PatchOp| !provider::unchanged(opinion).any(|path| path.contains(&change.path));
-            return ChangeDecision::Update { patch: patch.iter().filter(is_change).cloned().collect() };
+            return ChangeDecision::Update { patch: provider::changes_of_adoption(patch, opinion) };
         }
         // The dry run compares with the live object. An earlier write may have changed the object without reaching the
         // resources that refer to it.
@@ -238,6 +237,12 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
     ) -> ChangeDecision {
         let QuestionState::Answered(opinion) = asked else { return own };
         match own {
+            ChangeDecision::Undetermined { patch, .. }
+                if case.adopts && provider::changes_of_adoption(&patch, opinion).is_empty() =>
+            {
+                self.rely_on(case, asked);
+                ChangeDecision::Update { patch: Vec::new() }
+            }
             // A replacement is planned already, so the update's rejection is expected.
             ChangeDecision::Undetermined { may_replace: true, .. } => own,
             ChangeDecision::Undetermined { patch, .. } if opinion.replaces_for_stand_in => {

@@ -60,7 +60,10 @@ pub(crate) async fn try_settle(session: &Session, declared: &mut DeclaredObject)
     let mut opinion = settled.warnings.iter().cloned().fold(Opinion::default(), Opinion::warn);
     // The chart generates new values at each rendering, so tell the planner which of them will not be written.
     let unchanged = |path: Path| PropertyChange::new(Path::of([Step::UNCHANGED]).join(&path), None, None);
-    if known.has(&settled) {
+    // A restore would not take back a new revision that only the state has. Release 0.2.0 had none.
+    let has_revision = entries.iter().any(|entry| entry.revision.is_some())
+        && known.earlier.iter().any(|old| old.pattern.is_some());
+    if known.has(&settled) && !has_revision {
         opinion.changes.push(unchanged(Path::of(["stringData"])));
     }
     for (key, value) in &settled.values {

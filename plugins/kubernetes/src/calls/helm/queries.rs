@@ -92,6 +92,7 @@ async fn history(session: &Session, release: &ReleaseName) -> Result<History, Fa
         standing: if is_installed { Standing::Installed } else { Standing::Unfinished },
         revision,
         situation,
+        generated: entries.iter().map(|entry| entry.key.clone()).collect(),
         requests: entries.into_iter().flat_map(|entry| entry.requests).collect(),
         has_outdated_copies,
     })

@@ -9,7 +9,6 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use sha1::{Digest as _, Sha1};
-use std::collections::BTreeSet;
 
 /// The start of a stand-in, and the number of hexadecimal digits that follow it.
 const PREFIX: &str = "FormworkCopy";
@@ -106,11 +105,11 @@ pub(crate) fn expression() -> String {
     forms.join("|")
 }
 
-/// The stand-ins that a text is made from.
-pub(crate) fn stand_ins_in(text: &str) -> BTreeSet<String> {
-    let mut found = BTreeSet::new();
+/// The stand-ins that a text is made from, in order and with repeats.
+pub(crate) fn stand_ins_in(text: &str) -> Vec<String> {
+    let mut found = Vec::new();
     replaced(text, &mut |stand_in| {
-        found.insert(stand_in.to_owned());
+        found.push(stand_in.to_owned());
         None
     });
     found

@@ -121,11 +121,7 @@ pub(crate) struct ReleaseContext<'a> {
 impl ReleaseContext<'_> {
     /// The looked-up values that a field is made from, if there are any.
     fn copies(&self, field: &Field) -> Option<Copies> {
-        let mut used = BTreeSet::new();
-        field.pattern.with_copies(&mut |stand_in| {
-            used.insert(stand_in.to_owned());
-            None
-        });
+        let used = BTreeSet::from_iter(field.pattern.stand_ins());
         let sources: Vec<Source> =
             used.iter().filter_map(|word| self.sources.get(word).copied()).cloned().collect();
         if sources.is_empty() {

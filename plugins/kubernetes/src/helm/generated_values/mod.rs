@@ -107,6 +107,11 @@ impl Entry {
         self.copies.as_ref().map_or(&[], |copies| &copies.sources)
     }
 
+    /// Whether a looked-up value is from this very field.
+    pub(crate) fn is_place_of(&self, source: &Source) -> bool {
+        self.is_in(&source.object) && source.key() == self.path.last().map(String::as_str)
+    }
+
     /// Whether it is a field of this object.
     pub(crate) fn is_in(&self, object: &Address) -> bool {
         self.kind == object.kind

@@ -4,7 +4,7 @@
 //! therefore depends on everything that the field depends on, but not on randomness or the clock. Patterns hold
 //! secrets, and so have no `Debug`.
 
-use super::copies::{Replace, replaced};
+use super::copies::{Replace, replaced, stand_ins_in};
 use super::pem::CertificateSubject;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -108,6 +108,26 @@ impl Pattern {
             }
         }
         Some(filled)
+    }
+
+    /// The stand-ins that [`with_copies`](Self::with_copies) replaces, in order and with repeats.
+    pub(super) fn stand_ins(&self) -> Vec<String> {
+        let mut found = Vec::new();
+        for part in &self.parts {
+            if let Part::Text(text) | Part::Hash { password: text } = part {
+                found.extend(stand_ins_in(text));
+            }
+        }
+        found
+    }
+
+    /// Whether the fixed text has more than stand-ins and the commas of a list.
+    pub(crate) fn surrounds_copies(&self) -> bool {
+        self.parts.iter().any(|part| {
+            let Part::Text(text) = part else { return false };
+            let rest = replaced(&decoded(text).unwrap_or_else(|| text.clone()), &mut |_| Some(Vec::new()));
+            rest.iter().any(|byte| *byte != b',' && !byte.is_ascii_whitespace())
+        })
     }
 
     /// Builds a value of this pattern from the generated parts of one whose pattern differs only in its text.

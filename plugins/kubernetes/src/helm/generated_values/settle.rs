@@ -391,10 +391,7 @@ fn check_no_rename(drawn: &[&Entry], values: &Values, known: &Known) -> Result<(
         let parts = old.pattern.as_ref().map(|pattern| pattern.distinctive_parts(value)).unwrap_or_default();
         let is_held = held.has(value) || !parts.is_empty() && parts.iter().all(|part| held.has(part));
         // A copy of another field was not the value's only place.
-        let is_original = old
-            .sources()
-            .iter()
-            .all(|source| old.is_in(&source.object) && source.key() == old.path.last().map(String::as_str));
+        let is_original = old.sources().iter().all(|source| old.is_place_of(source));
         let is_dropped = !values.contains_key(&old.key) && !known.left_behind.contains(&old.key);
         old.kind == "Secret" && is_dropped && is_original && !is_held
     };

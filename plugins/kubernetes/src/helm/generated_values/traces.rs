@@ -24,11 +24,12 @@ pub(crate) fn add_copies(
     let predicted: Vec<Json> = expected.iter().map(with_samples).collect();
     let mut untraced = differences(&predicted, sampled);
     for field in &*fields {
-        let value = field.path.get(&objects[field.object].object).unwrap_or(&Json::Null);
-        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        let parts = field.pattern.captures(&text).unwrap_or_else(|| vec![text]);
+        let in_value = field.value(expected).map(|value| stand_ins_in(&value)).unwrap_or_default();
+        let real = field.path.get(&objects[field.object].object).and_then(Json::as_str);
+        let is_regular = real.is_some_and(|real| field.pattern.matches(real));
         // A part that mixes a random value with a stand-in cannot be taken apart again.
-        if parts.iter().any(|part| !stand_ins_in(part).is_empty()) {
+        let is_traced = in_value.is_empty() || is_regular && in_value == field.pattern.stand_ins();
+        if !is_traced {
             untraced.push((field.object, field.path.clone()));
         }
     }

@@ -94,9 +94,13 @@ pub(super) fn rendered(
     }
     if needs.calls_lookup {
         let news = new_values(&observer, &history, outcome)?;
+        // A chart keeps a value by copying it, or by leaving its object out.
+        let keeps = |upgrade: &Outcome, source: &Source| {
+            upgrade.copies(source) || outcome.has(&source.object) && !upgrade.has(&source.object)
+        };
         if !news.is_empty()
             && let Ok(upgrade) = next()
-            && upgrade.rendered.outcome.copied.iter().any(|source| news.contains(source))
+            && news.iter().any(|source| keeps(&upgrade.rendered.outcome, source))
         {
             return Ok(upgrade);
         }
@@ -126,9 +130,10 @@ fn new_values(observer: &Observer<'_>, history: &History, outcome: &Outcome) -> 
             addresses.push(answer.address.clone());
         }
     }
-    if history.situation.is_none() {
-        addresses.extend(outcome.objects.iter().filter(|address| address.is_of_secret()).cloned());
-    }
+    // An installation may not have looked for its Secrets.
+    addresses.extend(outcome.objects.iter().filter(|address| address.is_of_secret()).cloned());
+    addresses.sort();
+    addresses.dedup();
     if addresses.is_empty() {
         return Ok(Vec::new());
     }
@@ -136,7 +141,7 @@ fn new_values(observer: &Observer<'_>, history: &History, outcome: &Outcome) -> 
     for found in observer.look_up(addresses, history.standing)?.iter().flat_map(|answer| &answer.found) {
         for source in &found.sources {
             let is_edited = found.edited.iter().any(|key| source.key() == Some(key));
-            if (is_edited || !outcome.has(&source.object)) && !outcome.copied.contains(source) {
+            if (is_edited || !outcome.has(&source.object)) && !outcome.copies(source) {
                 news.push(source.clone());
             }
         }

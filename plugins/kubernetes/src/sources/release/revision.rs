@@ -5,7 +5,10 @@ use super::observer::Observer;
 use super::{Fallible, ReleaseNeeds, Rendering, Stages, lookup_warning};
 use crate::capabilities::Capabilities;
 use crate::helm::annotations::{events, is_kept};
+use crate::helm::generated_values::pattern::Pattern;
+use crate::helm::generated_values::{Entry, Nature};
 use crate::helm::situation::{Address, Answer, Found, History, Recording, Situation, Standing};
+use crate::sources::leaves::Leaves;
 use crate::sources::{Rendered, error};
 use formwork_core_model::{Diagnostic, ErrorCode, Json};
 use std::cell::RefCell;
@@ -22,6 +25,8 @@ struct Hidden {
     objects: Vec<Address>,
     /// The Secrets and ConfigMaps, or their keys, that are to be generated again, as `regenerate` names them.
     renewed: Vec<String>,
+    /// Whether the chart does not see that it is upgraded.
+    upgrade: bool,
     ignores_fail: bool,
 }
 
@@ -69,7 +74,7 @@ impl<'a> Revision<'a> {
     pub(super) fn rendered(&self) -> Fallible<Rendering> {
         let mut hidden = Hidden::default();
         let mut warnings = Vec::new();
-        let mut rendering = match self.attempt(&hidden) {
+        let mut rendering = match self.checked(&hidden) {
             Ok(rendering) => rendering,
             Err(errors) => self.without_stand_ins(errors, &mut hidden, &mut warnings)?,
         };
@@ -103,6 +108,7 @@ impl<'a> Revision<'a> {
         }
         Situation {
             upgrades,
+            hides_upgrade: hidden.upgrade,
             answers,
             is_open: self.needs.calls_lookup,
             ignores_fail: hidden.ignores_fail,
@@ -117,6 +123,56 @@ impl<'a> Revision<'a> {
             capabilities,
             situation: Situation { is_open: false, ..self.situation(hidden) },
         })
+    }
+
+    /// An [attempt](Self::attempt) that fails if the chart has tried to take a stand-in apart, as to get the password
+    /// out of a file. It then gets nothing, or the whole file, and would write that over the password.
+    fn checked(&self, hidden: &Hidden) -> Fallible<Rendering> {
+        let rendering = self.attempt(hidden)?;
+        let is_within_itself = |entry: &&Entry| {
+            entry.sources().iter().any(|source| entry.is_place_of(source))
+                && entry.pattern.as_ref().is_some_and(Pattern::surrounds_copies)
+        };
+        let nested = rendering.rendered.outcome.entries.iter().find(is_within_itself).cloned();
+        let Some(entry) = nested.or_else(|| self.emptied(&rendering.rendered)) else { return Ok(rendering) };
+        let message = format!(
+            "Cannot render the chart `{}`: Formwork cannot compute {} from the values that `lookup` finds",
+            self.observer.label(),
+            entry.shown()
+        );
+        let hint = "copy that value from the cluster into the chart's `values`";
+        Err(vec![error("", message).refined(ErrorCode::EmptyChartLookup).hint(hint)])
+    }
+
+    /// A field that has had a generated value and now has fixed text, although an installation would generate one.
+    fn emptied(&self, rendered: &Rendered) -> Option<Entry> {
+        let mut ended = self.history.generated.clone();
+        for entry in &rendered.outcome.entries {
+            ended.remove(&entry.key);
+        }
+        let objects = self.with_stand_ins();
+        if ended.is_empty() || objects.is_empty() {
+            return None;
+        }
+        let blind =
+            self.attempt(&Hidden { objects, upgrade: true, ignores_fail: true, ..Hidden::default() }).ok()?;
+        let manifests: Vec<Json> = rendered
+            .documents
+            .iter()
+            .map(|document| Leaves::default().hide(document.object.clone()))
+            .collect();
+        blind.rendered.outcome.entries.into_iter().find(|entry| {
+            let has_field =
+                |object: &Json| entry.is_in(&Address::of(object)) && entry.value_in(object).is_some();
+            ended.contains(&entry.key) && entry.nature != Nature::Restart && manifests.iter().any(has_field)
+        })
+    }
+
+    /// The objects found so far that have stand-ins.
+    fn with_stand_ins(&self) -> Vec<Address> {
+        let situation = self.situation(&Hidden::default());
+        let objects: BTreeSet<&Address> = situation.sources().map(|source| &source.object).collect();
+        objects.into_iter().cloned().collect()
     }
 
     /// Renders the chart until it has the answer to each `lookup`.
@@ -145,20 +201,15 @@ impl<'a> Revision<'a> {
         };
         // With this code, the chart itself has accepted the cluster as it is.
         hidden.ignores_fail = cause.precise_code == Some(ErrorCode::EmptyChartLookup);
-        let suspects = || -> Vec<Address> {
-            let situation = self.situation(&Hidden::default());
-            let objects: BTreeSet<&Address> = situation.sources().map(|source| &source.object).collect();
-            objects.into_iter().cloned().collect()
-        };
         let mut tried: Vec<Vec<Address>> = vec![Vec::new()];
         loop {
             // An attempt can reach further calls of `lookup`.
-            let all = suspects();
+            let all = self.with_stand_ins();
             let singles = all.iter().take(MAX_SUSPECTS).map(|address| vec![address.clone()]);
             let Some(choice) = singles.chain([all.clone()]).find(|choice| !tried.contains(choice)) else {
                 return Err(errors);
             };
-            if let Ok(rendering) = self.attempt(&hidden.and(&choice)) {
+            if let Ok(rendering) = self.checked(&hidden.and(&choice)) {
                 let names: Vec<String> = choice.iter().map(Address::shown).collect();
                 let predicate =
                     format!("needs the real values of {}, so `lookup` does not find that", names.join(", "));
@@ -200,13 +251,22 @@ impl<'a> Revision<'a> {
             return Ok(rendering);
         }
         hidden.ignores_fail = true;
-        self.attempt(&hidden).or_else(|_| {
-            // Some charts generate a key only with its whole Secret. The other keys then keep their stored values.
-            for name in &mut hidden.renewed {
-                name.truncate(name.find('/').unwrap_or(name.len()));
-            }
-            self.attempt(&hidden)
-        })
+        if let Ok(renewed) = self.checked(&hidden) {
+            return Ok(renewed);
+        }
+        // Some charts generate a key only with its whole Secret. The other keys then keep their stored values.
+        for name in &mut hidden.renewed {
+            name.truncate(name.find('/').unwrap_or(name.len()));
+        }
+        if let Ok(renewed) = self.checked(&hidden) {
+            return Ok(renewed);
+        }
+        let mut renewed = self.checked(&Hidden { upgrade: true, ..hidden })?;
+        let predicate =
+            "is rendered as an installation, since only that generates the values in `regenerate`";
+        let hint = "apply this without other changes: hooks that the chart has only for upgrades do not run";
+        renewed.rendered.warnings.push(lookup_warning(self.observer.label(), predicate).hint(hint));
+        Ok(renewed)
     }
 
     /// The warning about an answer that the chart's author may not expect.
