@@ -32,6 +32,7 @@ mod quick;
 mod rig;
 mod rotation_sweep;
 mod semver;
+mod site;
 mod smoke_model;
 mod soat_tutorials;
 mod sources;
@@ -101,6 +102,8 @@ enum TaskError {
     Workspace(Vec<String>),
     #[error("the repository breaks its conventions:\n{}", .0.join("\n"))]
     Conventions(Vec<String>),
+    #[error("the manual's site has faults:\n{}", .0.join("\n"))]
+    Site(Vec<String>),
     #[error("tests failed in: {}", .0.join(", "))]
     Tests(Vec<String>),
     #[error("`{0}` is not installed: run `cargo install --locked {0}`")]
@@ -128,6 +131,7 @@ fn main() -> ExitCode {
     let arguments = expand_alias(&arguments);
     let done = match arguments.as_slice() {
         ["docs"] => docs::write(),
+        ["site", rest @ ..] => site::run(rest),
         ["check"] => check(),
         ["keep-dependencies"] => test::programs::build().map(|build| dependency_cache::keep(&build.messages)),
         ["rig", rest @ ..] => rig::run(rest),

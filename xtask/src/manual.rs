@@ -76,7 +76,7 @@ fn broken_links(pages: &Pages<'_>, exists: impl Fn(&str) -> bool) -> Vec<String>
 }
 
 /// The numbered lines outside code blocks, and outside the comments that tell the tests how to run them.
-fn prose(text: &str) -> Vec<(usize, &str)> {
+pub(crate) fn prose(text: &str) -> Vec<(usize, &str)> {
     let mut lines = Vec::new();
     let mut in_code = false;
     let mut in_comment = false;

@@ -4,7 +4,7 @@ pub(crate) mod check;
 mod debian;
 mod notices;
 
-use crate::{TaskError, output, root, sources};
+use crate::{TaskError, output, root, site, sources};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -17,7 +17,7 @@ const COMPLETIONS: [(&str, &str); 3] = [
 ];
 
 /// A path below the prefix, its mode and its content.
-type File = (&'static str, u32, Vec<u8>);
+type File = (String, u32, Vec<u8>);
 
 /// Builds the binary unless `--bin` names one, packs it, and prints the paths of the packages.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
@@ -40,7 +40,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     if binary.is_none() {
         prepare(&target)?;
     }
-    // Before the long build, since this can fail.
+    // Before the long build, since these can fail.
+    let manual = site::build()?;
     let notices = notices::of_target(&target)?;
     if binary.is_none() {
         build(&target)?;
@@ -52,7 +53,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let directory = directory.unwrap_or_else(|| builds.join("dist"));
     fs::create_dir_all(&directory).map_err(failed(&directory))?;
     let version = output(&binary.to_string_lossy(), &["--version"])?.trim().to_owned();
-    let files = contents(&binary, &version, notices)?;
+    let files = contents(&binary, &version, notices, manual)?;
     // Every packed file gets the binary's modification time.
     let modified = fs::metadata(&binary).and_then(|found| found.modified()).map_err(failed(&binary))?;
     let seconds = modified.duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_secs();
@@ -100,7 +101,12 @@ fn require_static(binary: &Path) -> Result<(), TaskError> {
 }
 
 /// The files that every package has. The man page and the completions come from running the binary.
-fn contents(binary: &Path, version: &str, notices: String) -> Result<Vec<File>, TaskError> {
+fn contents(
+    binary: &Path,
+    version: &str,
+    notices: String,
+    manual: site::Files,
+) -> Result<Vec<File>, TaskError> {
     let formwork = |arguments: &[&str]| output(&binary.to_string_lossy(), arguments);
     let help = formwork(&["--help"])?;
     // The main help leaves the commands for teams and servers to a page of their own.
@@ -119,6 +125,11 @@ fn contents(binary: &Path, version: &str, notices: String) -> Result<Vec<File>, 
     ];
     for (shell, path) in COMPLETIONS {
         files.push((path, 0o644, formwork(&["completions", shell])?.into_bytes()));
+    }
+    let mut files: Vec<File> =
+        files.into_iter().map(|(path, mode, content)| (path.to_owned(), mode, content)).collect();
+    for (path, content) in manual {
+        files.push((format!("share/doc/formwork/manual/{path}"), 0o644, content));
     }
     Ok(files)
 }
