@@ -7,7 +7,10 @@
 const PAGE_WEIGHTS = [
   [/^(CHANGELOG|dependencies)/, 0.3],
   [/^errors\//, 0.5],
-  [/^how-to\/coming-from-terraform/, 1.15],
+  [/^how-to\/coming-from-terraform/, 1.35],
+  // These pages use all of Terraform's words, but only to describe a migration.
+  [/^how-to\/(import-terraform|run-terraform|leave-formwork)/, 0.75],
+  [/^reference\/terraform-(import|modules)/, 0.6],
   [/^(how-to\/|reference\/(forma-in-brief|terraform-functions))/, 1],
   [/^(tutorial\/|concepts\/|glossary)/, 0.9],
   [/^reference\//, 0.75],
@@ -15,6 +18,23 @@ const PAGE_WEIGHTS = [
 ];
 /** Further factors, by the part of the navigation that lists the page. */
 const PART_WEIGHTS = { "For plugin authors": 0.7, "For AI agents": 0.5 };
+/** Terraform's words and Formwork's. A query is searched in both. */
+const SYNONYMS = [
+  [/ (count|for_each) /, "loops"],
+  [/ prevent_destroy /, "protect"],
+  [/ ignore_changes /, "ignoreChanges"],
+  [/ create_before_destroy /, "replaceOrder"],
+  [/ depends_on /, "dependsOn"],
+  [/ taint /, "--replace"],
+  [/ -target /, "--only"],
+  [/ workspaces? /, "environments"],
+  [/ (remote state|backend) /, "share the state"],
+  [/ (terraform_)?remote_state /, "outputs of another stack"],
+  [/ provider alias(es)? /, "targets"],
+  [/ sensitive /, "secret"],
+];
+/** For a section that has the query letter for letter, such as `locals` and not only `local`. */
+const EXACT_WEIGHT = 1.6;
 const HEADING_WEIGHT = 0.7;
 const PAGE_TITLE_WEIGHT = 0.4;
 const PAIR_WEIGHT = 0.6;
@@ -39,6 +59,11 @@ function spaced(words) {
   return ` ${words.join(" ")} `;
 }
 
+/** The words as they are written, with their hyphens. */
+function spellingOf(text) {
+  return spaced(text.toLowerCase().match(/[\w-]+/g) ?? []);
+}
+
 /** The title of the part that lists each page, by the page's full address. */
 function partsOfPages() {
   const parts = new Map();
@@ -61,6 +86,7 @@ function prepare(doc, parts) {
     weight: pageWeight * (PART_WEIGHTS[part] ?? 1),
     pageTitle: spaced(wordsOf(trail.at(-2) ?? "")),
     heading: spaced(wordsOf(doc.title)),
+    spelling: spellingOf(`${doc.title} ${doc.body}`),
     text: spaced(wordsOf(`${doc.title} ${doc.body}`)),
   };
 }
@@ -90,16 +116,38 @@ function scoresOf(term, sections) {
   });
 }
 
-function rank(query, sections) {
+/** Each section's score for a query, from 0 to 1. */
+function relevance(query, sections) {
   const { words, pairs } = termsOf(query, sections);
   const wordScores = words.map((word) => scoresOf(word, sections));
   const pairScores = pairs.map((pair) => scoresOf(pair, sections));
-  const hits = sections.map(({ doc, page, weight }, index) => {
-    const total = (terms) => terms.reduce((sum, scores) => sum + scores[index], 0);
-    const shareOfWords = wordScores.filter((scores) => scores[index] > 0).length / words.length;
-    const score = weight * shareOfWords * (total(wordScores) + PAIR_WEIGHT * total(pairScores));
-    return { ref: doc.id, doc, page, score };
+  const spelling = spellingOf(query);
+  const scores = sections.map((section, index) => {
+    const total = (terms) => terms.reduce((sum, term) => sum + term[index], 0);
+    const shareOfWords = wordScores.filter((word) => word[index] > 0).length / words.length;
+    const exactness = section.spelling.includes(spelling) ? EXACT_WEIGHT : 1;
+    return section.weight * exactness * shareOfWords * (total(wordScores) + PAIR_WEIGHT * total(pairScores));
   });
+  const best = Math.max(...scores);
+  return scores.map((score) => (best > 0 ? score / best : 0));
+}
+
+/** The query in Formwork's words, or an empty one if it has none of Terraform's. */
+function translate(query) {
+  const spelling = spellingOf(query);
+  const translated = SYNONYMS.reduce((text, [pattern, ours]) => text.replace(pattern, ` ${ours} `), spelling);
+  return translated === spelling ? "" : translated;
+}
+
+function rank(query, sections) {
+  const asTyped = relevance(query, sections);
+  const translated = relevance(translate(query), sections);
+  const hits = sections.map(({ doc, page }, index) => ({
+    ref: doc.id,
+    doc,
+    page,
+    score: asTyped[index] + translated[index],
+  }));
   const shown = new Map();
   return hits
     .filter((hit) => hit.score > 0)
