@@ -6,7 +6,7 @@
 /** The first pattern that matches a section's address gives its weight. */
 const PAGE_WEIGHTS = [
   [/^(CHANGELOG|dependencies)/, 0.3],
-  [/^errors\//, 0.5],
+  [/^errors\//, 0.35],
   [/^how-to\/coming-from-terraform/, 1.35],
   // These pages use all of Terraform's words, but only to describe a migration.
   [/^how-to\/(import-terraform|run-terraform|leave-formwork)/, 0.75],
