@@ -75,8 +75,10 @@ pub(super) fn changes(
 
 /// The step's patch. A step that waits for a reference, or that moves its object, has none, so one is computed.
 fn patch(plan: &Plan, step: &Step, object: Option<&Object>, observed: Option<&Stored>) -> Vec<PatchOp> {
+    // An adoption's patch is empty if it only writes the secrets that the object has.
+    let is_adoption = |other: &Step| other.row == step.row && matches!(other.action, Action::Adopt { .. });
     if let Patch::Final(patch) = &step.patch
-        && !patch.is_empty()
+        && (!patch.is_empty() || plan.steps.iter().any(is_adoption))
     {
         return patch.clone();
     }
