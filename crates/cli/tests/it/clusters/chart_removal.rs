@@ -36,7 +36,7 @@ rules {{ new {{ kind = "StatefulSet"; waitForReady = false }} }}"#
 
 /// The last lines of the plan of a destroy.
 fn summary(shop: &Shop) -> String {
-    let shown = shop.project.run("destroy --query stack:s --simulate").ok().stdout;
+    let shown = shop.project.run("destroy --query stack:s --simulate").ok().stderr;
     shown[shown.find("Summary").unwrap()..].replace(&shop.project.namespace, "shop")
 }
 
@@ -93,12 +93,13 @@ fn a_kept_object_and_the_secret_of_a_hook_keep_the_namespace() {
 }
 
 #[test]
-fn a_label_prefix_shows_no_delete_of_a_namespace_that_existed() {
+fn a_namespace_that_existed_is_never_shown_as_deleted() {
     let Some(shop) = Shop::new(3) else { return };
     shop.write_own("{apiVersion: v1, kind: ConfigMap, metadata: {name: web}}");
     shop.declare("chart = \"./own\"; createNamespace = true");
     shop.project.apply().ok();
     shop.declare("chart = \"./own\"; createNamespace = true; labelPrefix = \"eu-\"");
     let shown = shop.project.apply().ok().shown();
-    assert!(shown.contains("forget  K8S::Core::Namespace") && !shown.contains("to delete"), "{shown}");
+    assert!(!shown.contains("to delete"), "{shown}");
+    assert!(summary(&shop).contains("forget  K8S::Core::Namespace  eu-shop"));
 }
