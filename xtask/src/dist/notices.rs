@@ -12,6 +12,11 @@ const INTRODUCTION: &str = "\
 Formwork is licensed under the Apache License, Version 2.0. Its text is in LICENSE, beside this file, and on Debian in
 /usr/share/common-licenses/Apache-2.0.
 
+The scripts and styles of the manual are those of mdBook, in source form, under the Mozilla Public License 2.0
+(https://mozilla.org/MPL/2.0/). They include highlight.js (Copyright Ivan Sagalaev, BSD-3-Clause), and under the MIT licence
+elasticlunr (Copyright Oliver Nightingale and Wei Song), mark.js (Copyright Julian Kühnel) and clipboard.js (Copyright Zeno
+Rocha). Its icons are from Font Awesome Free, under CC BY 4.0. The licences of its fonts are in manual/fonts.
+
 The binary also contains the following works.
 
 The Rust standard library: Copyright The Rust Project Developers, under the Apache License, Version 2.0.
