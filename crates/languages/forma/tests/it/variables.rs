@@ -224,6 +224,23 @@ fn a_part_of_a_secret_is_secret_unless_a_constraint_demands_it() {
     assert!(forma.is_none() && !said.contains("canary"), "{said}");
 }
 
+/// INV-9.
+#[test]
+fn a_part_of_a_constrained_element_is_secret() {
+    let url = "String(startsWith(\"postgres://admin:\"))";
+    for (collection, element, value) in [
+        (format!("Listing<{url}>"), "[0]", r#"["postgres://admin:canary@db"]"#),
+        (format!("Mapping<String, {url}>"), "[\"a\"]", r#"{"a": "postgres://admin:canary@db"}"#),
+    ] {
+        let source = module(
+            &format!("class P {{ @formae.Sensitive pw: {collection} }}"),
+            &vpc(&format!("note = properties.pw{element}.split(\":\").last.split(\"@\").first")),
+        );
+        let document = shown(&source, &[("pw", value)]);
+        assert_eq!(document["Resources"][0]["Properties"]["note"]["$value"], "(secret)", "{collection}");
+    }
+}
+
 #[test]
 fn a_secret_that_a_schema_constrains_is_still_found() {
     let items = vpc("").replace("\"10.0.0.0/16\"", "properties.pw");
