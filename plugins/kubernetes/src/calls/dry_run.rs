@@ -98,9 +98,10 @@ pub(crate) async fn check_adoption(
     }
     // The dry run reports a failure, and the update checks again.
     let Ok(Some(mut found)) = find(session, &identity).await else { return Ok(Opinion::default()) };
+    let is_first_write = is_unwritten(of, &found.live, request.prior_properties.as_ref());
     // A resource with a row (a record in the state) is checked only until it has written the Secret. One that is being
     // adopted has no row and is always checked, even if an earlier resource wrote the Secret.
-    if context.row.is_some() && !is_unwritten(of, &found.live, request.prior_properties.as_ref()) {
+    if context.row.is_some() && !is_first_write {
         return Ok(Opinion::default());
     }
     let stored = stored_manifests(session, &found.live).await.unwrap_or_default();
@@ -109,7 +110,7 @@ pub(crate) async fn check_adoption(
     let warning = check_overwrite(&identity, &found.live, &manifest)?;
     let mut opinion = warning.into_iter().fold(Opinion::default(), Opinion::warn);
     // The values of a takeover from Helm may not be known yet, but its write fails rather than change one.
-    if !stored.is_empty() && is_unwritten(of, &found.live, request.prior_properties.as_ref()) {
+    if !stored.is_empty() && is_first_write {
         for field in guarded_fields(&found.live, &manifest) {
             opinion.changes.push(PropertyChange::new(Path::of([Step::UNCHANGED, field]), None, None));
         }
