@@ -22,7 +22,12 @@ const EQUIVALENTS: &[(&[&str], &str, &str)] = &[
     (&["check", "lint"], "check a forma or template", "validate"),
     (&["format"], "format source files", "fmt"),
     (&["outputs"], "see a stack's outputs", "output"),
-    (&["stack", "stacks", "workspace"], "list stacks", "inventory stacks"),
+    (&["stack", "stacks"], "list stacks", "inventory stacks"),
+    (
+        &["workspace", "workspaces", "env", "environment", "environments"],
+        "use one of the `environments` in `formwork.json`",
+        "plan --environment NAME",
+    ),
     (&["providers"], "list providers", "provider list"),
     (&["modules"], "list Terraform modules", "module list"),
     (&["plugins"], "list plugins", "plugin list"),
@@ -83,6 +88,10 @@ fn tip(unknown: &str, tree: &Command, line: &[OsString]) -> Option<String> {
     if super::help::TOPICS.iter().any(|(topic, ..)| *topic == unknown) {
         return Some(format!("to list these commands, run `{} help {unknown}`", program()));
     }
+    // Pulumi selects a stack where Terraform selects a workspace.
+    let next = line.iter().skip_while(|word| *word != unknown).nth(1);
+    let selects_stack = unknown == "stack" && next.is_some_and(|word| word == "select" || word == "init");
+    let unknown = if selects_stack { "workspace" } else { unknown };
     let (_, purpose, command) = EQUIVALENTS.iter().find(|(words, ..)| words.contains(&unknown))?;
     let name = command.split(' ').next()?;
     visible(tree)
@@ -122,6 +131,9 @@ mod tests {
             ("formwork import aws_s3_bucket.logs my-logs", "`formwork { importId = \"ID\" }`"),
             ("formwork import logs my-logs", "`formwork { importId = \"ID\" }`"),
             ("formwork import teraform a.tfstate", "'terraform'"),
+            ("formwork workspace select dev", "run `formwork plan --environment NAME`"),
+            ("formwork stack select dev", "run `formwork plan --environment NAME`"),
+            ("formwork stack ls", "run `formwork inventory stacks`"),
             ("formwork aply", "'apply'"),
         ] {
             assert!(error(line).contains(expected), "{line}: {}", error(line));

@@ -3,11 +3,12 @@
 use super::CAPABILITIES;
 use super::answers::{ResponseReader, encode};
 use crate::failure::Failure;
+use crate::generate::camel_case;
 use crate::installed::Installed;
 use crate::naming::WORKING_DIRECTORY_KEY;
 use crate::provider::pool::Key;
 use crate::provider::{Launch, Process, printable};
-use crate::schema::{Block, Capabilities};
+use crate::schema::{Block, Capabilities, Nesting};
 use crate::secrets::{Secrets, names_a_secret};
 use crate::value::Value;
 use crate::value::config::from_declaration;
@@ -81,6 +82,11 @@ impl Target {
         let mut warnings = Vec::new();
         if let Err(failure) = self.configure(self.answers(&process, &mut warnings), limit).await {
             process.shut_down().await;
+            if let Some(advice) = self.empty_list_advice(&failure) {
+                let message =
+                    format!("the provider `{}` rejects the target's configuration: {advice}", launch.name);
+                return Err(Failure::Unavailable(message));
+            }
             return Err(Failure::Unavailable(match failure {
                 Failure::Rejected(_) => {
                     let reason = failure.to_string();
@@ -137,7 +143,25 @@ impl Target {
 
     /// Has the provider check the configuration, without using it.
     pub(crate) async fn validate(&self, process: &Process, limit: Duration) -> Result<(), Failure> {
-        self.check(&mut self.answers(process, &mut Vec::new()), limit).await
+        let checked = self.check(&mut self.answers(process, &mut Vec::new()), limit).await;
+        checked.map_err(|failure| self.empty_list_advice(&failure).map_or(failure, Failure::rejected))
+    }
+
+    /// The rejection with the code to write, if it asks for a list of blocks that has none. `features {}` is one block in
+    /// HCL, and an empty list in Pkl.
+    fn empty_list_advice(&self, failure: &Failure) -> Option<String> {
+        let Failure::Rejected(_) = failure else { return None };
+        let reason = failure.to_string();
+        let (key, _) = self.block.blocks.iter().find(|(key, nested)| {
+            let is_list = !nested.is_one_object() && nested.nesting != Nesting::Map;
+            let is_named = reason.contains(&format!("`{key}`")) || reason.contains(&format!("\"{key}\""));
+            is_list && is_named && self.config.get(key).objects(nested.nesting).is_empty()
+        })?;
+        let name = camel_case(key);
+        Some(format!(
+            "{}. `{name}` is a list of blocks, and has none: write `{name} {{ new {{}} }}`",
+            reason.trim_end_matches('.')
+        ))
     }
 
     /// Sends the configuration to the provider's validation call.
@@ -187,6 +211,28 @@ fn missed_variables(provider: &str, withheld: &[String], reason: &str) -> String
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_rejection_that_names_an_empty_list_of_blocks_says_how_to_add_one() {
+        let list = crate::schema::NestedBlock {
+            nesting: Nesting::List,
+            block: Block::default(),
+            min_items: 0,
+            max_items: 0,
+        };
+        let block = Arc::new(Block { blocks: [("features".to_owned(), list)].into(), ..Block::default() });
+        let advice = |features: Json, reason: &str| {
+            let declared = serde_json::json!({ "features": features });
+            let target = Target::new(Arc::clone(&block), &declared, Secrets::default()).expect("valid");
+            target.empty_list_advice(&Failure::rejected(reason))
+        };
+        let missing = "The argument \"features\" is required.";
+        assert!(
+            advice(serde_json::json!([]), missing).expect("advice").ends_with("write `features { new {} }`")
+        );
+        assert_eq!(advice(serde_json::json!([{}]), missing), None);
+        assert_eq!(advice(serde_json::json!([]), "No login."), None);
+    }
 
     #[test]
     fn the_variables_in_an_error_come_before_those_that_look_relevant() {

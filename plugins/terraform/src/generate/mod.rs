@@ -17,6 +17,7 @@ mod syntax;
 mod tests;
 
 pub use model::{Level, names_a_secret_setting, names_in_pkl};
+pub(crate) use syntax::camel_case;
 
 use crate::installed::Settings;
 use crate::naming::{self, TypeKind, TypeNames};

@@ -36,7 +36,7 @@ pub(super) fn pascal_case(key: &str) -> String {
 }
 
 /// `cidr_block` as `cidrBlock`.
-pub(super) fn camel_case(key: &str) -> String {
+pub(crate) fn camel_case(key: &str) -> String {
     let name = pascal_case(key);
     name[..1].to_ascii_lowercase() + &name[1..]
 }

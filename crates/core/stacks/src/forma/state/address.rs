@@ -60,7 +60,10 @@ pub fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize, Contr
             let label = name.rsplit('/').next().unwrap_or(name);
             let near = Suggest::default().nearest(label, all.iter().map(|address| address.label));
             let near = all.iter().find(|address| address.label == label || Some(address.label) == near);
-            let meant = in_call.or_else(|| near.map(Address::full)).or_else(|| in_only_call(name, all));
+            let meant = in_call
+                .or_else(|| by_terraform_name(name, all))
+                .or_else(|| near.map(Address::full))
+                .or_else(|| in_only_call(name, all));
             let hint = meant.map(|meant| format!(" Did you mean `{meant}`?")).unwrap_or_default();
             Err(ControlError::validation(format!("There is no resource `{name}` {among}.{hint}")))
         }
@@ -73,6 +76,23 @@ pub fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize, Contr
             )))
         }
     }
+}
+
+/// The resource that Terraform's `TYPE.NAME` or `TYPE.NAME[KEY]` may mean: one with the label `NAME` or `NAME-KEY`.
+fn by_terraform_name(name: &str, all: &[Address<'_>]) -> Option<String> {
+    let folded = |text: &str| text.replace(|letter: char| !letter.is_alphanumeric(), "").to_lowercase();
+    let (path, key) = name.strip_suffix(']').and_then(|rest| rest.rsplit_once('[')).unwrap_or((name, ""));
+    let (prefix, label) = path.rsplit_once('.')?;
+    let kind = folded(prefix.rsplit('.').next()?);
+    let labels = [folded(label), folded(label) + folded(key).as_str()];
+    // An object's address that ends like a call's label is still in that call.
+    let is_possible =
+        |address: &&Address<'_>| kind == "module" || address.type_name != borrowing_type().as_str();
+    let named = all.iter().filter(is_possible).filter(|address| labels.contains(&folded(address.label)));
+    let meant =
+        named.max_by_key(|address| (folded(address.type_name).ends_with(&kind), address.label.len()))?;
+    let is_unique = all.iter().filter(|address| address.label == meant.label).count() == 1;
+    Some(if is_unique { meant.label.to_owned() } else { meant.full() })
 }
 
 /// The name as `CALL/ADDRESS`, if it is an object's address and all calls have one label.
@@ -168,6 +188,26 @@ mod tests {
     #[test]
     fn a_name_needs_only_as_many_parts_as_make_it_unique() {
         assert_eq!(["a/db", "b/U/db", "etc/hosts", "b/etc/hosts"].map(found), [0, 2, 3, 3].map(Ok));
+    }
+
+    #[test]
+    fn an_address_of_terraform_is_answered_with_the_label() {
+        let at = |type_name, label| Address { stack: "s", type_name, label };
+        let all = [
+            at("C::Topic", "alerts"),
+            at("C::Topic", "dead-letters"),
+            at("C::Queue", "dead-letters"),
+            at("C::Queue", "jobs-eu"),
+        ];
+        for (name, meant) in [
+            ("c_topic.alerts", "alerts"),
+            ("module.app.c_topic.alerts[0]", "alerts"),
+            ("c_topic.dead_letters", "s/C::Topic/dead-letters"),
+            (r#"c_queue.jobs["eu"]"#, "jobs-eu"),
+        ] {
+            let message = find(name, &all, "here").expect_err(name).message;
+            assert!(message.ends_with(&format!("Did you mean `{meant}`?")), "{message}");
+        }
     }
 
     #[test]
