@@ -30,6 +30,8 @@ pub struct Confinement {
     /// Whether the result is only a preview. Then no schema is restored or fetched, no plugin starts, and RSA keys are
     /// placeholders.
     pub is_preview: bool,
+    /// Whether an environment variable that is hidden or not set reads as [`STAND_IN`].
+    pub(crate) has_stand_ins: bool,
 }
 
 impl Confinement {
@@ -50,6 +52,9 @@ impl fmt::Debug for Confinement {
         formatter.debug_struct("Confinement").field("root", &self.root).finish_non_exhaustive()
     }
 }
+
+/// The stand-in for a value without a type. It serves as a name and as a number.
+pub(crate) const STAND_IN: &str = "1";
 
 /// The phrase by which an error message says that the confinement is its cause.
 pub(crate) const REFUSED: &str = "in a confined evaluation";

@@ -1,7 +1,7 @@
 //! The diagnostics that the editor shows: each document's own syntax errors, and the findings of the last check of each
 //! entry.
 
-use crate::check::{Finding, text_of};
+use crate::check::{Finding, span_of, text_of};
 use crate::documents::{Document, Documents, range};
 use crate::wire::Output;
 use crate::workspace::copies_directory;
@@ -129,8 +129,17 @@ fn own_errors(document: &Document) -> Vec<Diagnostic> {
     }
     let errors = document.module.errors().into_iter().take(MAX_SHOWN);
     let text = document.module.text();
-    errors
-        .map(|error| (error.span, formwork_forma::syntax_diagnostic(text.as_str(), &error)))
+    let mut located = Vec::new();
+    for error in errors {
+        let mut found = formwork_forma::syntax_diagnostic(text.as_str(), &error);
+        let span = found.place.take().map_or(error.span, |place| span_of(text, &place));
+        // Several errors may have one cause.
+        if located.iter().all(|(known, _)| *known != span) {
+            located.push((span, found));
+        }
+    }
+    located
+        .into_iter()
         .map(|(span, found)| Diagnostic {
             range: range(text, span),
             severity: Some(DiagnosticSeverity::Error),

@@ -43,6 +43,7 @@ static FILES: &[(&str, &str)] = files! {
     "internal/config.pkl"
     "internal/conversion.pkl"
     "internal/documents.pkl"
+    "internal/examples.pkl"
     "internal/frames.pkl"
     "internal/hcl/calls.pkl"
     "internal/hcl/formats.pkl"

@@ -269,6 +269,26 @@ fn a_top_level_outputs_that_cannot_be_stored_is_ignored_with_a_warning() {
 }
 
 #[test]
+fn a_mistake_in_outputs_or_in_the_syntax_is_an_error_without_a_false_warning() {
+    let (home, cloud) = project();
+    home.write("dev.yaml", "env: dev\n");
+    home.write("unclosed.pkl", "first {\n  size = 1\nsecond {\n}\n");
+    let valid = forma(&bucket("one", ""));
+    for (outputs, expected) in [
+        ("name = mistyped", "Cannot find property `mistyped`"),
+        (r#"key { value = "canary"; sensitive = true }"#, "formae.value(…).opaque"),
+        ("name = [1]", "syntax-error"),
+        (r#"size = import("unclosed.pkl").first.size"#, "unclosed.pkl:1:7"),
+    ] {
+        home.write("main.pkl", format!("{valid}outputs {{ env = read(\"prop:env\"); {outputs} }}"));
+        let failed = apply(&home, &["--var-file", "dev.yaml"]).exits(1);
+        says(&failed, expected);
+        assert!(!failed.stderr.contains("warning") && !failed.stderr.contains("canary"), "{}", failed.stderr);
+    }
+    assert_eq!(names(&cloud), [""; 0]);
+}
+
+#[test]
 fn only_a_description_is_changed_without_confirmation() {
     let (home, _cloud) = project();
     applied(&home, &bucket("one", ""), &[]).ok();

@@ -10,7 +10,7 @@ use crate::project::definition::nearest_project;
 use crate::settings::{Assignment, EvalOptions, ProjectOptions};
 use formwork_absorb::{Absorbed, Change, Drifted, Guard};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, ProjectId, SourceFile};
-use formwork_forma::variables::{Findings, findings};
+use formwork_forma::variables::{Findings, examples, findings};
 use formwork_forma::{Editable, Expander, Forma, FormaError, FormaRequest, Invalid, SourceInputs};
 use indexmap::IndexMap;
 use pkl_core::ModuleSource;
@@ -241,6 +241,11 @@ impl FormaHost {
         self.watched(|| findings(&self.host.evaluator, &self.module))
     }
 
+    /// The text of a stand-in for each variable without a value, by its flag.
+    pub(super) fn examples(&self) -> BTreeMap<String, String> {
+        self.watched(|| examples(&self.host.evaluator, &self.module))
+    }
+
     /// The top-level properties of a module that holds plain values.
     ///
     /// # Errors
@@ -287,23 +292,14 @@ impl FormaHost {
         }
         let error = match error {
             FormaError::Evaluate(error) => {
-                let text = |uri: &str| {
-                    let path = file_path(uri)?;
-                    let unsaved = self
-                        .host
-                        .context
-                        .confinement
-                        .as_ref()
-                        .and_then(|confinement| confinement.buffer(&path));
-                    unsaved
-                        .map(|text| text.to_string())
-                        .or_else(|| formwork_diagnostics::text::read(path).ok())
-                };
+                let text = |uri: &str| self.source_text(&file_path(uri)?);
                 // An error that cannot be converted to diagnostics stays an error of the evaluator.
                 let stopped = Invalid::stopped(&error, Self::base().as_deref(), text);
                 stopped.map_or_else(|| self.host.linked(*error).into(), LoadError::from)
             }
-            FormaError::Invalid(invalid) => (*invalid).into(),
+            FormaError::Invalid(invalid) => {
+                invalid.with_unparsed_files(|name| self.source_text(&Self::base()?.join(name))).into()
+            }
             error => UsageError::Module(Box::new(error)).into(),
         };
         let error = match error {
@@ -316,6 +312,12 @@ impl FormaHost {
         let Host { evaluator, secrecy, lookups, .. } = &self.host;
         // A failed lookup may be the real cause of the error.
         lookups.explain(error, |text| secrecy.masked(evaluator, &self.module, text))
+    }
+
+    /// The text of a module's file, with an editor's unsaved changes.
+    fn source_text(&self, path: &Path) -> Option<String> {
+        let unsaved = self.host.context.confinement.as_ref().and_then(|confinement| confinement.buffer(path));
+        unsaved.map(|text| text.to_string()).or_else(|| formwork_diagnostics::text::read(path).ok())
     }
 
     /// Runs an evaluation under the watchdog, which tells the observer if it is far past a time or memory limit.

@@ -63,10 +63,40 @@ pub fn load(context: &Context, input: &FormaInput<'_>) -> Result<Evaluated, Load
 /// # Errors
 /// [`LoadError`].
 pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost, Evaluated), LoadError> {
-    let FormaInput { file, var_files, properties, command, mode } = *input;
-    let given = GivenVariables { files: var_files.to_vec(), flags: properties.to_vec() };
-    let context = &Context { given, ..context.clone() };
-    let var_files = &context.var_files(var_files);
+    let FormaInput { file, properties, .. } = *input;
+    let context = &with_given(context, input);
+    let var_files = context.var_files(input.var_files);
+    let (host, mut variables) = host_for(context, input, &var_files)?;
+    require_values(context, file, properties)?;
+    let result = evaluate_with(&host, properties);
+    variables.declare(host.root_variables());
+    // Fail if a confinement hid an environment variable that would have set one of the properties.
+    variables.check_none_withheld(properties, |name| host.asked_for(name))?;
+    // A failed evaluation may not have reached the code that declares or reads a name. A misspelt one may be its cause.
+    let reason = "the forma has no such property";
+    if result.is_ok() {
+        variables.warn_of_unused(context, reason, |name| host.asked_for(name));
+    } else {
+        variables.warn_of_misspelt(context, reason, |name| host.asked_for(name));
+    }
+    let sources = VariableSources { host: &host, variables: &variables, flags: properties };
+    let evaluated = result.map_err(|error| sources.explain(error))?;
+    Ok((host, evaluated))
+}
+
+/// The context with the input's variables, which a Terraform root module reads too.
+pub(super) fn with_given(context: &Context, input: &FormaInput<'_>) -> Context {
+    let given = GivenVariables { files: input.var_files.to_vec(), flags: input.properties.to_vec() };
+    Context { given, ..context.clone() }
+}
+
+/// Creates a forma's evaluator, with the values of the environment, of `var_files` and of the input's flags.
+pub(super) fn host_for<'a>(
+    context: &Context,
+    input: &FormaInput<'_>,
+    var_files: &'a [PathBuf],
+) -> Result<(FormaHost, Variables<'a>), LoadError> {
+    let FormaInput { file, properties, command, mode, .. } = *input;
     let has_collection = properties
         .iter()
         .filter_map(|property| property.value.as_ref())
@@ -75,19 +105,9 @@ pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost,
     let needs_types = !var_files.is_empty() || has_collection || Variables::are_in_environment();
     let declared = if needs_types { parameters(context, file) } else { Vec::new() };
     let names = declared.iter().map(|parameter| parameter.flag.clone()).collect();
-    let mut variables = Variables::from_environment(context, names)?.with_files(context, var_files)?;
+    let variables = Variables::from_environment(context, names)?.with_files(context, var_files)?;
     let all = variables.assignments(&declared, properties)?;
-    let host = FormaHost::new(context, file, &all, command, mode)?;
-    require_values(context, file, properties)?;
-    let result = evaluate_with(&host, properties);
-    variables.declare(host.root_variables());
-    // Fail if a confinement hid an environment variable that would have set one of the properties.
-    variables.check_none_withheld(properties, |name| host.asked_for(name))?;
-    // A misspelt name may be why the evaluation failed.
-    variables.warn_of_unused(context, "the forma has no such property", |name| host.asked_for(name));
-    let sources = VariableSources { host: &host, variables: &variables, flags: properties };
-    let evaluated = result.map_err(|error| sources.explain(error))?;
-    Ok((host, evaluated))
+    Ok((FormaHost::new(context, file, &all, command, mode)?, variables))
 }
 
 /// The values that the environment, `var_files` and the flags give the properties of an evaluated forma. `drafts` take the

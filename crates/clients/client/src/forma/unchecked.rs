@@ -11,6 +11,7 @@ use crate::lookups::Lookups;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, Path, Severity, SourceMap,
 };
+use formwork_forma::variables::{code_at, is_literal};
 use std::cell::LazyCell;
 use std::sync::Arc;
 
@@ -121,20 +122,6 @@ fn is_certain(diagnostic: &Diagnostic, map: &SourceMap) -> bool {
         | (_, Some(DiagnosticDetail::UntypedEmptyList)) => false,
         _ => true,
     }
-}
-
-/// The code that a diagnostic points at, if it is on one line.
-fn code_at(diagnostic: &Diagnostic, map: &SourceMap) -> Option<String> {
-    let place = diagnostic.place.as_ref().filter(|place| place.line == place.end_line)?;
-    let line = map.file(place)?.line(place.line);
-    let before_end = line.chars().take(place.end_column.saturating_sub(1) as usize);
-    Some(before_end.skip(place.column.saturating_sub(1) as usize).collect())
-}
-
-/// Whether code is a number, `null`, or a string without interpolation.
-fn is_literal(code: &str) -> bool {
-    let content = code.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
-    code == "null" || code.parse::<i64>().is_ok() || content.is_some_and(|text| !text.contains(['"', '\\']))
 }
 
 /// Whether code reads a resource whose address is spelt out.

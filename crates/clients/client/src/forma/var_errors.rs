@@ -39,6 +39,16 @@ impl VariableSources<'_> {
                 .iter()
                 .map(|finding| if finding.is_given { self.invalid(finding) } else { self.missing(finding) }),
         );
+        // An editor always lacks some values, so it also needs the diagnostics that they have not caused.
+        let undefined: Option<Vec<&str>> =
+            findings.iter().map(|finding| finding.undefined.as_deref()).collect();
+        if let (LoadError::Invalid { diagnostics: all, map }, Some(undefined)) = (error, undefined)
+            && self.host.context().is_preview()
+        {
+            let is_explained = |other: &&Diagnostic| matches!(&other.detail, Some(DiagnosticDetail::UndefinedProperty { name }) if undefined.contains(&&**name));
+            diagnostics.extend(all.iter().filter(|other| !is_explained(other)).cloned());
+            return LoadError::Invalid { diagnostics, map };
+        }
         LoadError::Invalid { diagnostics, map: Box::default() }
     }
 

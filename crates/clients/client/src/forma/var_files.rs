@@ -243,6 +243,15 @@ impl<'a> Variables<'a> {
     /// Warns of the variables of files that are neither declared nor read. They are not errors, since several formae or
     /// templates may share a file. Environment variables apply to all of them, and are never reported.
     pub fn warn_of_unused(&self, context: &Context, reason: &str, was_read: impl Fn(&str) -> bool) {
+        self.warn(context, reason, &was_read, true);
+    }
+
+    /// Like [`Self::warn_of_unused`], but leaves out an unread name unless it is near a declared one.
+    pub(super) fn warn_of_misspelt(&self, context: &Context, reason: &str, was_read: impl Fn(&str) -> bool) {
+        self.warn(context, reason, &was_read, false);
+    }
+
+    fn warn(&self, context: &Context, reason: &str, was_read: &dyn Fn(&str) -> bool, knows_all_reads: bool) {
         for (name, given) in self.iter() {
             let Some(file) = given.file else { continue };
             if self.is_declared(name) || given.scalar(false).is_some() && was_read(name) {
@@ -250,7 +259,9 @@ impl<'a> Variables<'a> {
             }
             let reason = if was_read(name) { "it is not a string, a number or a Boolean" } else { reason };
             let near = Suggest::default().nearest(name, self.declared.iter().map(String::as_str));
-            context.notify(Notice::IgnoredVariable { name, file, reason, near });
+            if knows_all_reads || near.is_some() || was_read(name) {
+                context.notify(Notice::IgnoredVariable { name, file, reason, near });
+            }
         }
     }
 }

@@ -80,9 +80,7 @@ impl<'a> Places<'a> {
     fn locate(&self, place: &Place) -> Option<(PathBuf, Range)> {
         let path = path_named(&place.file)?;
         let text = self.text(&path);
-        let [start, end] = [(place.line, place.column), (place.end_line, place.end_column)]
-            .map(|(line, column)| text.offset_of_place(line, column));
-        Some((path, range(&text, Span::new(start, end.max(start)))))
+        Some((path, range(&text, span_of(&text, place))))
     }
 
     /// A finding at a place. Without one, it is about the forma as a whole, and is shown at the first module address in
@@ -175,6 +173,12 @@ impl<'a> Places<'a> {
     }
 }
 
+/// The bytes of a text that a place covers.
+pub(crate) fn span_of(text: &Text, place: &Place) -> Span {
+    let start = text.offset_of_place(place.line, place.column);
+    Span::new(start, text.offset_of_place(place.end_line, place.end_column).max(start))
+}
+
 /// The offset of a word in some code: at its end, as in `bucket.res.name`, or else its only occurrence.
 fn only_word(code: &str, word: &str) -> Option<usize> {
     let is_part = |letter: char| letter.is_alphanumeric() || letter == '_';
@@ -209,7 +213,7 @@ fn severity_and_hint(
 ) -> (DiagnosticSeverity, Option<&str>) {
     match &diagnostic.detail {
         Some(DiagnosticDetail::UnsetEnvironmentVariable | DiagnosticDetail::RefusedEnvironmentVariable) => {
-            let hint = "the editor reads only the variables in its setting `allowedVariables`";
+            let hint = "the editor reads only the variables in its setting `allowedVariables`, and tries a stand-in for the others";
             (DiagnosticSeverity::Hint, Some(hint))
         }
         Some(DiagnosticDetail::Refused | DiagnosticDetail::RefusedOutputs) => {
@@ -217,9 +221,9 @@ fn severity_and_hint(
         }
         Some(DiagnosticDetail::Variable { is_given: false, .. }) => {
             let hint = if is_default_environment {
-                "the first environment of `formwork.json` has no value for it; name another in the setting `environment`, or a file with the value in `varFiles`"
+                "the editor tries a stand-in, since the first environment of `formwork.json` has no value. Unless it is secret, you can name another in the setting `environment`, or a file in `varFiles`"
             } else {
-                "to check what depends on it, name a file with its value in the setting `varFiles`"
+                "the editor tries a stand-in. Unless it is secret, you can name a file with its value in the setting `varFiles`"
             };
             (DiagnosticSeverity::Hint, Some(hint))
         }

@@ -3,8 +3,9 @@
 mod finding;
 mod live;
 mod server;
+mod stand_ins;
 
-pub(crate) use finding::{Finding, Fix, text_of};
+pub(crate) use finding::{Finding, Fix, span_of, text_of};
 pub(crate) use server::EmptyServer;
 
 use crate::Settings;
@@ -57,6 +58,12 @@ impl Observer for Silent {
 /// Collects the warnings of an evaluation.
 #[derive(Default)]
 struct Warnings(Mutex<Vec<Diagnostic>>);
+
+impl Warnings {
+    fn take(&self) -> Vec<Diagnostic> {
+        std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
 
 impl Observer for Warnings {
     fn notice(&self, notice: Notice<'_>) {
@@ -142,9 +149,8 @@ impl Check<'_> {
         }
         let warnings = Arc::new(Warnings::default());
         let checked = forma::check(&self.confined.clone().with_observer(warnings.clone()), &self.input);
-        let warnings = std::mem::take(&mut *warnings.0.lock().unwrap_or_else(PoisonError::into_inner));
         let mut findings: Vec<Finding> =
-            warnings.iter().map(|warning| self.places.finding(warning)).collect();
+            warnings.take().iter().map(|warning| self.places.finding(warning)).collect();
         match checked {
             Ok(Checked { evaluated: Some(evaluated), unchecked }) => {
                 // A forma with lookups is not compared with the state: their stand-in values would be taken for edits.
@@ -153,7 +159,9 @@ impl Check<'_> {
             Ok(_) => send(findings, None),
             Err(error) => {
                 findings.extend(self.failure(&error));
-                findings.extend(self.stopped(&error, &findings));
+                if !self.add_with_stand_ins(&error, &mut findings) {
+                    findings.extend(self.stopped(&error, &findings));
+                }
                 send(findings, None);
             }
         }
@@ -165,7 +173,8 @@ impl Check<'_> {
         if has_error && !matches!(error, LoadError::File(_)) {
             return None;
         }
-        let reason = findings.last()?.message.lines().next()?;
+        let lack = findings.iter().rfind(|finding| finding.severity == DiagnosticSeverity::Hint);
+        let reason = lack.or(findings.last())?.message.lines().next()?;
         let environment = self.confined.environment().map(|name| format!(" with the environment `{name}`"));
         let message = format!(
             "Checking{} has stopped, so errors may be missing: {reason}\nhint: `formwork validate` checks everything",

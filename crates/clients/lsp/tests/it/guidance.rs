@@ -79,7 +79,12 @@ fn a_missing_value_names_the_environment_and_its_file_is_watched() {
     let found = editor.checked(&main);
     let has = |text: &str| found.iter().any(|finding| message(finding).contains(text));
     assert!(has("the setting `environment`"), "{found:?}");
-    assert!(has("Checking with the environment `empty` has stopped"), "{found:?}");
+    assert!(!has("has stopped"), "{found:?}");
+    editor.edit(&main, &text.replace("properties.kind", "throw(properties.kind)"));
+    let found = editor.checked(&main);
+    let stopped = "Checking with the environment `empty` has stopped";
+    assert!(found.iter().any(|finding| message(finding).contains(stopped)), "{found:?}");
+    editor.edit(&main, &text);
     configure(&mut editor, &json!({ "environment": "dev" }));
     assert_eq!(editor.checked(&variables).len(), 1);
     fs::write(&variables, "kind=oak\n").expect("written");

@@ -2,6 +2,7 @@
 
 mod editor;
 mod guidance;
+mod stand_ins;
 
 use editor::{Editor, position, uri};
 use formwork_client::context::{Context, Notice, Observer};

@@ -102,7 +102,9 @@ impl Walk<'_, '_, '_> {
         }
         self.check_names(forma);
         self.check_aliases(forma);
-        self.check_references(forma, &mut suggest);
+        if !self.has_failed_item && !self.has_unexpanded_source {
+            self.check_references(forma, &mut suggest);
+        }
         self.check_credentials(forma);
         self.check_random_values(forma);
     }

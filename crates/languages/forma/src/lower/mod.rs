@@ -15,6 +15,7 @@ mod hints;
 mod leaks;
 mod lifecycle;
 mod options;
+mod outputs;
 mod references;
 mod report;
 mod resources;
@@ -26,6 +27,7 @@ mod targets;
 pub(crate) mod thrown;
 mod values;
 
+pub(crate) use hints::conditional_names;
 pub use report::detail_of;
 pub use stopped::syntax_diagnostic;
 pub(crate) use values::KEEP_STORED;

@@ -1,12 +1,9 @@
-//! Reads the settings that are for Formwork rather than a provider: safeguards, imports and outputs.
+//! Reads the settings that are for Formwork rather than a provider: safeguards and imports.
 
-use super::values::{Lowered, ValueLocation, object};
-use super::{Stop, Walk, children, node};
-use crate::{Forma, Safeguards};
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, DiagnosticDetail, NativeId, Path, Segment, SourceNode, Span,
-};
-use formwork_forma_model::{SecretHolders, wire};
+use super::{Stop, Walk, node};
+use crate::Safeguards;
+use formwork_core_model::{Diagnostic, DiagnosticCode, NativeId, Path, SourceNode};
+use formwork_forma_model::SecretHolders;
 use pkl_core::{Handle, Key, View};
 
 /// The top-level members that Formwork reads.
@@ -86,90 +83,6 @@ impl Walk<'_, '_, '_> {
             }
         }
         Ok(Some(SecretHolders::At(addresses)))
-    }
-
-    /// The `outputs { }` blocks of the stacks and of the module. They may refer to resources, so those must be known.
-    /// Returns whether the module has one.
-    pub(super) fn outputs(&mut self, forma: &mut Forma) -> Result<bool, Stop> {
-        for (index, stack) in std::mem::take(&mut self.stack_values).into_iter().enumerate() {
-            let Some(outputs) = self.outputs_block(stack, stack)? else { continue };
-            forma.stacks[index].outputs = outputs.value.members().unwrap_or_default().into_iter().collect();
-            let own = &mut self.nodes.stacks[index];
-            let others = super::stacks::MEMBERS.into_iter().map(|(key, _)| key);
-            let others = others.filter_map(|key| Some((key, own.child(&Segment::Key(key.into()))?.clone())));
-            own.children = children(others.chain([("Outputs", outputs.node)]));
-        }
-        let Some(outputs) = self.top_level_outputs(forma)? else { return Ok(false) };
-        forma.outputs = outputs.value.members().unwrap_or_default().into_iter().collect();
-        self.nodes.outputs = outputs.node;
-        Ok(true)
-    }
-
-    /// The module's `outputs`. If any part of it cannot be stored, all of it is ignored with a warning: it may be a
-    /// helper value of a forma that is older than outputs.
-    fn top_level_outputs(&mut self, forma: &mut Forma) -> Result<Option<Lowered>, Stop> {
-        // Collect this block's diagnostics apart, so that its errors can become one warning.
-        let outer_found = std::mem::take(&mut self.found);
-        let outer_reported = self.reported.clone();
-        let lowered = self.outputs_block(self.contents, self.session.module());
-        let lowered = self.recovered(lowered, Span::default());
-        let found = std::mem::replace(&mut self.found, outer_found);
-        let lowered = lowered?.flatten();
-        let problem = found.errors().next().map(|error| match &error.place {
-            Some(place) => format!("{} ({place})", error.message),
-            None => error.message.clone(),
-        });
-        // A value must also survive being sent as JSON and read back.
-        let problem = problem.or_else(|| {
-            let mut members = lowered.as_ref()?.value.members()?.into_iter();
-            let (name, _) = members
-                .find(|(_, value)| wire::read_value(wire::write_value(value), self.project).is_err())?;
-            Some(format!("`{name}` has a key that is reserved for references and secrets"))
-        });
-        let Some(problem) = problem else {
-            self.found.extend(found.iter().cloned());
-            return Ok(lowered);
-        };
-        self.reported = outer_reported;
-        forma.has_ignored_outputs = true;
-        // No excerpt is shown, since the secrets of an ignored value are not masked.
-        let message = "The top-level `outputs` is ignored, because it cannot be stored";
-        let mut warning = Diagnostic::warning(DiagnosticCode::WrongType, Path::root(), message).note(problem);
-        if found.errors().next().is_some_and(Diagnostic::is_refusal) {
-            warning.detail = Some(DiagnosticDetail::RefusedOutputs);
-        }
-        // An error that says what to write is in real outputs, which `local` would only hide.
-        let hint = found.errors().next().and_then(|error| {
-            let unlisted = "correct the reference, or add its resource to `forma { }`";
-            error.hint.as_deref().or((error.code == DiagnosticCode::UnknownReference).then_some(unlisted))
-        });
-        let otherwise = "correct it; or, if it is a helper value, mark it `local` or `hidden`";
-        self.push(warning.hint(hint.unwrap_or(otherwise)));
-        Ok(Some(object(Vec::new(), Span::default())))
-    }
-
-    /// The property `outputs` of `holder`, which the forma writes in `owner`; `None` if it is null or missing.
-    fn outputs_block(&mut self, holder: Handle, owner: Handle) -> Result<Option<Lowered>, Stop> {
-        let span = self.own_node(owner, "outputs").map_or_else(Span::default, |node| node.span);
-        let nothing = || Some(object(Vec::new(), span));
-        let outputs = self.session.find_property(holder, "outputs");
-        let Some(outputs) = self.evaluated(outputs, span)? else { return Ok(nothing()) };
-        let Some(outputs) = outputs else { return Ok(None) };
-        let has_names = match self.session.view(outputs)? {
-            View::Null => return Ok(None),
-            View::Map(_) => true,
-            View::Object(object) => {
-                object.members.iter().all(|member| !matches!(member.key, Key::Element(_)))
-            }
-            _ => false,
-        };
-        if !has_names {
-            let message = "`outputs` is ignored, because it is not an object of named values";
-            let warning = Diagnostic::warning(DiagnosticCode::WrongType, Path::root(), message);
-            self.push(warning.at(self.place(span)).hint("write `outputs { name = value }`"));
-            return Ok(nothing());
-        }
-        self.value(outputs, ValueLocation::new(span)).map(Some)
     }
 
     /// Warns of top-level members that Formwork does not read: a misspelt `forma` would declare nothing.

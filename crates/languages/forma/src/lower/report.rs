@@ -57,7 +57,12 @@ impl Walk<'_, '_, '_> {
             _ => None,
         };
         let is_hinted = error.advice.is_some();
-        let (place, related, words) = match (happened, self.place(at), words) {
+        let reached = self.place(at);
+        let caller = self.caller(error).and_then(|code| self.sources.own(self.session, code));
+        let caller = caller.and_then(|span| self.place(span)).filter(|caller| {
+            reached.as_ref().is_none_or(|reached| !is_within(caller, reached) && !is_within(reached, caller))
+        });
+        let (place, related, words) = match (happened, caller.or(reached), words) {
             // A hint is shown under the code that it says to change.
             (Some(happened), Some(reached), _) if is_hinted && is_own && is_within(&happened, &reached) => {
                 (Some(happened), None, "")

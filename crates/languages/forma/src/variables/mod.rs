@@ -2,13 +2,15 @@
 //!
 //! # Terms
 //!
-//! - A *stand-in* is a dummy value for a secret variable.
+//! - A *stand-in* is a dummy value for a secret variable or, in an editor, for one that has no value.
 
+mod examples;
 mod findings;
 mod held;
 mod masks;
 mod replay;
 mod secrecy;
 
+pub use examples::{code_at, examples, holds_for_any_value, is_literal};
 pub use findings::{Finding, Findings, Mistake, findings};
 pub use secrecy::Secrecy;

@@ -28,7 +28,7 @@ pub(crate) fn evaluated(evaluator: &Evaluator, text: &str) -> (Diagnostics, Stri
     match evaluate(evaluator, &request) {
         Ok((forma, warnings)) => (warnings, wire::write(&forma).to_string()),
         Err(FormaError::Invalid(invalid)) => (invalid.found, String::new()),
-        Err(FormaError::Evaluate(error)) => match Invalid::stopped(&error, None, |_| None) {
+        Err(FormaError::Evaluate(error)) => match Invalid::stopped(&error, None, |_| Some(text.to_owned())) {
             Some(invalid) => (invalid.found, String::new()),
             None => (Diagnostics::default(), error.to_string()),
         },

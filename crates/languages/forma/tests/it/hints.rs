@@ -145,7 +145,7 @@ fn an_unlisted_declaration_is_reported() {
         [r#"class P { n: String = "x" } NL properties: P NL NOTE_B |>> //"#, "add `b` to `forma { }`", "//", "b"],
         ["NOTE_B |>> NOTE{path = b.path } //", "add `b` to `forma { }`", "//", "; b"],
         ["NOTE_B |>> NOTE{path = b.res.arn } //", "add it to `forma { }`", "//", "; b"],
-        ["NOTE_B NL outputs { x = b.res.arn } |>> //", "add its resource to `forma { }`", "//", "b"],
+        ["NOTE_B NL outputs { x = b.res.arn } |>> //", "add it to `forma { }`", "//", "b"],
         ["NOTE_B |>> b.res", "list the resource itself", "b.res", "b"],
         [r#"local x = new formae.Stack { label = "x" } |>> //"#, "The stack `x` is ignored", "//", "x"],
         [r#"local x = new formae.Stack { label = "x" } |>> NOTE{stack = x.res } //"#, "add it to `forma { }`", "//", "; x"],
@@ -250,5 +250,18 @@ fn a_diagnostic_keeps_the_facts_of_the_evaluators_error() {
     ] {
         let (found, _) = diagnosed(&source("extends", case));
         assert_eq!(found.errors().next().unwrap().detail, expected, "{case}: {found:?}");
+    }
+}
+
+#[test]
+fn a_helper_value_named_outputs_is_no_error() {
+    for case in [
+        "outputs { wait = 5.s; twice = (it) -> it * 2 } |>>",
+        r#"outputs { dir = "x"; later = throw("not read") } |>> NOTE{path = outputs.dir }"#,
+        r#"outputs { later = throw("not read") } |>> when (false) { NOTE{path = module.outputs.later } }"#,
+        r#"outputs { dir { value = "x"; description = "y" } } |>> NOTE{path = outputs.dir.value }"#,
+    ] {
+        let (found, _) = diagnosed(&source("extends", case));
+        assert!(!found.has_errors(), "{case}: {found:?}");
     }
 }

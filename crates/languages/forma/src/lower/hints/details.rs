@@ -110,6 +110,15 @@ fn hint(error: &DetailedError, place: &SourcePlace) -> Option<String> {
             "a block has no keys: write `name = …` in place of `[\"name\"] = …`".to_owned()
         }
         Detail::MisplacedMember { class, kind: MemberKind::Property } => match &**class {
+            // Pkl takes a name, and a brace on the next line, for a property.
+            "Listing" if place.text.trim() == code => {
+                "write `new` before the `{` on the next line".to_owned()
+            }
+            "Listing"
+                if code.starts_with(char::is_uppercase) && syntax::is_block(split_line(place).1, &code) =>
+            {
+                "write `new` before the name of the class".to_owned()
+            }
             "Listing" => {
                 format!(
                     "a list has no names: write `local {code} = …`, and then `{code}` on a line of its own"

@@ -4,7 +4,9 @@
 //! Each hint has a case in `tests/hints/`, which follows it; a test fails for a hint that has none.
 
 mod blocks;
+mod callers;
 mod calls;
+mod causes;
 mod class_names;
 mod conditions;
 mod conversions;
@@ -14,6 +16,8 @@ mod empty_lists;
 mod inputs;
 mod literals;
 mod members;
+mod merged_items;
+mod outputs;
 mod reads;
 mod scopes;
 mod sensitive;
@@ -23,9 +27,11 @@ mod unlisted;
 mod values;
 
 pub(super) use calls::masked;
+pub(super) use causes::{at_cause, place_in};
 pub(super) use details::by_detail;
 pub(super) use empty_lists::DOCUMENT_MARK;
 pub(super) use reads::WATCHED;
+pub(crate) use scopes::conditional_names;
 pub(super) use top_level::{unread_detail, unread_hint};
 
 use super::classes::ClassRole;
@@ -51,13 +57,15 @@ pub(super) struct Hints {
     pub(super) unlisted: HashSet<Arc<str>>,
     /// The labels of the resources that are referred to, but are not listed.
     pub(super) missing: HashSet<Arc<str>>,
-    /// The names of the sensitive inputs of modules.
+    /// The names of the sensitive inputs of modules, and of the parts of an output that is meant to be sensitive.
     secret_inputs: HashSet<Arc<str>>,
     modules: HashMap<Arc<str>, Rc<Module>>,
     /// The explained errors by message and place, since a loop repeats them.
     explained: HashMap<(String, Arc<str>, u32, u32), DetailedError>,
     /// The places of the strings that were searched for an interpolated object.
     searched: HashSet<(u16, u32)>,
+    /// The number of errors whose caller was searched for.
+    searched_callers: usize,
     /// Whether the rest of the current value is skipped, because it is nested too deeply.
     is_too_deep: bool,
 }
@@ -96,7 +104,10 @@ impl Walk<'_, '_, '_> {
     /// Explains the error that ends a walk.
     pub(super) fn explain_stop(&mut self, stop: Stop) -> Stop {
         match stop {
-            Stop::Evaluate(error) => self.explained(&error).into(),
+            Stop::Evaluate(error) => {
+                let explained = self.explained(&error);
+                self.at_caller(explained).into()
+            }
             refused @ Stop::Refused(_) => refused,
         }
     }
@@ -106,6 +117,7 @@ impl Walk<'_, '_, '_> {
     pub(super) fn check_silent_mistakes(&mut self, forma: &Forma) -> Result<(), Stop> {
         self.check_reads();
         self.check_literals();
+        self.check_merged_items();
         self.check_sensitive();
         self.check_listed_references(forma);
         self.check_unlisted()?;

@@ -275,3 +275,17 @@ impl Module {
         }
     }
 }
+
+/// The names of the properties that a module sets inside a `when`.
+pub(crate) fn conditional_names(text: &Arc<str>) -> Vec<String> {
+    let module = Module::parse(Arc::clone(text));
+    let mut properties = Vec::new();
+    for member in module.ast.bodies().iter().flat_map(|body| &module.ast[body.members]) {
+        if let ObjectMemberKind::When { then, otherwise, .. } = member.kind {
+            for branch in std::iter::once(then).chain(otherwise) {
+                module.collect_properties(&module.ast[branch], &mut properties);
+            }
+        }
+    }
+    properties.iter().map(|property| module.name(property.name).to_owned()).collect()
+}

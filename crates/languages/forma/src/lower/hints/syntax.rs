@@ -3,6 +3,9 @@
 use super::split_line;
 use pkl_core::{Detail, SourcePlace};
 
+/// The hint for an object in a list that is written as in JSON.
+pub(super) const MISSING_NEW: &str = "an item of a list begins with `new`: write `new { … }`";
+
 /// The hint for a syntax error, from its detail and its line.
 pub(super) fn hint(detail: Option<&Detail>, place: &SourcePlace) -> Option<String> {
     let expected = match detail {
@@ -65,6 +68,8 @@ pub(super) fn hint(detail: Option<&Detail>, place: &SourcePlace) -> Option<Strin
         Some('{') if is_value => "remove the `=`: a block is written `name { … }`",
         Some('{') if before.ends_with('(') => "write `new Dynamic { … }`",
         Some('{') if last_name.starts_with(char::is_uppercase) => "write `new` before the name of the class",
+        Some('{') if before.is_empty() || before.ends_with(['{', ';']) => MISSING_NEW,
+        Some('{') if before.ends_with(',') => "write `new Dynamic { … }`",
         Some('=' | ':') if before.ends_with('"') => "write an entry as `[\"key\"] = value`",
         Some(',') if expected == Some("}") => "separate members with a new line or `;`",
         Some('?') => "write `if (condition) first else second`",
@@ -80,7 +85,7 @@ fn is_declaration(code: &str) -> bool {
 }
 
 /// Whether code begins with `name {`.
-fn is_block(code: &str, name: &str) -> bool {
+pub(super) fn is_block(code: &str, name: &str) -> bool {
     code.strip_prefix(name).is_some_and(|rest| rest.trim_start().starts_with('{'))
 }
 

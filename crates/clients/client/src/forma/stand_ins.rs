@@ -1,0 +1,56 @@
+//! Checks a forma in an editor, which lacks the values of secrets and of other variables.
+
+use super::load::{host_for, with_given};
+use super::{Checked, FormaInput, check};
+use crate::confinement::STAND_IN;
+use crate::context::Context;
+use crate::error::LoadError;
+use crate::settings::Assignment;
+use formwork_core_model::DiagnosticDetail;
+
+/// Checks a forma again, with stand-ins for the values whose lack has caused `failure`. `None` if it has another cause,
+/// or if the context is not that of a preview.
+///
+/// A stand-in may cause errors of its own: show only those for which
+/// [`holds_for_any_value`](formwork_forma::variables::holds_for_any_value) is true.
+pub fn check_with_stand_ins(
+    context: &Context,
+    input: &FormaInput<'_>,
+    failure: &LoadError,
+) -> Option<Result<Checked, LoadError>> {
+    let LoadError::Invalid { diagnostics, .. } = failure else { return None };
+    let lacking: Vec<_> = diagnostics
+        .errors()
+        .filter_map(|error| error.detail.as_ref())
+        .filter(|detail| is_lack(detail))
+        .collect();
+    if lacking.is_empty() || !context.is_preview() {
+        return None;
+    }
+    let mut context = with_given(context, input);
+    context.confinement.as_mut()?.has_stand_ins = true;
+    let var_files = context.var_files(input.var_files);
+    let (host, _) = host_for(&context, input, &var_files).ok()?;
+    let mut stand_ins = host.examples();
+    // A property that only `read` asks for has no type. Finding the examples has asked for all the others.
+    for detail in lacking {
+        if let DiagnosticDetail::Variable { name, .. } = detail
+            && !host.asked_for(name)
+        {
+            stand_ins.insert(name.to_string(), STAND_IN.to_owned());
+        }
+    }
+    let mut properties = input.properties.to_vec();
+    properties.extend(stand_ins.into_iter().map(|(name, text)| Assignment { name, value: Some(text) }));
+    Some(check(&context, &FormaInput { properties: &properties, ..*input }))
+}
+
+/// Whether an error is about a variable or an environment variable that has no value here.
+fn is_lack(detail: &DiagnosticDetail) -> bool {
+    matches!(
+        detail,
+        DiagnosticDetail::Variable { is_given: false, .. }
+            | DiagnosticDetail::UnsetEnvironmentVariable
+            | DiagnosticDetail::RefusedEnvironmentVariable
+    )
+}
