@@ -1,7 +1,7 @@
 //! Explains a nested block that is written in the wrong shape: HCL does not show which blocks are lists.
 
 use super::conversions::{SCALARS, alternatives, simple_name};
-use super::{code_at, hinted, value_place};
+use super::{code_at, hinted, own_place, value_place};
 use crate::lower::Walk;
 use crate::lower::classes::ClassRole;
 use pkl_core::{Detail, DetailedError, ErrorCode, MemberKind, SourcePlace};
@@ -95,16 +95,31 @@ impl Walk<'_, '_, '_> {
         Some(hinted(error, &format!("a `{class}` is not written as a block: write `{name} = {class}(…)`")))
     }
 
+    /// Whether the class of this name refers to a stack or a target.
+    fn is_placement(&mut self, class: &str) -> bool {
+        matches!(self.role_named(class), Some(ClassRole::StackReference | ClassRole::TargetReference))
+    }
+
     /// Explains a value that is meant for a provider's property, but is given to Formwork's own of that name.
     pub(super) fn reserved_property(&mut self, error: &DetailedError) -> Option<DetailedError> {
-        let Detail::WrongType { actual, .. } = error.detail()? else { return None };
-        if matches!(self.role_named(actual), Some(ClassRole::Stack | ClassRole::Target)) {
-            return None;
-        }
-        let place = value_place(error)?;
+        // In `target { arn = … }`, the error is at a property one level further in.
+        let (place, level) = match error.detail()? {
+            Detail::WrongType { actual, .. }
+                if !matches!(self.role_named(actual), Some(ClassRole::Stack | ClassRole::Target)) =>
+            {
+                (value_place(error)?, 0)
+            }
+            Detail::UnknownMember { owner: Some(owner), .. } if self.is_placement(&owner.name) => {
+                (own_place(error)?, 1)
+            }
+            Detail::MisplacedMember { class, kind: MemberKind::Element } if self.is_placement(class) => {
+                (own_place(error)?, 0)
+            }
+            _ => return None,
+        };
         let module = self.module_at(place)?;
         let around = module.properties_around(module.offset(place.line, place.column));
-        let name = module.name(around.first()?.name);
+        let name = module.name(around.get(level)?.name);
         if !RESERVED.contains(&name) || self.session.declared_types(&format!("{name}_")).is_empty() {
             return None;
         }

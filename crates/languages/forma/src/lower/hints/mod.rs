@@ -89,11 +89,11 @@ impl Walk<'_, '_, '_> {
         // Each explainer returns `None` unless it recognises the mistake. The first that does wins.
         let explained = self
             .self_reference(error)
+            .or_else(|| self.reserved_property(error))
             .or_else(|| self.unknown_member(error, place))
             .or_else(|| self.unknown_class(error, place))
             .or_else(|| self.misplaced_member(error, place))
             .or_else(|| self.amended_collection(error, place))
-            .or_else(|| self.reserved_property(error))
             .or_else(|| self.misused_value(error))
             .or_else(|| by_detail(error))
             .unwrap_or_else(|| error.clone());
