@@ -7,6 +7,7 @@ package plugin
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	"github.com/platform-engineering-labs/formae/pkg/model"
 	"github.com/platform-engineering-labs/formae/pkg/plugin/resource"
@@ -56,6 +57,30 @@ type OidcTokenSource interface {
 // credentials. Formwork has no token broker, so its source always fails.
 type OidcAware interface {
 	SetOidcTokenSource(source OidcTokenSource)
+}
+
+// OperationCallTimeout is the default time limit of one call. An operator can
+// change it, so prefer the deadline of the call's context.
+const OperationCallTimeout = 60 * time.Second
+
+// OidcOperationInfo describes an operation whose credentials come from a token broker.
+type OidcOperationInfo struct {
+	// BindingID identifies the broker's configuration.
+	BindingID string
+	// PollInterval is the pause between two calls of Status.
+	PollInterval time.Duration
+	// CallTimeout is the time limit of one call.
+	CallTimeout time.Duration
+	// RetryDelay is the pause before a failed call is repeated.
+	RetryDelay time.Duration
+	// ThrottleMaxDelay is the longest pause after throttling.
+	ThrottleMaxDelay time.Duration
+}
+
+// OidcOperationMetadata returns the broker's description of the current operation.
+// Formwork has no token broker, so the result is always empty and false.
+func OidcOperationMetadata(context.Context) (OidcOperationInfo, bool) {
+	return OidcOperationInfo{}, false
 }
 
 // Older plugins take these types from this package instead of package model.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/platform-engineering-labs/formae/pkg/model"
 	"github.com/platform-engineering-labs/formae/pkg/plugin"
@@ -203,5 +204,19 @@ func TestAnOperationIsInProgressUntilItSucceedsOrFails(t *testing.T) {
 func TestEveryContextHasALoggerAndMetrics(t *testing.T) {
 	if plugin.LoggerFromContext(t.Context()) == nil || plugin.MetricsFromContext(t.Context()) == nil {
 		t.Error("one is nil")
+	}
+}
+
+var _ = plugin.OidcOperationInfo{
+	BindingID:        "binding",
+	PollInterval:     time.Second,
+	CallTimeout:      plugin.OperationCallTimeout,
+	RetryDelay:       time.Second,
+	ThrottleMaxDelay: time.Second,
+}
+
+func TestNoOperationHasABroker(t *testing.T) {
+	if info, found := plugin.OidcOperationMetadata(t.Context()); found || info != (plugin.OidcOperationInfo{}) {
+		t.Errorf("got %v, %v", info, found)
 	}
 }
