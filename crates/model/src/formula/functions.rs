@@ -129,11 +129,13 @@ fn whole_number(function: Function, value: &Json) -> Result<usize, Problem> {
     number.ok_or_else(|| Problem::wrong_type(function, "a whole number that is not negative", value))
 }
 
-/// Takes the element at an index, which wraps around at the end of the list.
+/// Takes the element at an index, which wraps around at both ends of the list: -1 is the last element.
 fn element(items: &mut [Json], index: &Json) -> Result<Json, Problem> {
-    let position = whole_number(Function::Element, index)?.checked_rem(items.len());
+    let number = index.as_i64().and_then(|number| isize::try_from(number).ok());
+    let number = number.ok_or_else(|| Problem::wrong_type(Function::Element, "a whole number", index))?;
+    let position = number.checked_rem_euclid(items.len().cast_signed());
     let position = position.ok_or(Problem::NoElement { index: 0, length: 0 })?;
-    Ok(items[position].take())
+    Ok(items[position.unsigned_abs()].take())
 }
 
 /// The result of `take` or `drop`.

@@ -131,6 +131,7 @@ fn digests_encodings_patterns_and_lists_give_what_opentofu_gives() {
         (Function::FirstMatch, json!(["ab", "(a)(x)?"]), json!(["a", null])),
         (Function::FirstMatch, json!(["ab", "(?P<first>.)"]), json!({"first": "a"})),
         (Function::Element, json!([["a", "b"], 3]), json!("b")),
+        (Function::Element, json!([["a", "b", "c"], -1]), json!("c")),
         (Function::Sort, json!([["b", "a", "B"]]), json!(["B", "a", "b"])),
         (Function::Concat, json!([[[1]], [2]]), json!([[1], 2])),
         (Function::Flatten, json!([[1, [[2], []], 3]]), json!([1, 2, 3])),

@@ -43,6 +43,7 @@ impl Translator<'_> {
         }
         let found = self
             .string_function(name, &arguments)
+            .or_else(|| self.element_call(name, &arguments))
             .or_else(|| self.map_function(name, &arguments))
             .or_else(|| list_function(name, &arguments));
         self.reads.null |= name == "one";
@@ -59,6 +60,16 @@ impl Translator<'_> {
             }
             (Some(found), ..) => Ok(found.framed(frame_of(&arguments))),
         }
+    }
+
+    /// Translates `element` of a known list. Pkl's remainder would keep the sign of a negative index.
+    fn element_call(&mut self, name: &str, arguments: &[Term]) -> Option<Term> {
+        let ("element", [list, index]) = (name, arguments) else { return None };
+        if index.ty != Ty::Number {
+            return None;
+        }
+        let element = list.ty.list_element()?;
+        Some(Term::new(format!("{}.element({}, {})", self.hcl(), list.code, index.code), element))
     }
 
     /// Translates an argument of `try` or `can`, whose errors are caught. One that reads a secret variable is rejected,
@@ -288,9 +299,6 @@ fn list_function(name: &str, arguments: &[Term]) -> Option<Term> {
         }
         ("contains", [item]) if element.is_plain() && item.ty.is_scalar() => {
             list.then(&format!(".toList().contains({})", item.code), Ty::Bool)
-        }
-        ("element", [index]) if index.ty == Ty::Number => {
-            list.then(&format!("[{} % {}.length]", index.operand(), list.operand()), element)
         }
         ("slice", [start, end]) if start.ty == Ty::Number && end.ty == Ty::Number => {
             list.then(&format!(".toList().sublist({}, {}).toListing()", start.code, end.code), same)

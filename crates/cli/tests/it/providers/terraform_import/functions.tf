@@ -38,6 +38,8 @@ resource "random_id" "deployment" {
     digest  = sha1(jsonencode([random_pet.pet.id, "<&>", local_file.page.content_md5]))
     short   = substr("pet-${random_pet.pet.id}", 2, 7)
     second  = element(split("-", random_pet.pet.id), 4)
+    last    = element(split("-", random_pet.pet.id), -1)
+    counted = element(["a", "b", "c"], 2 - var.limit)
     swapped = replace(random_pet.pet.id, "/^(\\w+)-(\\w+)/", "$2_$1")
     first   = regex("^(\\w+)", trimprefix("x${random_pet.pet.id}", "x"))[0]
     decoded = jsondecode(jsonencode({ a = urlencode("a ${random_pet.pet.id}") })).a
