@@ -11,6 +11,8 @@ use formwork_platform::models::ModelFacts;
 const ANSWER: &str = "answer";
 /// The Responses API rejects a lower limit of tokens.
 const FEWEST_TOKENS: u64 = 16;
+/// The efforts of reasoning that some model takes. Any other is a mistake, which the provider's error should report.
+const EFFORTS: [&str; 7] = ["none", "minimal", "low", "medium", "high", "xhigh", "max"];
 
 /// A request feature that is dropped after a provider has refused it. A model's name does not always say what it
 /// accepts: it may be new, or the name of a deployment.
@@ -24,6 +26,8 @@ pub(super) enum Concession {
     ForcedTool,
     /// The output schema's own field. A forced tool or the instructions carry the schema instead.
     Schema,
+    /// `reasoning_effort`. The model reasons as it does by default.
+    Effort,
     /// Earlier reasoning, which Claude refuses once the instructions, tools or history before it have changed.
     Reasoning,
 }
@@ -100,6 +104,9 @@ impl<'a> Request<'a> {
         if api == Api::Responses {
             request.options.max_tokens = request.options.max_tokens.map(|most| most.max(FEWEST_TOKENS));
         }
+        if conceded.contains(&Concession::Effort) {
+            request.options.reasoning_effort = None;
+        }
         request.fit_ends();
         request.fit_sampling(conceded.contains(&Concession::Sampling));
         // Claude cannot be forced to call a tool while extended thinking is enabled.
@@ -118,6 +125,13 @@ impl<'a> Request<'a> {
     /// The string at a JSON pointer in the part of `config` that is passed through to the provider.
     fn passthrough_text(&self, pointer: &str) -> Option<&'a str> {
         self.settings.config.rest.expose().pointer(pointer)?.as_str()
+    }
+
+    /// The limit of tokens for Converse, which stops Claude at 4,096 unless it gets one.
+    pub(super) fn converse_max_tokens(&self) -> Option<u64> {
+        let is_passed = self.settings.config.rest.expose().pointer("/inferenceConfig/maxTokens").is_some();
+        let needs_default = self.facts.is_claude() && !is_passed;
+        self.options.max_tokens.or_else(|| needs_default.then(|| self.facts.most_tokens()))
     }
 
     /// The type of thinking that `config` asks of Claude.
@@ -217,6 +231,9 @@ impl<'a> Request<'a> {
                 || (says(&["signature"]) && says(&["invalid", "not valid", "corrupted"]))
                 || (is_unsupported && says(&["reasoning"]));
         let is_sampled = self.temperature.or(self.options.top_p).is_some();
+        let has_effort =
+            self.options.reasoning_effort.as_deref().is_some_and(|effort| EFFORTS.contains(&effort));
+        let names_effort = says(&["effort", "thinking level", "thinking_level"]);
         let is_forced = self.tool_choice != ToolChoice::Auto;
         let is_shaped = self.schema.is_some() && !self.options.strict_schema;
         [
@@ -230,6 +247,7 @@ impl<'a> Request<'a> {
                 is_shaped && says(&["response_format", "output_config.format", "json_schema"]),
                 Concession::Schema,
             ),
+            (has_effort && is_unsupported && names_effort, Concession::Effort),
             (has_reasoning && is_stale, Concession::Reasoning),
         ]
         .into_iter()

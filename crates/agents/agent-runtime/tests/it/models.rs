@@ -283,3 +283,43 @@ async fn a_service_accounts_token_is_cached_for_those_who_have_its_key() {
     assert!(id(&error, "message").contains("`private_key`"), "{error}");
     assert_eq!((world.provider.requests_to("/token").len(), world.provider.requests_to(path).len()), (1, 2));
 }
+
+#[tokio::test]
+async fn claude_on_bedrock_gets_its_own_limit_of_tokens_unless_one_is_set() {
+    let claude = "us.anthropic.claude-sonnet-4-5";
+    for (model, config, expected) in [
+        (claude, Json::Null, Some(64_000)),
+        (claude, json!({ "max_tokens": 99 }), Some(99)),
+        (claude, json!({ "inferenceConfig": { "maxTokens": 77 } }), Some(77)),
+        ("nova", Json::Null, None),
+    ] {
+        let world = World::new().await;
+        let path = format!("/v1/model/{model}/converse");
+        let answer = json!({ "output": { "message": { "content": [{ "text": "Done." }] } }, "stopReason": "end_turn" });
+        world.provider.serve(&path, move |_| Reply::json(200, &answer));
+        let provider = provider(&world, "bedrock", model, KEY, config).await;
+        world.ask(&world.agent(json!({ "ai_provider_id": provider })).await, "Go").await.ok();
+        let sent = world.provider.requests_to(&path);
+        assert_eq!(sent[0].body["inferenceConfig"]["maxTokens"].as_u64(), expected, "{model}");
+    }
+}
+
+#[tokio::test]
+async fn a_refused_effort_is_left_out_unless_it_is_misspelt() {
+    let world = World::new().await;
+    let agent_with = async |effort: &str| {
+        let config = json!({ "reasoning_effort": effort });
+        let provider = provider(&world, "anthropic", "claude-haiku-4-5", KEY, config).await;
+        world.agent(json!({ "ai_provider_id": provider })).await
+    };
+    world.provider.script([
+        Reply::error(400, "This model does not support the effort parameter."),
+        Reply::text("Done."),
+        Reply::error(400, "Invalid effort. Supported values are: low, high."),
+    ]);
+    world.ask(&agent_with("low").await, "Go").await.ok();
+    world.ask(&agent_with("lwo").await, "Go").await.refused(502, "AI_PROVIDER_ERROR");
+    let sent = world.provider.model_calls();
+    let efforts: Vec<_> = sent.iter().map(|call| call.body["output_config"]["effort"].as_str()).collect();
+    assert_eq!(efforts, [Some("low"), None, Some("lwo")]);
+}

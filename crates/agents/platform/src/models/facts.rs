@@ -117,7 +117,7 @@ impl ModelFacts {
             });
         }
         Some(Thinking::Level(match effort {
-            "none" | "minimal" if is_pro => "low",
+            "none" | "minimal" if is_pro || (version >= (3, 7) && !self.0.contains("-lite")) => "low",
             "none" => "minimal",
             "medium" if is_pro && version == (3, 0) => "high",
             "xhigh" | "max" => "high",
@@ -190,6 +190,7 @@ mod tests {
             ("gemini-3-pro-preview", "medium", Some(Level("high"))),
             ("gemini-3.1-pro-preview", "medium", Some(Level("medium"))),
             ("gemini-3-flash-preview", "none", Some(Level("minimal"))),
+            ("gemini-3.7-flash", "none", Some(Level("low"))),
             ("gemini-pro-latest", "minimal", Some(Level("low"))),
             ("endpoints/123", "high", Some(Level("high"))),
         ] {

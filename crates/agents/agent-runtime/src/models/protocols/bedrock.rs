@@ -26,7 +26,7 @@ pub(super) fn body(request: &Request<'_>) -> Result<Json> {
         ToolChoice::Named(name) => json!({ "tool": { "name": name } }),
     };
     let inference = json!({
-        "maxTokens": options.max_tokens,
+        "maxTokens": request.converse_max_tokens(),
         "temperature": request.temperature,
         "topP": options.top_p,
         "stopSequences": list(options.stop.clone()),
