@@ -43,7 +43,7 @@ impl Installed {
     }
 
     pub(crate) fn schema(&self) -> PathBuf {
-        self.directory.join(SCHEMA)
+        crate::schema_directory(&self.directory)
     }
 
     /// A fingerprint of the executable's metadata, which changes when the file is replaced or modified.

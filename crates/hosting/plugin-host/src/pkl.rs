@@ -1,5 +1,6 @@
 //! Evaluates the Pkl files of a plugin, its manifest and its schema, and formats their errors.
 
+use crate::layout;
 use crate::packages::{self, PackageSource};
 use formwork_forma::extract::{self, ClassShape, ExtractError, PackageDescriptor, SchemaPackage};
 use formwork_forma::versions::Narrowing;
@@ -43,6 +44,7 @@ pub(crate) fn describe_within(
     source: &PackageSource,
     narrowing: &Narrowing,
 ) -> Result<PackageDescriptor, String> {
+    let narrowing = &layout::fit(directory, narrowing);
     let described = extract::describe_within(&source.evaluator(directory), &package(directory), narrowing);
     described.map_err(|error| extract_message(&error))
 }
@@ -56,6 +58,7 @@ pub(crate) fn shapes(
     source: &PackageSource,
     narrowing: &Narrowing,
 ) -> Result<Vec<ClassShape>, String> {
+    let narrowing = &layout::fit(directory, narrowing);
     extract::shapes(&source.evaluator(directory), &package(directory), narrowing)
         .map_err(|error| extract_message(&error))
 }

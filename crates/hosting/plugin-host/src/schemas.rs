@@ -5,7 +5,8 @@
 
 use crate::built_in::Generated;
 use crate::indexed::{IndexedTypes, PluginIndex};
-use crate::installed::{self, Installed, SCHEMA};
+use crate::installed::{self, Installed};
+use crate::layout::{schema_directory, versions};
 use crate::{ChosenVersions, HostOptions, Manifest, PackageSource, Plugins, pkl};
 use formwork_forma::Schemas;
 use formwork_forma::extract::write::PackageShapes;
@@ -13,7 +14,6 @@ use formwork_forma::extract::{ClassShape, ResourceDescriptor};
 use formwork_forma::versions::{Narrowing, SchemaDiff, SchemaManifest};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use tempfile::TempDir;
@@ -151,9 +151,9 @@ impl Plugins {
         let packages = self.every_version().filter_map(|plugin| {
             let files = match &plugin.generated {
                 Some(generated) => Files::Generated(Arc::clone(generated)),
-                None => {
-                    Files::In(Some(plugin.directory.as_ref()?.join(SCHEMA)).filter(|path| path.is_dir())?)
-                }
+                None => Files::In(
+                    Some(schema_directory(plugin.directory.as_ref()?)).filter(|path| path.is_dir())?,
+                ),
             };
             let name = plugin.name.clone();
             let namespace = plugin.namespace.clone();
@@ -326,7 +326,7 @@ pub fn schema_diff(
     to: &str,
 ) -> Result<SchemaDiff, SchemaDiffError> {
     // A module's URI needs an absolute path.
-    let schema = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned()).join(SCHEMA);
+    let schema = schema_directory(&std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned()));
     let manifest = versions(&schema);
     let manifest = manifest.ok_or_else(|| SchemaDiffError::Unversioned(schema.display().to_string()))?;
     let described = |version: &str| {
@@ -337,12 +337,4 @@ pub fn schema_diff(
         described.map_err(|reason| SchemaDiffError::Unreadable { version: version.to_owned(), reason })
     };
     Ok(SchemaDiff::between(&described(from)?.resources, &described(to)?.resources))
-}
-
-/// The API versions that have a subdirectory in a schema's directory.
-fn versions(directory: &Path) -> Option<SchemaManifest> {
-    let entries = fs::read_dir(directory).ok()?.flatten();
-    let directories = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-    let names: Vec<String> = directories.filter_map(|entry| entry.file_name().into_string().ok()).collect();
-    SchemaManifest::of(names.iter().map(String::as_str))
 }

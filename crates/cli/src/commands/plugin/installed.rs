@@ -126,7 +126,11 @@ fn catalog_of(plugin: &Plugin, arguments: &PluginInfo) -> Catalog {
     if (!plugin.is_generated() || arguments.type_pattern.is_some())
         && let Some(directory) = plugin.files()
     {
-        catalog.add_package(&plugin.name, PackageFiles::Directory(directory.join("schema/pkl")), true);
+        catalog.add_package(
+            &plugin.name,
+            PackageFiles::Directory(formwork_plugin_host::schema_directory(&directory)),
+            true,
+        );
     }
     catalog
 }

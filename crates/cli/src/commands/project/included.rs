@@ -6,13 +6,10 @@ use formwork_api::PluginSchema;
 use formwork_client::project::served;
 use formwork_core_model::Suggest;
 use formwork_forma::extract::ConfigDescriptor;
-use formwork_plugin_host::Plugin;
+use formwork_plugin_host::{Plugin, schema_directory};
 use pkl_project::PROJECT_FILE;
 use serde::Deserialize as _;
 use std::fs;
-
-/// The path of a plugin's schema in its directory.
-const SCHEMA: &str = "schema/pkl";
 
 /// A plugin that a project is to use.
 pub(super) struct IncludedPlugin {
@@ -64,7 +61,7 @@ pub(super) fn named(installed: &[Plugin], names: &[String]) -> Result<Vec<Includ
 /// Describes an installed plugin from its schema directory. Fails if that is not a Pkl package.
 fn schema_of(plugin: &Plugin) -> Result<IncludedPlugin, CommandError> {
     let none = || PluginError::NoPackage { name: plugin.name.clone() };
-    let directory = plugin.files().ok_or_else(none)?.join(SCHEMA);
+    let directory = schema_directory(&plugin.files().ok_or_else(none)?);
     if !directory.join(PROJECT_FILE).is_file() {
         return Err(none().into());
     }

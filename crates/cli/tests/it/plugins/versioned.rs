@@ -191,3 +191,21 @@ fn the_plugin_refuses_what_a_template_sends_to_a_version_that_lacks_it() {
     let ran = home.run(&["create-formation", "--name", "shop", "--template-file", "t.json"]).exits(1);
     assert!(ran.shown().contains("v1.10 has no field `ttl`"), "{}", ran.shown());
 }
+
+#[test]
+fn versions_may_be_in_a_folder_with_or_without_the_project_file() {
+    for (also_moved, prefix) in [(&[][..], "queues/"), (&["PklProject", "target.pkl"][..], "")] {
+        let home = home();
+        let schema = installed(&home);
+        fs::create_dir(schema.join("queues")).expect("made");
+        for name in SUPPORTED.iter().map(|api| api.version).chain(also_moved.iter().copied()) {
+            fs::rename(schema.join(name), schema.join("queues").join(name)).expect("moved");
+        }
+        apply(&home, "v1.9");
+        home.run(&["extract", "out"]).ok();
+        let forma = read(&home, "out/main.pkl");
+        assert!(forma.contains(&format!("\"@queues/{prefix}v1.9/broker.pkl\"")), "{forma}");
+        assert_unchanged(&home, "out/main.pkl", &[]);
+        home.run(&["init", "new", "--include", "queues"]).ok();
+    }
+}

@@ -34,7 +34,7 @@ impl SchemaSource for InstalledSchemas {
         let Some((plugin, directory)) = plugin.and_then(|plugin| Some((plugin, plugin.files()?))) else {
             return Ok(None);
         };
-        let root = directory.join("schema/pkl");
+        let root = formwork_plugin_host::schema_directory(&directory);
         if !root.join(pkl_project::PROJECT_FILE).is_file() {
             return Ok(None);
         }

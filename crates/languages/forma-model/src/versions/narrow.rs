@@ -22,7 +22,7 @@ impl Narrowing {
         Self { version: Some(version.into()), ..Self::none() }
     }
 
-    /// The modules in the package's root, and these. Their paths must have no character that is special in a pattern.
+    /// The modules in the package's root, and those that these paths or patterns name.
     pub fn to_modules(modules: impl IntoIterator<Item = String>) -> Self {
         Self { modules: Some(modules.into_iter().collect()), ..Self::none() }
     }
