@@ -249,3 +249,25 @@ fn a_secret_that_an_earlier_deploy_sent_is_taken_out_of_what_the_handler_says() 
     assert!(!failed.stdout.contains(CANARY) && !failed.stderr.contains(CANARY), "{}", failed.stderr);
     world.assert_no_canary();
 }
+
+#[test]
+fn after_a_failed_read_a_plan_compares_with_nothing_and_cannot_be_saved_or_deployed() {
+    let world = World::new();
+    let id = world.deployed(&one("a", "sms"));
+    let fail_read = || world.misbehave("read", false, Deed::Fail { status: 422, message: None });
+    fail_read();
+    let planned = world.home.run(&["plan-formation", "--formation-id", &id]).exits(1);
+    let plan = planned.json();
+    assert_eq!(plan["changes"][0]["action"], "update", "{plan}");
+    assert_eq!(plan["changes"][0]["diff"].get("current"), Some(&Value::Null), "{plan}");
+    assert_eq!(plan["refusals"][0]["code"], "VALIDATION_FAILED", "{plan}");
+    crate::golden!("plan_after_failed_read", planned.stderr);
+
+    fail_read();
+    let saved = world.home.run(&["plan-formation", "--formation-id", &id, "--save"]).exits(1);
+    assert!(!saved.stdout.contains("plan_hash"), "{}", saved.stdout);
+    fail_read();
+    let deployed = world.update(&id, &one("a", "sms")).exits(1);
+    assert!(deployed.stderr.contains("could not be read"), "{}", deployed.stderr);
+    assert_eq!(world.changes_asked(), ["create"]);
+}

@@ -73,6 +73,8 @@ pub struct PreparedPlan {
     pub state_edit: Option<StateEdit>,
     /// Whether it restores a stack or reaps a target, with no user to read it.
     pub is_unattended: bool,
+    /// Whether it is only shown, so that a failed read is listed with it and does not take its place.
+    pub lists_failed_reads: bool,
     /// Whether the decisions about unknown outcomes are given only when it is applied, as for a plan file.
     pub takes_decisions_later: bool,
     /// The places that its request accepts for resources which a target has left behind.
@@ -113,6 +115,7 @@ impl PreparedPlan {
             adopt_unchanged: BTreeSet::new(),
             state_edit: None,
             is_unattended: false,
+            lists_failed_reads: false,
             takes_decisions_later: false,
             target_consent: TargetConsent::default(),
             scope: None,

@@ -4,7 +4,7 @@
 //! Whether it may overwrite unseen changes is a question of drift.
 
 use crate::assess::GuardContext;
-use crate::assess::assessment::Assessment;
+use crate::assess::assessment::{Assessment, RefusalKind};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, InputLeaf, Observation, Path, Plan, Row, RowId, Step,
@@ -20,7 +20,10 @@ const MAX_TARGETS: usize = 20;
 ///
 /// # Errors
 /// `VALIDATION_FAILED`, with one diagnostic for each target.
-pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
     let prepared = context.prepared;
     // Objects that cannot be read must not keep a stack policy from restoring the others.
     let restores_others = prepared.is_unattended && !prepared.plan.is_no_op();
@@ -31,8 +34,13 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
     if found.is_empty() {
         return Ok(());
     }
-    Err(ControlError::validation("Some resources could not be read. Nothing was changed.")
-        .with_diagnostics(found))
+    let error = ControlError::validation("Some resources could not be read. Nothing was changed.")
+        .with_diagnostics(found);
+    if !prepared.lists_failed_reads {
+        return Err(error);
+    }
+    assessment.refuse(RefusalKind::Rejected, error);
+    Ok(())
 }
 
 /// One error for each target with objects that could not be read, and that the plan may leave unchanged.

@@ -9,6 +9,7 @@ mod discover;
 mod dropped_properties;
 mod earlier_parameters;
 mod environment;
+mod failed_reads;
 mod former_ids;
 mod graph;
 mod history;

@@ -279,6 +279,7 @@ impl Formations {
             options,
         };
         let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
+        prepared.lists_failed_reads = purpose == PlanUse::Preview;
         // This warning belongs to validation. A plan either has the parameter or reports it as missing.
         prepared.warnings.retain(|warning| warning.code != DiagnosticCode::ParameterWithoutDefault);
         // The plan is saved with the placeholder name, but needs the approvals of its real one.
@@ -294,7 +295,8 @@ impl Formations {
             .assessor
             .assess(prepared, AssessRequest { clearance: p, options, intent }, &checks)
             .await?;
-        let preview = assessed.preview();
+        let mut preview = assessed.preview();
+        super::failed_reads::mark(&mut preview);
         if !is_saved {
             return Ok(preview.shown);
         }
