@@ -298,3 +298,29 @@ fn an_extract_that_would_delete_something_fails_and_says_what() {
     assert!(read(&world, "out/main.pkl").contains("label = \"one\""), "the rest is written");
     world.home.run(&["extract", "--output-consumer", "machine", "--output-schema", "json"]).exits(1);
 }
+
+#[test]
+fn found_objects_refer_to_each_other_and_are_destroyed_in_order() {
+    let world = World::new();
+    world.write("net.pkl", "net", &world.target("a", "token-1"), &resource("one", ""));
+    world.apply("net.pkl", &[]).ok();
+    // Each uses the one before it, in an order that is not that of their names.
+    let mut ids = vec![world.id("a", "one")];
+    for name in ["b", "d", "a", "c"] {
+        let properties = json!({ "name": name, "value": ids.last(), "tier": "standard" });
+        let properties = properties.as_object().expect("an object").clone();
+        ids.push(world.cloud("a").insert(RESOURCE, properties).expect("it can be inserted"));
+    }
+    let before = world.effects("a").len();
+    world.home.run(&["discover"]).ok();
+    world.home.run(&["extract", "found", "--stack", "found"]).ok();
+    let forma = read(&world, "found/main.pkl");
+    assert!(ids.iter().all(|id| !forma.contains(&format!("value = \"{id}\""))), "{forma}");
+
+    let token = "secret-here-config-token=token-1";
+    world.apply("found/main.pkl", &["-p", token]).ok();
+    world.home.run(&["plan", "found/main.pkl", "--detailed-exitcode", "-p", token]).ok();
+    world.home.run(&["destroy", "found/main.pkl", "--yes", "-p", token]).ok();
+    let deletes: Vec<String> = ids.iter().rev().map(|id| format!("delete {id}")).collect();
+    assert_eq!(world.effects("a")[before..], deletes);
+}

@@ -14,7 +14,7 @@ pub use descriptor::{
     ResourceDescriptor, Schema,
 };
 pub use fields::Fields;
-pub use links::{DEPENDS_ON, Linkable, Linker, Unfollowed, frames};
+pub use links::{DEPENDS_ON, Linkable, Linker, ReferenceGraph, Unfollowed, frames};
 pub use observed::{Observed, ObservedLeaf, ObservedPart, elements, from_declared, from_stored};
 pub use request::{
     ExtractRequest, Extracted, ExtractedFile, FoundPolicy, FoundResource, FoundStack, FoundTarget, ImportIds,

@@ -31,6 +31,10 @@ pub trait ExtractWriter: Send + Sync {
         project: &ProjectId,
     );
 
+    /// In each unmanaged resource, replaces the ids of other `resources` with references, where a match cannot be a
+    /// coincidence and closes no cycle.
+    fn refer_to_ids(&self, resources: &mut [FoundResource], packages: &[PackageShapes], project: &ProjectId);
+
     /// Writes the request as Pkl, evaluates the text, and reports where it differs from the request.
     fn pkl(&self, request: &ExtractRequest<'_>) -> Extracted;
 

@@ -49,6 +49,11 @@ impl ExtractWriter for PklWriter {
         write::refer_to_parents(resources, parents, packages, project);
     }
 
+    /// Replaces the ids by which unmanaged resources name other resources with references.
+    fn refer_to_ids(&self, resources: &mut [FoundResource], packages: &[PackageShapes], project: &ProjectId) {
+        write::refer_to_ids(resources, packages, project);
+    }
+
     /// Writes the request as Pkl, evaluates the text, and reports where it differs from the request.
     fn pkl(&self, request: &ExtractRequest<'_>) -> Extracted {
         let packages = PackageShapes::plugin_names(request.packages);

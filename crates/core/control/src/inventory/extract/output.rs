@@ -49,6 +49,7 @@ impl Renderer {
         }
         let parents = self.parents_of(&input);
         self.writer.refer_to_parents(&mut input.resources, &parents, &packages, &self.project);
+        self.writer.refer_to_ids(&mut input.resources, &packages, &self.project);
         if self.request.format == ExtractFormat::Pkl {
             return self.pkl(&input, &packages);
         }

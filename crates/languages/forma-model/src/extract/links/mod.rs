@@ -15,7 +15,7 @@ use candidates::{Candidate, Candidates, Place};
 use formwork_core_model::{
     Json, Label, Path, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, StackKey, TypeName, Visibility,
 };
-use order::ReferenceGraph;
+pub use order::ReferenceGraph;
 use std::collections::BTreeSet;
 
 /// The property of a bridged type that lists the references which only order it.

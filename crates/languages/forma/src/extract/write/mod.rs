@@ -15,6 +15,7 @@ mod document;
 mod files;
 mod formulas;
 pub(crate) mod fragment;
+mod ids;
 mod index;
 mod inputs;
 mod labels;
@@ -25,6 +26,7 @@ mod policies;
 mod print;
 mod references;
 mod resources;
+mod slots;
 mod symbols;
 mod tree;
 mod values;
@@ -36,6 +38,7 @@ pub use formwork_forma_model::extract::{
     Loss, Observed, ObservedLeaf, ObservedPart, PackageShapes, Parents, Report, SecretsAs, Split,
     TerraformInstance, UNMANAGED, deletions, from_declared, from_stored,
 };
+pub use ids::refer_to_ids;
 pub use parents::refer_to_parents;
 
 use declare::DeclarationSet;

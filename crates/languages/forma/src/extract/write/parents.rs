@@ -59,7 +59,11 @@ pub fn refer_to_parents(
         .keys()
         .filter_map(|link| {
             let (whole, property) = source(&links, link)?;
-            Some((link.0, Arc::clone(&link.1), reference(&resources[*whole], property, project)))
+            Some((
+                link.0,
+                Arc::clone(&link.1),
+                reference(&resources[*whole], RefPath::Property(parsed_path(property)), project),
+            ))
         })
         .collect();
     for (at, parameter, to) in found {
@@ -93,8 +97,8 @@ fn source<'l>(links: &'l Links, link: &(usize, Arc<str>)) -> Option<&'l (usize, 
     None
 }
 
-/// A reference to a property of the parent `whole`.
-fn reference(whole: &FoundResource, property: &str, project: &ProjectId) -> Ref {
+/// A reference to a value of the resource `whole`.
+pub(super) fn reference(whole: &FoundResource, path: RefPath, project: &ProjectId) -> Ref {
     let stack = whole.stack.clone().unwrap_or_else(|| UNMANAGED.into());
     Ref {
         to: RefTarget::Resource {
@@ -102,7 +106,7 @@ fn reference(whole: &FoundResource, property: &str, project: &ProjectId) -> Ref 
             type_name: Some(whole.type_name.clone()),
             label: whole.label.clone(),
         },
-        path: RefPath::Property(parsed_path(property)),
+        path,
         json: None,
         visibility: Visibility::Clear,
     }

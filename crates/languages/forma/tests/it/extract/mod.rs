@@ -4,6 +4,7 @@
 
 mod cases;
 mod checked;
+mod ids;
 mod random;
 use crate::schemas;
 mod world;
