@@ -6,9 +6,13 @@ use clap::builder::StyledStr;
 use clap::{Arg, Command};
 use std::ffi::OsString;
 use std::fmt::Write as _;
+use std::path::Path;
 
 /// The maximum width of a page, which is also that of each command's help.
 const WIDTH: usize = 100;
+
+/// The first page of the manual, relative to the directory that has `bin/formwork`.
+const MANUAL: &str = "share/doc/formwork/manual/index.html";
 
 /// The pages that `help TOPIC` shows, each with its topic and its title.
 pub(super) const TOPICS: [(&str, Page, &str); 3] = [
@@ -50,10 +54,24 @@ pub(super) fn with_page(tree: Command, family: Family, page: Page) -> Command {
     } else {
         vec![("help COMMAND".to_owned(), "Show a command's arguments and options".to_owned())]
     };
-    let mut text = format!("{title}\n\n{{usage-heading}} {{usage}}\n");
+    let mut text = if is_main && !lists_all {
+        let header = tree.get_styles().get_header();
+        let manual = manual(&std::env::current_exe().unwrap_or_default());
+        format!("{title}\n{{usage-heading}} {{usage}}\n{header}Manual:{header:#} {manual}\n")
+    } else {
+        format!("{title}\n\n{{usage-heading}} {{usage}}\n")
+    };
     text.push_str(&listed(&tree, &sections));
     text.push_str(&listed(&tree, &[("More help", more), ("Options", option_rows(&tree))]));
     tree.help_template(StyledStr::from(text))
+}
+
+/// The path of the manual that was installed with a program, or else the places that have one.
+fn manual(program: &Path) -> String {
+    match program.ancestors().nth(2).map(|prefix| prefix.join(MANUAL)) {
+        Some(installed) if installed.is_file() => installed.display().to_string(),
+        _ => format!("{MANUAL} in a release, or docs/ in the source"),
+    }
 }
 
 /// A command's name, and its summary with its aliases.
@@ -157,6 +175,15 @@ mod tests {
             let entry = format!("\n  {}  ", command.get_name());
             assert_eq!(pages.iter().filter(|page| page.contains(&entry)).count(), 1, "{entry}");
         }
+    }
+
+    #[test]
+    fn an_installed_manual_is_named_by_its_path() {
+        let prefix = tempfile::tempdir().expect("a directory");
+        let page = prefix.path().join(MANUAL);
+        std::fs::create_dir_all(page.parent().expect("a folder")).expect("created");
+        std::fs::write(&page, "").expect("written");
+        assert_eq!(manual(&prefix.path().join("bin/formwork")), page.display().to_string());
     }
 
     #[test]

@@ -14,6 +14,7 @@ mod eval_limits;
 mod export;
 mod family;
 mod files;
+mod flag_groups;
 mod forma;
 mod formae_habits;
 mod formation;

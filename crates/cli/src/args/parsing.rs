@@ -2,9 +2,9 @@
 
 use super::family::{Family, NOT_SOAT, family};
 use super::{
-    Agent, Command, Global, Parameter, Static, Status, common_flags, emergency, eval_limits, formae_habits,
-    help, lock_timeout, only_pkl, other_tools, parallelism, properties, resource, review_source, routed,
-    soat_names, spelling, subjects, suggestions, terraform_flags, timings, verbs,
+    Agent, Command, Global, Parameter, Static, Status, common_flags, emergency, eval_limits, flag_groups,
+    formae_habits, help, lock_timeout, only_pkl, other_tools, parallelism, properties, resource,
+    review_source, routed, soat_names, spelling, subjects, suggestions, terraform_flags, timings, verbs,
 };
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand as _};
 use std::ffi::OsString;
@@ -36,7 +36,7 @@ pub(crate) fn command_tree() -> clap::Command {
 
 /// The command tree for the program's name (`formwork` or `soat`), with `page` as its help.
 fn tree_for(family: Family, page: subjects::Page) -> clap::Command {
-    let mut tree = command_tree();
+    let mut tree = flag_groups::arrange(command_tree());
     if family == Family::Soat {
         tree = tree.name("soat").mut_subcommands(|command| {
             let hidden = command.is_hide_set() || NOT_SOAT.contains(&command.get_name());

@@ -231,8 +231,12 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         layout: arguments.watch.status_output_layout,
         confirm: forma.description.as_ref(),
         again: retry_command(&input.var_files, &input.property, || {
-            let mut again = format!("{} apply {} --mode {mode}", hint::program(), quoted_path(file));
+            let mut again = format!("{} apply", hint::program());
+            if file != Path::new(crate::args::DEFAULT_FORMA) {
+                again = format!("{again} {}", quoted_path(file));
+            }
             let flags = [
+                (arguments.mode() == formwork_api::FormaMode::Patch, " --mode patch"),
                 (arguments.forces_all(), " --force"),
                 (arguments.take_over, " --take-over"),
                 (arguments.on_failure() == OnFailure::Rollback, " --on-failure rollback"),

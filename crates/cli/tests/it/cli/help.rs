@@ -6,9 +6,15 @@ use crate::golden;
 #[test]
 fn each_family_and_its_main_commands_have_help() {
     let home = Home::new();
-    for line in
-        ["--help", "help formations", "help platform", "apply -h", "create-formation --help", "pkl -h"]
-    {
+    for line in [
+        "--help",
+        "help formations",
+        "help platform",
+        "apply -h",
+        "apply --help",
+        "create-formation --help",
+        "pkl -h",
+    ] {
         let arguments: Vec<_> = line.split(' ').collect();
         let ran = home.run(&arguments).ok();
         assert_eq!(ran.stderr, "", "{line}");

@@ -279,7 +279,7 @@ fn the_next_command_is_the_one_that_failed() {
     home.write("main.pkl", forma(&bucket("one", "size = 1")));
     cloud.script(Rule::on(Operation::Create).label("one").refuse(OperationErrorCode::AccessDenied, "no"));
     let plain = apply(&home, &["--force", "--on-failure", "rollback"]).exits(1).stderr;
-    let again = "`formwork apply main.pkl --mode reconcile --force --on-failure rollback`";
+    let again = "`formwork apply --force --on-failure rollback`";
     assert!(plain.contains(&format!("next: fix the cause, then {again}")), "{plain}");
     let given = apply(&home, &["-p", "size=7"]).exits(1).stderr;
     assert!(given.contains("next: fix the cause, then run the same command again"), "{given}");
