@@ -51,6 +51,7 @@ impl<'w> Project<'w> {
     /// Writes the tutorial's files, and applies both environments.
     fn of_tutorial(world: &'w World) -> Result<Self, TaskError> {
         expect(0, &mut world.formwork("", "init tutorial --include tfaws"))?;
+        expect(0, &mut world.formwork("tutorial", "validate"))?;
         let page = root().join(TUTORIAL);
         for part in std::fs::read_to_string(&page).map_err(file_error(&page))?.split("<!-- file: ").skip(1) {
             let name = part.split(' ').next().unwrap_or_default();

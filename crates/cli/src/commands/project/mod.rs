@@ -64,7 +64,7 @@ pub(crate) async fn run(command: Project) -> Result<Exit, CommandError> {
     ))
 }
 
-/// `init`: creates a starter project that declares one file, or restores the schemas of an existing project.
+/// `init`: creates a starter project that declares one resource, or restores the schemas of an existing project.
 pub(crate) async fn init(arguments: &Init) -> Result<Exit, CommandError> {
     let Init { directory, include, upgrade, create_state, ignore_local_state } = arguments;
     if *create_state || *ignore_local_state {
@@ -153,6 +153,12 @@ fn create(directory: &Path, included: &[IncludedPlugin]) -> Result<String, Comma
     let main = directory.join(MAIN);
     if exists(&main) {
         let _ = writeln!(message, "Kept the existing {MAIN}.");
+    } else if others.iter().any(|plugin| plugin.is_provider && plugin.name == starter::AWS) {
+        write_new(&main, &starter::with_bucket(&name, &others))?;
+        let _ = writeln!(
+            message,
+            "Its {MAIN} declares one S3 bucket, in the account and region of your `AWS_*` variables or profile."
+        );
     } else if local.is_empty() {
         write_new(&main, &starter::empty(&name, &others))?;
         let _ = writeln!(message, "The plugin `local` is not available, so {MAIN} has no resources yet.");

@@ -6,6 +6,8 @@ use std::fmt::Write as _;
 
 /// The plugin that creates the example file.
 pub(super) const LOCAL: &str = "local";
+/// The plugin that creates the example bucket.
+pub(super) const AWS: &str = "tfaws";
 /// The root of the example's target, in the project. It is not the project itself, so that discovery lists no
 /// schemas and no repository.
 pub(super) const FILES: &str = "files";
@@ -18,7 +20,7 @@ pub(super) const FILES_GITIGNORE: &str = "\
 /.formwork/
 ";
 
-/// The parts of a forma that differ between the two starters.
+/// The parts of a forma that differ between the starters.
 #[derive(Default)]
 struct Parts {
     imports: String,
@@ -55,6 +57,17 @@ pub(super) fn with_file(project: &str, others: &[&IncludedPlugin]) -> String {
                     content = \"\\(properties.greeting)\\n\"\n  }\n",
     };
     forma(project, others, &parts)
+}
+
+/// A forma that creates an S3 bucket, and has the targets of these plugins. [`AWS`] must be among them.
+pub(super) fn with_bucket(project: &str, included: &[&IncludedPlugin]) -> String {
+    let parts = Parts {
+        imports: format!("import \"@formae/formae.pkl\"\nimport \"@{AWS}/s3/bucket.pkl\" as s3_bucket\n"),
+        resources: "  // A bucket's name must be unique in all of AWS, so the provider completes this prefix.\n  \
+                    new s3_bucket.Bucket {\n    label = \"hello\"\n    bucketPrefix = \"hello-\"\n  }\n",
+        ..Parts::default()
+    };
+    forma(project, included, &parts)
 }
 
 /// Assembles the text of a forma (the project's Pkl file) from `parts` and each plugin's imports and target.
@@ -127,4 +140,21 @@ fn alias(plugin: &IncludedPlugin, module: &str) -> String {
         return plugin.name.clone();
     }
     format!("{}_{module}", plugin.name.replace('-', "_"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_starter_for_aws_declares_a_bucket() {
+        let aws = IncludedPlugin {
+            name: AWS.to_owned(),
+            namespace: AWS.to_uppercase(),
+            modules: vec![AWS.to_owned()],
+            is_provider: true,
+            config: None,
+        };
+        insta::assert_snapshot!("with_bucket", with_bucket("shop", &[&aws]));
+    }
 }
