@@ -110,6 +110,7 @@ impl Assessor {
             is_incomplete: _,
             state_edit: _,
             is_unattended: _,
+            lists_failed_reads: _,
             // These are set when it is applied.
             saved_provider_versions: _,
             takes_decisions_later: _,

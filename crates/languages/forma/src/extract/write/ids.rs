@@ -15,8 +15,7 @@ use std::collections::HashMap;
 /// The properties that identify an object, beside its native id.
 const ID_KEYS: [&str; 3] = ["id", "arn", "uid"];
 /// The top-level properties that describe their own object. An id in one of them is not a use of that object.
-const OWN_KEYS: [&str; 9] =
-    ["id", "arn", "uid", "name", "description", "tags", "labels", "region", "location"];
+const OWN_KEYS: [&str; 8] = ["id", "arn", "uid", "name", "description", "tags", "labels", "location"];
 /// The shortest generated id that is unlikely to match by chance, in bytes.
 const MIN_DISTINCT_LEN: usize = 6;
 
@@ -151,10 +150,11 @@ fn certain_match<'c>(
             Segment::Index(_) => None,
         })
         .collect();
-    if OWN_KEYS.contains(&keys.first()?.as_str()) {
+    let key = keys.last()?;
+    // The settings of a region often have its name as their id.
+    if OWN_KEYS.contains(&keys.first()?.as_str()) || key.contains("region") {
         return None;
     }
-    let key = keys.last()?;
     let user = &resources[user];
     let (own_service, _) = user.type_name.as_str().rsplit_once("::")?;
     let mut named = Vec::new();
