@@ -39,6 +39,7 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
         let planned = left.plan.inspect_err(|_| {
             say(format_args!("\ndrift: nothing was written, because the edited source cannot be planned"));
         })?;
+        crate::commands::unread::reject_blind_plan(&decode::<Plan>(&planned)?.warnings)?;
         remains = !left.drifted.is_empty();
         if !arguments.simulate {
             if !confirm_edits(arguments)? {
