@@ -289,6 +289,24 @@ fn a_mistake_in_outputs_or_in_the_syntax_is_an_error_without_a_false_warning() {
 }
 
 #[test]
+fn an_extracted_output_is_not_taken_for_one_of_terraform() {
+    let home = Home::new();
+    home.run(&["init"]).ok();
+    let main = std::fs::read_to_string(home.path().join("main.pkl")).expect("it was written");
+    home.write(
+        "main.pkl",
+        main + r#"outputs { a { value = 1; ["description"] = "x" }; ["sensitive"] = true }"#,
+    );
+    home.run(&["apply", "--yes"]).ok();
+    home.run(&["extract", "copy.pkl"]).ok();
+    let copy = home.json(&["eval", "copy.pkl", "--output-consumer", "machine"]);
+    assert_eq!(
+        copy["Stacks"][0]["Outputs"],
+        json!({ "a": { "value": 1, "description": "x" }, "sensitive": true })
+    );
+}
+
+#[test]
 fn only_a_description_is_changed_without_confirmation() {
     let (home, _cloud) = project();
     applied(&home, &bucket("one", ""), &[]).ok();

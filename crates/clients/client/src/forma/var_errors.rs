@@ -9,7 +9,7 @@ use crate::settings::Assignment;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, Path, Segment, Suggest,
 };
-use formwork_forma::variables::Finding;
+use formwork_forma::variables::{Finding, code_at};
 
 /// The sources of a failed evaluation's variables.
 #[derive(Clone, Copy)]
@@ -45,7 +45,15 @@ impl VariableSources<'_> {
         if let (LoadError::Invalid { diagnostics: all, map }, Some(undefined)) = (error, undefined)
             && self.host.context().is_preview()
         {
-            let is_explained = |other: &&Diagnostic| matches!(&other.detail, Some(DiagnosticDetail::UndefinedProperty { name }) if undefined.contains(&&**name));
+            let is_explained = |other: &&Diagnostic| match &other.detail {
+                Some(DiagnosticDetail::UndefinedProperty { name }) => undefined.contains(&&**name),
+                // A list or a nullable variable without a value is not undefined, but empty.
+                None | Some(DiagnosticDetail::UnexpectedNull | DiagnosticDetail::ViolatedConstraint) => {
+                    other.code == DiagnosticCode::EvaluationFailed
+                        && code_at(other, &map).is_some_and(|code| code.contains("properties."))
+                }
+                _ => false,
+            };
             diagnostics.extend(all.iter().filter(|other| !is_explained(other)).cloned());
             return LoadError::Invalid { diagnostics, map };
         }

@@ -79,4 +79,6 @@ fn a_stand_in_causes_no_error() {
             assert!(found.is_empty(), "{items}: {found:?}");
         }
     }
+    let items = r#"new garden.Tree { label = "b"; group = properties.v; name = properties.all[0] }"#;
+    assert_eq!(errors(&mut editor, &main, "v: String\nall: Listing<String>", items), [""; 0]);
 }

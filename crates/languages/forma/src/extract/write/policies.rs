@@ -60,7 +60,7 @@ impl ValueWriter<'_, '_> {
             ValueContext::default(),
         );
         match written.map(|written| written.code) {
-            Ok(Code::New(_, members)) => members,
+            Ok(Code::New(_, members)) => members.into_iter().map(unlike_terraform).collect(),
             Ok(_) => unreachable!("the entries of a `Dynamic` are written as an object"),
             Err(error) => {
                 let note = format!("The output `{name}` is left out: {}.", error.message);
@@ -128,4 +128,21 @@ impl ValueWriter<'_, '_> {
             _ => None,
         }
     }
+}
+
+/// An output with entries for the keys that, as properties, would be taken for Terraform's `sensitive` and `value`.
+fn unlike_terraform(output: Member) -> Member {
+    let as_entry = |member: Member, name: &str| match member.what {
+        MemberKind::Property(key, code) if &*key == name => {
+            Member { notes: member.notes, what: MemberKind::Entry(key, code) }
+        }
+        what => Member { notes: member.notes, what },
+    };
+    let mut output = as_entry(output, "sensitive");
+    if let MemberKind::Property(_, Code::New(_, body)) | MemberKind::Entry(_, Code::New(_, body)) =
+        &mut output.what
+    {
+        *body = std::mem::take(body).into_iter().map(|member| as_entry(member, "value")).collect();
+    }
+    output
 }

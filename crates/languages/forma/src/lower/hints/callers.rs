@@ -7,6 +7,7 @@ use crate::lower::Walk;
 use crate::lower::sources::is_foreign;
 use formwork_core_model::SourceFile;
 use pkl_core::{CodeSpan, Detail, DetailedError, Handle, SourcePlace, TraceFrame};
+use pkl_parser::ast::ExprKind;
 
 impl Walk<'_, '_, '_> {
     /// The code that causes an error about an input: the body that lacks it, or its wrong value.
@@ -28,7 +29,32 @@ impl Walk<'_, '_, '_> {
         if !is_missing {
             calls.reverse();
         }
-        calls.into_iter().max_by_key(|(is_in_use, _)| *is_in_use).map(|(_, code)| code)
+        calls
+            .into_iter()
+            .max_by_key(|(is_in_use, _)| *is_in_use)
+            .map(|(_, code)| code)
+            .or_else(|| self.empty_call(error))
+    }
+
+    /// The forma's call without any input of the module or class that lacks one. It leaves no object to find.
+    fn empty_call(&mut self, error: &DetailedError) -> Option<CodeSpan> {
+        let Detail::UndefinedProperty { .. } = error.detail()? else { return None };
+        // The member is `module#input` or `module#Class.input`.
+        let owner = error.trace.first()?.member.rsplit(['.', '#']).nth(1)?;
+        let source = self.session.code_of_property(self.session.module(), "forma")?.source;
+        let (uri, text) = self.session.source(source);
+        let module = self.parsed(&uri, &text);
+        let ast = &module.ast;
+        ast.exprs().iter().find_map(|expr| {
+            let (called, body) = match expr.kind {
+                ExprKind::New { ty, body } => (ast[ty?].span, body),
+                ExprKind::Amend { receiver, body } => (ast[receiver].span, body),
+                _ => return None,
+            };
+            let name = called.text(&text).trim_matches(['(', ')']).rsplit('.').next()?;
+            let code = CodeSpan { source, start: expr.span.start, end: expr.span.end, name: None };
+            (name == owner && ast[ast[body].members].is_empty()).then_some(code)
+        })
     }
 
     /// The error with its caller as the innermost place, which is the only one that an aborted evaluation shows.
