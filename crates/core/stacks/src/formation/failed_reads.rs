@@ -2,6 +2,7 @@
 
 use formwork_core_model::Observation;
 use formwork_deploy::assess::Preview;
+use formwork_deploy::describe::details::ShownAction;
 use std::collections::BTreeSet;
 
 /// Removes their current properties, which are unknown. In a rejected plan they also count as updates, because a
@@ -18,6 +19,7 @@ pub(super) fn mark(preview: &mut Preview) {
         }
         if shown.is_rejected && change.action == "no-op" {
             change.action = "update";
+            change.details.shown_action = ShownAction::Update;
         }
     }
 }
