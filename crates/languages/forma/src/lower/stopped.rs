@@ -1,11 +1,11 @@
 //! Reports an aborted evaluation like any other error in a forma: with a code and a source location.
 
 use super::Invalid;
-use super::hints::{at_cause, place_in};
+use super::hints::{at_cause, is_about_code, place_in};
 use super::report::to_diagnostic;
 use super::sources::{is_foreign, shown_place, shown_uri};
 use super::thrown::Thrown;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, SourceFile, SourceMap};
+use formwork_core_model::{Diagnostic, Diagnostics, SourceFile, SourceMap};
 use formwork_forma_model::conceal::concealed;
 use pkl_core::{Detail, DetailedError, Error, ErrorCode, SourcePlace, TraceFrame};
 use std::path::Path;
@@ -48,9 +48,10 @@ impl Invalid {
         let mut found = Diagnostics::default();
         let mut unparsed = SourceMap::default();
         for diagnostic in &self.found {
-            let place = diagnostic.place.as_ref().filter(|place| {
-                diagnostic.code == DiagnosticCode::SyntaxError && self.source_map.file(place).is_none()
-            });
+            let place = diagnostic
+                .place
+                .as_ref()
+                .filter(|place| is_about_code(diagnostic) && self.source_map.file(place).is_none());
             let file =
                 place.and_then(|place| Some(SourceFile::new(Arc::clone(&place.file), text(&place.file)?)));
             match file {

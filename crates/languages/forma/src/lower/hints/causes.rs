@@ -1,7 +1,9 @@
 //! Finds the cause of a syntax error that Pkl reports at another place. That takes the whole file, not just one line.
 
+use super::merged_items::{MERGED, merged_items};
 use super::scopes::Module;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Place, SourceFile};
+use super::syntax::MISSING_NEW;
+use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Place, SourceFile};
 use pkl_parser::ast::{BodyId, ModifierKind, ObjectMemberKind};
 use pkl_parser::{Span, Token, TokenKind, tokenize};
 use std::sync::Arc;
@@ -16,7 +18,7 @@ struct Cause {
 
 /// A syntax error in `file`, at its cause if that is known. Any other diagnostic is unchanged.
 pub(in crate::lower) fn at_cause(error: Diagnostic, file: &SourceFile) -> Diagnostic {
-    let Some(place) = error.place.as_ref().filter(|_| error.code == DiagnosticCode::SyntaxError) else {
+    let Some(place) = error.place.as_ref().filter(|_| is_about_code(&error)) else {
         return error;
     };
     let module = Module::parse(Arc::clone(&file.text));
@@ -28,10 +30,18 @@ pub(in crate::lower) fn at_cause(error: Diagnostic, file: &SourceFile) -> Diagno
     tokens.retain(|token| !token.kind.is_trivia());
     let cause = unclosed_brace(file, &tokens, offset)
         .or_else(|| member_of_loop(&module, offset))
-        .or_else(|| keyword_as_name(&module, &tokens, offset));
+        .or_else(|| merged_item(&module, offset))
+        .or_else(|| {
+            keyword_as_name(&module, &tokens, offset).filter(|_| error.code == DiagnosticCode::SyntaxError)
+        });
     let Some(Cause { span, message, hint, note }) = cause else { return error };
     let place = Some(place_in(file, span));
     Diagnostic { message, place, hint: Some(hint), notes: note.into_iter().collect(), ..error }
+}
+
+/// Whether an error is of a kind that keeps a module from being loaded.
+pub(in crate::lower) fn is_about_code(error: &Diagnostic) -> bool {
+    error.code == DiagnosticCode::SyntaxError || error.detail == Some(DiagnosticDetail::InvalidCode)
 }
 
 /// The source location of some bytes of a file.
@@ -81,6 +91,17 @@ fn unclosed_brace(file: &SourceFile, tokens: &[Token], offset: u32) -> Option<Ca
         previous_end = token.span.end;
     }
     None
+}
+
+/// The block without `new` that follows the item at `offset`, whose class Pkl then cannot infer.
+fn merged_item(module: &Module, offset: u32) -> Option<Cause> {
+    let (_, start) = merged_items(module).find(|(item, _)| *item == offset)?;
+    Some(Cause {
+        span: Span::new(start, start + 1),
+        message: MERGED.to_owned(),
+        hint: MISSING_NEW.to_owned(),
+        note: None,
+    })
 }
 
 /// The property or function in the `for` that begins at `offset`.

@@ -1,10 +1,13 @@
 //! Warns of a list's item that lacks its `new`, and so silently amends the item before it.
 
+use super::scopes::Module;
 use super::syntax::MISSING_NEW;
 use crate::lower::Walk;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
 use pkl_parser::ast::{ExprKind, ObjectMemberKind};
 use std::sync::Arc;
+
+pub(super) const MERGED: &str = "This block changes the item before it, and adds none";
 
 impl Walk<'_, '_, '_> {
     /// Checks the files that the forma's values come from.
@@ -18,19 +21,28 @@ impl Walk<'_, '_, '_> {
             }
             let (name, text) = (Arc::clone(&source.name), Arc::clone(&source.text));
             let module = self.parsed(&name, &text);
-            let ast = &module.ast;
-            for member in ast.bodies().iter().flat_map(|body| &ast[body.members]) {
-                let ObjectMemberKind::Element(item) = member.kind else { continue };
-                let ExprKind::Amend { receiver, body } = ast[item].kind else { continue };
-                let start = ast[body].span.start;
-                let before = ast[receiver].span;
-                if before.text(&text).ends_with('}') && module.line(before.end) < module.line(start) {
-                    let message = "This block changes the item before it, and adds none";
-                    let warning =
-                        Diagnostic::warning(DiagnosticCode::MisplacedExpression, Path::root(), message);
-                    self.push(warning.at(self.place(Span { file, start, end: start + 1 })).hint(MISSING_NEW));
-                }
+            for (_, start) in merged_items(&module) {
+                let warning = Diagnostic::warning(DiagnosticCode::MisplacedExpression, Path::root(), MERGED);
+                self.push(warning.at(self.place(Span { file, start, end: start + 1 })).hint(MISSING_NEW));
             }
         }
     }
+}
+
+/// The offsets of each item that a block on a later line amends, and of the first such block.
+pub(super) fn merged_items(module: &Module) -> impl Iterator<Item = (u32, u32)> {
+    let ast = &module.ast;
+    ast.bodies().iter().flat_map(move |body| &ast[body.members]).filter_map(move |member| {
+        let ObjectMemberKind::Element(mut item) = member.kind else { return None };
+        let mut first = None;
+        while let ExprKind::Amend { receiver, body } = ast[item].kind {
+            let before = ast[receiver].span;
+            let start = ast[body].span.start;
+            if before.text(&module.text).ends_with('}') && module.line(before.end) < module.line(start) {
+                first = Some((before.start, start));
+            }
+            item = receiver;
+        }
+        first
+    })
 }

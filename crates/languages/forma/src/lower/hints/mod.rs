@@ -27,7 +27,7 @@ mod unlisted;
 mod values;
 
 pub(super) use calls::masked;
-pub(super) use causes::{at_cause, place_in};
+pub(super) use causes::{at_cause, is_about_code, place_in};
 pub(super) use details::by_detail;
 pub(super) use empty_lists::DOCUMENT_MARK;
 pub(super) use reads::WATCHED;
