@@ -7,6 +7,7 @@
 const PAGE_WEIGHTS = [
   [/^(CHANGELOG|dependencies)/, 0.3],
   [/^errors\//, 0.35],
+  [/^UPGRADING/, 0.4],
   [/^how-to\/coming-from-terraform/, 1.35],
   // These pages use all of Terraform's words, but only to describe a migration.
   [/^how-to\/(import-terraform|run-terraform|leave-formwork)/, 0.75],
@@ -32,6 +33,7 @@ const SYNONYMS = [
   [/ (terraform_)?remote_state /, "outputs of another stack"],
   [/ provider alias(es)? /, "targets"],
   [/ sensitive /, "secret"],
+  [/ manually /, "by hand"],
 ];
 /** For a section that has the query letter for letter, such as `locals` and not only `local`. */
 const EXACT_WEIGHT = 1.6;
