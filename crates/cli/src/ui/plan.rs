@@ -200,7 +200,9 @@ impl Change<'_> {
             return properties.iter().map(partial_text::merged).collect();
         }
         let Some(PlanDiff { desired, current }) = &self.0.diff else { return Vec::new() };
-        if self.0.action == "no-op" {
+        // After a failed read the present values are unknown, which does not mean that they are not set.
+        let is_unread = self.0.action == "update" && current.is_none();
+        if self.0.action == "no-op" || is_unread {
             return Vec::new();
         }
         let current = current.as_ref().unwrap_or(&Value::Null);
