@@ -3,9 +3,14 @@
 use super::generated::Kept;
 use super::words::{Words, words};
 use crate::kubernetes::objects::{Key, Objects};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fmt;
+
+/// The starts of the stand-ins with which Formwork renders a chart. In a generated field, one would pass for random.
+const STAND_INS: [&str; 2] = ["FormworkCopy", "FWSHA"];
 
 static ABSENT: Value = Value::Null;
 
@@ -35,9 +40,9 @@ impl fmt::Display for Difference {
 /// Whether a step may give a generated field a new value.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Renewal {
-    /// An edit of other values renews none, although Helm may.
+    /// An edit or a new version renews none, although Helm may.
     Never,
-    /// A new version of the chart, or `regenerate`, may renew those that Helm renews.
+    /// A refusal's `regenerate` may renew those that Helm renews.
     AsWithHelm,
 }
 
@@ -183,6 +188,9 @@ impl<'a> Field<'a> {
     fn fault_of_generated(&self, cause: Cause<'_>) -> Option<String> {
         let helm = words_of(self.helm);
         let formwork = words_of(self.formwork);
+        if formwork.keys().any(|word| has_stand_in(word)) {
+            return Some("it has a stand-in".to_owned());
+        }
         let samples: Vec<Words> = self.samples.iter().copied().map(words_of).collect();
         let helm_before = words_of(self.helm_before);
         let formwork_before = words_of(self.formwork_before);
@@ -227,6 +235,12 @@ impl<'a> Field<'a> {
     }
 }
 
+fn has_stand_in(word: &str) -> bool {
+    let decoded = STANDARD_NO_PAD.decode(word).unwrap_or_default();
+    let decoded = String::from_utf8_lossy(&decoded);
+    STAND_INS.iter().any(|start| word.contains(*start) || decoded.contains(*start))
+}
+
 fn words_of(value: &Value) -> Words {
     words(value.as_str().unwrap_or_default())
 }
@@ -249,7 +263,6 @@ fn sorted(list: &Value) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::kubernetes::objects::keyed;
-    use base64::Engine as _;
     use serde_json::json;
 
     fn secret(value: &Value) -> Objects {
@@ -287,6 +300,12 @@ mod tests {
         assert!(passes(["AAA", "BBB"], ["EEE", "BBB"], ["CCC", "DDD"]));
         assert!(!passes(["AAA", "BBB"], ["EEE", "FFF"], ["CCC", "DDD"]));
         assert!(!passes(["AAA", "BBB"], ["CCC", "BBB"], ["CCC", "CCC"]));
+    }
+
+    #[test]
+    fn a_stand_in_does_not_pass_for_a_random_value() {
+        assert!(passes(["", ""], ["AAA", "BBB"], ["CCC", "DDD"]));
+        assert!(!passes(["", ""], ["AAA", "FormworkCopy1"], ["CCC", "DDD"]));
     }
 
     #[test]

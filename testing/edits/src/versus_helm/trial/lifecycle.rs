@@ -5,7 +5,7 @@ use crate::Error;
 use crate::kubernetes::objects::{Key, Objects};
 use crate::versus_helm::generated::Kept;
 use crate::versus_helm::hooks::{self, Moment};
-use crate::versus_helm::judge::{self, Renewal};
+use crate::versus_helm::judge;
 use crate::versus_helm::side::Claims;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -50,7 +50,7 @@ impl Trial<'_> {
         let start = self.start()?;
         let upgraded = self.chart.upgrade(&self.helm, &release.values, &format!("{TIMEOUT} --wait"))?;
         self.revision = revision_of(&upgraded)?;
-        let applied = self.apply_as_told(&title, &release)?;
+        let (applied, renewal) = self.apply_as_told(&title, &release)?;
         if applied.exit_code != Some(0) {
             return Err(format!("{title} fails only with Formwork.\n{}", transcript(&applied)).into());
         }
@@ -59,7 +59,7 @@ impl Trial<'_> {
         self.helm.discover()?;
         self.formwork.discover()?;
         let before = self.live.clone();
-        let differences = self.compare(None, Renewal::AsWithHelm)?;
+        let differences = self.compare(None, renewal)?;
         if !differences.is_empty() {
             self.fault(&title, &format!("{}\n{}", lines(&differences), transcript(&applied)));
         }

@@ -3,6 +3,7 @@
 mod lifecycle;
 
 use super::chart::{Chart, Outcome, RELEASE, Rendering, versions};
+use super::hooks::is_hook;
 use super::judge::{self, Difference, Live, Renewal, Step};
 use super::remedy::Remedies;
 use super::side::Side;
@@ -157,9 +158,7 @@ impl Trial<'_> {
         self.report.edits += 1;
         let number = self.report.edits;
         let title = format!("edit {number}, {}", edit.description);
-        let remedies = self.remedies.clone();
-        let applied = self.apply_as_told(&title, &release)?;
-        let renewal = if self.remedies == remedies { Renewal::Never } else { Renewal::AsWithHelm };
+        let (applied, renewal) = self.apply_as_told(&title, &release)?;
         let context =
             format!("The values before: {}\n{}", self.release.values.to_json(), transcript(&applied));
         if applied.exit_code != Some(0) {
@@ -179,7 +178,7 @@ impl Trial<'_> {
     }
 
     /// Applies a step that Helm has made, and follows the instructions of refusals. A refusal changes no object.
-    fn apply_as_told(&mut self, title: &str, release: &Release) -> Result<Ran, Error> {
+    fn apply_as_told(&mut self, title: &str, release: &Release) -> Result<(Ran, Renewal), Error> {
         let mut applied = self.run_formwork(release, "apply --yes")?;
         let mut errors = Vec::new();
         while applied.exit_code != Some(0)
@@ -194,11 +193,12 @@ impl Trial<'_> {
             }
             applied = self.run_formwork(release, "apply --yes")?;
         }
-        if !errors.is_empty() {
-            self.log(&format!("{title}: refused"));
-            self.report.refusals.push(format!("{title}\n{}", errors.join("\n")));
+        if errors.is_empty() {
+            return Ok((applied, Renewal::Never));
         }
-        Ok(applied)
+        self.log(&format!("{title}: refused"));
+        self.report.refusals.push(format!("{title}\n{}", errors.join("\n")));
+        Ok((applied, Renewal::AsWithHelm))
     }
 
     /// Reports differences, and starts over with the same values. That also shows whether Helm's own upgrade was wrong.
@@ -285,6 +285,15 @@ impl Trial<'_> {
         let applied = applied.ok_or_else(|| format!("{title}: Helm does not roll back: {output}"))?;
         let before = self.live.formwork.clone();
         let mut differences = self.compare(None, Renewal::Never)?;
+        // Helm's rollback leaves a hook's object as the failed upgrade wrote it, and Formwork restores it.
+        for (key, hook) in
+            self.live.formwork.iter().filter(|(key, object)| key.kind != "Job" && is_hook(object))
+        {
+            let rendered = self.release.samples.first().and_then(|sample| sample.get(key));
+            if before.get(key).or(rendered) == Some(hook) {
+                differences.retain(|difference| !difference.place.starts_with(&format!("{key} /")));
+            }
+        }
         // Helm's rollback leaves a workload the service account that the upgrade gave it.
         let is_leftover = |difference: &Difference| {
             difference.place.contains("serviceAccount")
