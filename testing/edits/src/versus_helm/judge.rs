@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 /// The starts of the stand-ins with which Formwork renders a chart. In a generated field, one would pass for random.
-const STAND_INS: [&str; 2] = ["FormworkCopy", "FWSHA"];
+const STAND_INS: [&str; 4] = ["FormworkCopy", "FWSHA", "FWQUERY", "FWMARK"];
 
 static ABSENT: Value = Value::Null;
 
