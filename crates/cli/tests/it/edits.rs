@@ -89,7 +89,9 @@ fn a_charts_edits_and_failed_upgrades_end_as_with_helm() {
     let report = comparison.run(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../testing/edits/chart"));
     assert!(report.faults.is_empty() && report.leftovers.is_empty(), "{report}");
     assert!(report.edits == 5 && report.changed == 5 && report.restores == 1, "{report}");
-    assert!(matches!(&report.refusals[..], [refusal] if refusal.contains("`data.tls.crt`")), "{report}");
+    // One edit changes the certificate's host, and the next changes it back.
+    assert_eq!(report.refusals.len(), 2, "{report}");
+    assert!(report.refusals.iter().all(|refusal| refusal.contains("`data.tls.crt`")), "{report}");
 }
 
 #[test]
