@@ -4,44 +4,120 @@ use super::annotations::events;
 use super::generated_values::copies::{Source, stand_in_for};
 use super::situation::{Address, Found};
 use crate::kinds;
-use crate::object::{is_applied_by_us, is_our_data, items};
-use formwork_core_model::{Json, Path};
+use crate::object::{is_applied_by_us, is_our_data, is_our_field, items, text};
+use formwork_core_model::{Json, Path, Segment};
 
-/// The fields of built-in kinds that hold an application's own data.
-const CONTENT_FIELDS: [&str; 6] = ["annotations", "args", "binaryData", "command", "data", "value"];
+/// Set by users on a live object: `*`, or the names of the fields that are not secret, with commas between them.
+const SHOWS_ANNOTATION: &str = "formwork/lookup-shows";
+/// Set by users on a live object: `true` hides it from `lookup`.
+const HIDES_ANNOTATION: &str = "formwork/lookup-hides";
+/// The fields of built-in kinds that identify, select or size something. Any other string may be secret.
+const OPEN_FIELDS: &str = "accessModes addresses allocatable apiGroup apiVersion capacity claimName clusterIP clusterIPs \
+    controller creationTimestamp deletionTimestamp finalizers group ingressClassName ip ipFamilies ipFamilyPolicy kind limits \
+    loadBalancer matchLabels name names namespace nodeInfo nodeName phase podCIDR podManagementPolicy protocol provisioner \
+    reclaimPolicy requests scope secretName selector serviceAccountName serviceName storageClassName storedVersions taints \
+    targetPort type uid volumeBindingMode volumeMode volumeName";
+/// The maps whose keys an application chooses.
+const FREE_MAPS: [&str; 5] = ["binaryData", "data", "options", "parameters", "volumeAttributes"];
 /// The parts of the names of the annotations by which charts decide, and which hold no data.
 const OPEN_ANNOTATIONS: [&str; 2] = ["helm.sh/", "kubernetes.io/is-default-class"];
+/// The same for labels.
+const OPEN_LABELS: [&str; 2] = ["helm.sh/", "kubernetes.io/"];
+
+pub(crate) fn is_hidden(live: &Json) -> bool {
+    live["metadata"]["annotations"][HIDES_ANNOTATION] == "true"
+}
+
+/// The command that hides an object from `lookup`.
+pub(crate) fn hiding_command(object: &Address) -> String {
+    annotating_command(object, &format!("{HIDES_ANNOTATION}=true"))
+}
+
+/// The command that lets `lookup` show one more field of an object.
+pub(crate) fn showing_command(found: &Found, source: &Source) -> String {
+    let name = source.pointer.rsplit('/').find(|step| step.parse::<usize>().is_err());
+    let name = source.key().or(name).unwrap_or_default().replace("~1", "/");
+    let names = format!("{},{name}", text(&found.object["metadata"]["annotations"][SHOWS_ANNOTATION]));
+    annotating_command(
+        &source.object,
+        &format!("{SHOWS_ANNOTATION}={} --overwrite", names.trim_start_matches(',')),
+    )
+}
+
+fn annotating_command(object: &Address, arguments: &str) -> String {
+    let Address { kind, namespace, name, .. } = object;
+    let place = if namespace.is_empty() { String::new() } else { format!(" -n {namespace}") };
+    format!("kubectl annotate {} {name}{place} {arguments}", kind.to_lowercase())
+}
 
 /// Conceals an object. With `shows_contents`, one that is not a Secret stays whole, unless Formwork may have written a
 /// secret into it or into its owner.
 pub(crate) fn conceal(live: &Json, shows_contents: bool) -> Found {
     let address = Address::of(live);
     let is_applied = is_applied_by_us(live);
-    let has_owner = !items(&live["metadata"]["ownerReferences"]).is_empty();
-    let may_have_secrets = address.is_of_secret() || is_applied || has_owner || events(live).is_some();
+    let may_be_ours =
+        is_applied || !items(&live["metadata"]["ownerReferences"]).is_empty() || events(live).is_some();
+    let may_have_secrets = address.is_of_secret() || may_be_ours;
     let mut object = without_bookkeeping(live);
+    let openness = Openness {
+        shown: text(&live["metadata"]["annotations"][SHOWS_ANNOTATION]),
+        is_custom: kinds::by_manifest(&address.api_version, &address.kind).is_none()
+            && address.kind != "CustomResourceDefinition",
+        may_be_ours,
+    };
+    let mut paths = Vec::new();
+    add_strings(&object, &Path::root(), &mut paths);
+    paths.retain(|path| !openness.allows(path));
+    let is_private = shows_contents && !may_have_secrets && !paths.is_empty();
+    if is_private {
+        paths.clear();
+    }
     let mut sources: Vec<Source> = Vec::new();
-    if may_have_secrets || !shows_contents {
-        let is_custom = kinds::by_manifest(&address.api_version, &address.kind).is_none();
-        let mut paths = Vec::new();
-        for (field, value) in object.as_object().into_iter().flatten() {
-            let is_head = ["apiVersion", "kind", "metadata"].contains(&field.as_str());
-            let is_content = is_custom && !is_head || CONTENT_FIELDS.contains(&field.as_str());
-            add_contents(value, &Path::of([field.as_str()]), is_content, &mut paths);
-        }
-        for path in paths {
-            if let Some(Json::String(value)) = path.get_mut(&mut object) {
-                *value = stand_in_for(&address, &path.pointer(), value, &mut sources);
-            }
+    for path in &paths {
+        if let Some(Json::String(value)) = path.get_mut(&mut object) {
+            *value = stand_in_for(&address, &path.pointer(), value, &mut sources);
         }
     }
     let keys = live["data"].as_object().into_iter().flat_map(serde_json::Map::keys);
     Found {
         object,
         has_more: !may_have_secrets && !sources.is_empty(),
+        is_private,
         sources,
+        unchanged: paths.iter().filter(|path| is_our_field(live, path)).map(Path::pointer).collect(),
         edited: keys.filter(|key| !is_our_data(live, key)).cloned().collect(),
         is_applied,
+    }
+}
+
+/// The facts about an object that decide which of its strings everyone may read.
+struct Openness<'a> {
+    /// Its [`SHOWS_ANNOTATION`].
+    shown: &'a str,
+    is_custom: bool,
+    /// Whether Formwork may have written it or its owner.
+    may_be_ours: bool,
+}
+
+impl Openness<'_> {
+    fn allows(&self, path: &Path) -> bool {
+        let mut keys: Vec<&str> = Vec::new();
+        for segment in path.segments() {
+            if let Segment::Key(key) = segment {
+                keys.push(key);
+            }
+        }
+        let is_open = |key: &&str| OPEN_FIELDS.split(' ').any(|open| open == *key);
+        match keys[..] {
+            [.., last] if self.shown.split(',').any(|name| name == "*" || name == last) => true,
+            ["apiVersion" | "kind"]
+            | ["status", "conditions", "type" | "status"]
+            | [.., SHOWS_ANNOTATION] => true,
+            [first, ..] if self.is_custom && first != "metadata" => false,
+            [.., "annotations", key] => OPEN_ANNOTATIONS.iter().any(|part| key.contains(part)),
+            [.., "labels", key] => !self.may_be_ours || OPEN_LABELS.iter().any(|part| key.contains(part)),
+            _ => keys.iter().any(is_open) && !keys.iter().any(|key| FREE_MAPS.contains(key)),
+        }
     }
 }
 
@@ -52,8 +128,10 @@ fn without_bookkeeping(live: &Json) -> Json {
         metadata.retain(|key, _| key != "managedFields" && key != "resourceVersion");
     }
     if let Some(Json::Object(annotations)) = object.pointer_mut("/metadata/annotations") {
-        annotations
-            .retain(|key, _| !key.starts_with("formwork/") && !key.ends_with("/last-applied-configuration"));
+        annotations.retain(|key, _| {
+            key == SHOWS_ANNOTATION
+                || !key.starts_with("formwork/") && !key.ends_with("/last-applied-configuration")
+        });
     }
     if live["kind"] == "CustomResourceDefinition"
         && let Some(Json::Array(versions)) = object.pointer_mut("/spec/versions")
@@ -65,21 +143,18 @@ fn without_bookkeeping(live: &Json) -> Json {
     object
 }
 
-/// Adds the paths of the strings that are within content fields.
-fn add_contents(value: &Json, path: &Path, is_content: bool, paths: &mut Vec<Path>) {
+/// Adds the paths of the strings within a value.
+fn add_strings(value: &Json, path: &Path, paths: &mut Vec<Path>) {
     match value {
-        Json::String(_) if is_content => paths.push(path.clone()),
+        Json::String(_) => paths.push(path.clone()),
         Json::Array(items) => {
             for (at, item) in items.iter().enumerate() {
-                add_contents(item, &path.index(at), is_content, paths);
+                add_strings(item, &path.index(at), paths);
             }
         }
         Json::Object(members) => {
             for (key, member) in members {
-                if !OPEN_ANNOTATIONS.iter().any(|part| key.contains(part)) {
-                    let is_content = is_content || CONTENT_FIELDS.contains(&key.as_str());
-                    add_contents(member, &path.key(key.as_str()), is_content, paths);
-                }
+                add_strings(member, &path.key(key.as_str()), paths);
             }
         }
         _ => {}
@@ -110,9 +185,12 @@ mod tests {
 
     #[test]
     fn other_contents_are_shown_only_on_request_and_only_if_they_are_not_formworks() {
-        let pod = json!({"containers": [{"env": [{"name": "A", "value": "canary"}]}]});
+        let probe = json!({"httpGet": {"path": "/?token=canary"}});
+        let pod =
+            json!({"containers": [{"env": [{"name": "A", "value": "canary"}], "livenessProbe": probe}]});
         for mut live in [
             json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"a": "canary"}}),
+            json!({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "parameters": {"name": "canary"}}),
             json!({"apiVersion": "v1", "kind": "Pod", "spec": pod}),
             json!({"apiVersion": "shop.test/v1", "kind": "Login", "spec": {"word": "canary"}}),
         ] {

@@ -1,9 +1,10 @@
 //! Answers a chart's calls of `lookup` from a table in a private view of the chart, so that Helm needs no cluster.
 
 use super::generated_values::calls::{Run, Scope};
-use super::generated_values::copies::expression;
+use super::generated_values::copies::SPELLINGS;
 use super::generated_values::view::View;
-use super::situation::{Address, Answer, Situation};
+use super::inspections::INSPECTS;
+use super::situation::{Address, Answer, Checks, Situation};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_core_model::Json;
@@ -17,12 +18,8 @@ pub(super) const STAND_INS: &str = include_str!("lookups.tpl");
 /// The text with which a `lookup` without an answer fails, before its arguments.
 const UNANSWERED: &str = "formwork-looks-up:";
 
-/// The view in which `lookup` finds a situation's objects, each as `shown` returns it; `None` if the chart needs none.
-pub(super) fn view(
-    chart: &Path,
-    situation: &Situation,
-    shown: fn(&Json) -> Json,
-) -> io::Result<Option<View>> {
+/// The view in which `lookup` finds a situation's objects; `None` if the chart needs none.
+pub(super) fn view(chart: &Path, situation: &Situation) -> io::Result<Option<View>> {
     let finds_nothing = situation.answers.iter().all(|answer| result(answer) == json!({}));
     if finds_nothing && !situation.is_open && !situation.ignores_fail {
         return Ok(None);
@@ -31,15 +28,20 @@ pub(super) fn view(
     for answer in &situation.answers {
         let Address { api_version, kind, namespace, name } = &answer.address;
         let key = STANDARD.encode(format!("{api_version}\n{kind}\n{namespace}\n{name}"));
-        let found = literal(&shown(&result(answer)));
+        let found = literal(&result(answer));
         _ = write!(table, "{{{{ else if eq $address `{key}` }}}}{{{{ $found = {found} }}}}");
     }
-    let view = View::new(chart, Scope::Lookups { with_fail: situation.ignores_fail })?;
+    let has_stand_ins = situation.sources().next().is_some();
+    let view = View::new(chart, Scope::Lookups { with_fail: situation.ignores_fail, has_stand_ins })?;
+    // Helm would compile a regular expression again for each call.
+    let searches: Vec<String> = SPELLINGS.iter().map(|text| format!("(contains `{text}` .)")).collect();
     let stand_ins = view
         .stand_ins(Run::First)
         .replace("<IS_OPEN>", &situation.is_open.to_string())
         .replace("<UNANSWERED>", UNANSWERED)
-        .replace("<STAND_IN>", &expression())
+        .replace("<INSPECTS>", INSPECTS)
+        .replace("<IS_CHECKED>", &(situation.checks == Checks::On).to_string())
+        .replace("<HAS_STAND_IN>", &format!("or {}", searches.join(" ")))
         .replace("<ANSWERS>", &table);
     view.define(stand_ins)?;
     Ok(Some(view))

@@ -1,5 +1,6 @@
 //! Runs the user's `helm`, version 3 or 4. None of these commands contacts a cluster.
 
+use super::inspections::Inspection;
 use super::metadata;
 use crate::manifests::{self, Manifest, Place};
 use crate::sources::program::{self, Failure};
@@ -88,7 +89,9 @@ impl Helm {
 fn explained(name: &str, stderr: &str) -> HelmError {
     let reason = stderr.find("Error: ").map_or(stderr, |start| &stderr[start + "Error: ".len()..]);
     // Helm 4 prints the whole chain of templates first, so a question for the cluster may be far down.
-    let reason = reason.lines().find(|line| super::lookups::unanswered(line).is_some()).unwrap_or(reason);
+    let is_question =
+        |line: &&str| super::lookups::unanswered(line).is_some() || Inspection::reported(line).is_some();
+    let reason = reason.lines().find(is_question).unwrap_or(reason);
     let lines = reason.lines().filter(|line| !line.trim().is_empty() && !line.starts_with("Use --debug"));
     let error = HelmError::from(format!(
         "{name} failed: {}",

@@ -4,12 +4,14 @@
 //! each rendering, such as random passwords.
 
 use super::annotations::{DISPOSABLE, RUNNING, events, is_kept, runs_at, runs_only_at_rollback};
+use super::generated_values::copies::{Source, replaced};
 use super::generated_values::find::{Field, ReleaseContext, blanked, differences, entries};
 use super::generated_values::held::{HELD, Held};
 use super::generated_values::{
     DRAWN, DRAWN_PATTERNS, Entry, INDEX, JSON_MEMBER, SECRET_TYPE, digest_of_patterns, request_names,
     secret_name,
 };
+use super::inspections::Inspection;
 use super::phase::{self, Spec, Stage, described};
 use super::situation::{Address, Digests, Outcome, Situation};
 use crate::manifests::{Manifest, Place};
@@ -25,10 +27,12 @@ use formwork_core_model::{
 };
 use serde::Deserialize;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The most generated fields of one chart.
 const MAX_GENERATED: usize = 500;
+/// Names the values that a chart copies from outside its release, so that plans and reviews show them.
+const COPIES_ANNOTATION: &str = "helm.formwork/copies";
 
 /// The treatment of a chart's `crds/` directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -82,7 +86,7 @@ pub(super) struct Renderings {
     /// The same objects from a rendering with stand-ins for the secret values, if there are any.
     pub(super) stand_in: Option<Vec<Json>>,
     /// A field that is made from looked-up values in a way that the plugin cannot repeat.
-    pub(super) untraced: Option<String>,
+    pub(super) untraced: Option<Inspection>,
 }
 
 /// The objects of a release.
@@ -102,7 +106,12 @@ pub(super) fn declare(
     check_keepable(fields, &renderings.objects)?;
     let mut digests = digests_of(release, &stable, fields);
     let values: Vec<String> = fields.iter().map(|field| field.value(&plain).unwrap_or_default()).collect();
-    let entries = entries_of(release, &digests, renderings, &values, &stable)?;
+    let mut addresses: Vec<Address> = plain.iter().map(Address::of).collect();
+    for address in addresses.iter_mut().filter(|address| address.namespace.is_empty()) {
+        address.namespace.clone_from(&release.namespace);
+    }
+    addresses.extend(renderings.definitions.iter().map(|definition| Address::of(&definition.object)));
+    let entries = entries_of(release, &digests, renderings, &values, &stable, &addresses)?;
     digests.patterns = digest_of_patterns(&entries);
     let generated = refer_to_generated(release, &entries, fields, &values, &stable, &mut objects);
     if let Some(stand_in) = &renderings.stand_in {
@@ -130,12 +139,7 @@ pub(super) fn declare(
         phase(release, Stage::After, &digests, Vec::new(), false),
     ]);
     objects.extend(generated);
-    let mut addresses: Vec<Address> = plain.iter().map(Address::of).collect();
-    for address in addresses.iter_mut().filter(|address| address.namespace.is_empty()) {
-        address.namespace.clone_from(&release.namespace);
-    }
-    addresses.extend(renderings.definitions.iter().map(|definition| Address::of(&definition.object)));
-    Ok((objects, Outcome { unanswered: None, digests, objects: addresses, entries }))
+    Ok((objects, Outcome { digests, objects: addresses, entries, ..Outcome::default() }))
 }
 
 /// The digests of a rendering, except that of its entries. `stable` are its objects without their generated fields.
@@ -189,6 +193,7 @@ pub(super) fn gather_hooks(documents: Vec<Document>) -> Vec<Document> {
     let count = rest.len();
     // The objects wait for the first phase only if it has hooks.
     let first = if hooks.iter().any(|(hook, _)| Stage::Before.holds(hook)) { before } else { None };
+    let reader = rest.iter().position(|(_, document)| document.options.reads_others);
     for (at, (object, document)) in rest.iter_mut().enumerate() {
         let stage = [(before, Stage::Before), (after, Stage::After)]
             .into_iter()
@@ -211,8 +216,9 @@ pub(super) fn gather_hooks(documents: Vec<Document>) -> Vec<Document> {
         // The last phase depends on everything else. The other objects depend on the first phase.
         if Some(at) == after {
             document.options.after = (0..count).filter(|other| *other != at).collect();
-        } else if Some(at) != before && !is_needed && object["type"] != SECRET_TYPE {
-            document.options.after.extend(first);
+        } else if !is_needed && object["type"] != SECRET_TYPE {
+            document.options.after.extend(first.filter(|first| *first != at));
+            document.options.after.extend(reader);
         }
         document.object = leaves.restore(object.take());
         for path in &secrets {
@@ -314,6 +320,7 @@ fn entries_of(
     renderings: &Renderings,
     values: &[String],
     stable: &[Json],
+    addresses: &[Address],
 ) -> Result<Vec<Entry>, String> {
     let Release { namespace, regenerate, situation, .. } = release;
     let templates: Vec<&str> =
@@ -322,6 +329,7 @@ fn entries_of(
         renderings.objects.iter().any(|manifest| runs_at(&manifest.object, &["-upgrade"]));
     let context = ReleaseContext {
         objects: stable,
+        addresses,
         templates: &templates,
         namespace,
         regenerate,
@@ -346,7 +354,8 @@ fn kept_edit(situation: &Situation, entry: &Entry, value: &str) -> Option<PathPa
     let [field, key] = &entry.path[..] else { return None };
     let found = situation.found().find(|found| entry.is_in(&Address::of(&found.object)))?;
     let as_data = if field == "stringData" { STANDARD.encode(value) } else { value.to_owned() };
-    if !found.edited.contains(key) || found.object["data"][key] != as_data {
+    let unsigned = |text: &str| replaced(text, &mut |occurrence| Some(occurrence.stand_in.clone().into()));
+    if !found.edited.contains(key) || unsigned(text(&found.object["data"][key])) != unsigned(&as_data) {
         return None;
     }
     format!("{field}[\"{key}\"]").parse().ok()
@@ -388,17 +397,23 @@ fn refer_to_generated(
     }
     // Plans show these keys, so they must not depend on the patterns, which may have secrets.
     let mut needs: Vec<Json> = entries.iter().map(|entry| json!([entry.key, entry.requests])).collect();
-    if entries.iter().any(|entry| entry.copies.is_some()) {
-        // Each revision may add a random value to those that it copies.
+    if entries.iter().any(Entry::is_mixed) {
+        // Each revision may add a random value to those that it copies. Otherwise the keys stay, as a rollback needs.
         let counts: Vec<usize> = entries.iter().map(|entry| entry.sources().len()).collect();
         needs.push(json!([release.situation.upgrades, counts]));
     }
     let needs = sha256_hex(json!(needs).to_string().as_bytes());
     let [drawn_key, patterns_key] = [DRAWN, DRAWN_PATTERNS].map(|start| format!("{start}{}", &needs[..8]));
+    let mut metadata = json!({"name": name, "namespace": namespace});
+    let copied: BTreeSet<String> =
+        entries.iter().flat_map(Entry::foreign_sources).map(Source::shown).collect();
+    if !copied.is_empty() {
+        metadata["annotations"][COPIES_ANNOTATION] = Vec::from_iter(copied).join(", ").into();
+    }
     let mut manifest = Expr::from(json!({
         "apiVersion": "v1",
         "kind": "Secret",
-        "metadata": {"name": name, "namespace": namespace},
+        "metadata": metadata,
         "type": SECRET_TYPE,
         "stringData": {
             INDEX: json!(entries).to_string(),
@@ -411,7 +426,9 @@ fn refer_to_generated(
         let once = |value| ExprLeaf::Once(Box::new(Expr::Leaf(secret(value))));
         manifest.replace_plain(&Path::of(["stringData", key]), once);
     }
-    Some(added_document(release, manifest))
+    let mut document = added_document(release, manifest);
+    document.options.reads_others = entries.iter().any(|entry| entry.copies.is_some());
+    Some(document)
 }
 
 /// Makes a secret of each value that changes with the secret values. Both renderings are without their generated

@@ -1,5 +1,6 @@
 //! Renders a `Chart` that a forma names into the Kubernetes objects to declare.
 
+use super::inspections::Inspection;
 use super::overlay::Overlay;
 use super::program::{HelmError, OutputReader};
 use super::release::{Release, declare, gather_hooks, protected_hook};
@@ -12,7 +13,7 @@ use super::{lookups, metadata};
 use crate::capabilities::Capabilities;
 use crate::sources::cluster::Needs;
 use crate::sources::{Document, Rendered, Renderer, Request, error, warning};
-use formwork_core_model::{Diagnostic, ErrorCode, Path};
+use formwork_core_model::{Diagnostic, Path};
 use std::path::PathBuf;
 
 /// The charts in a project's lock.
@@ -128,12 +129,16 @@ impl Charts {
             diagnostic("", label, HelmError { message, ..failure })
         };
         let renderings = runs.renderings();
-        let unanswered = renderings.as_ref().err().and_then(|failure| lookups::unanswered(&failure.message));
-        if situation.is_open && unanswered.is_some() {
-            return Ok(Rendered {
-                outcome: Outcome { unanswered, ..Outcome::default() },
-                ..Rendered::default()
-            });
+        let (unanswered, inspection) = match &renderings {
+            Ok((renderings, _)) => (None, renderings.untraced.clone()),
+            Err(failure) => (lookups::unanswered(&failure.message), Inspection::reported(&failure.message)),
+        };
+        let outcome = Outcome { unanswered, inspection, ..Outcome::default() };
+        if situation.is_open && outcome.is_question() {
+            return Ok(Rendered { outcome, ..Rendered::default() });
+        }
+        if let Some(Inspection { purpose, .. }) = outcome.inspection {
+            return Err(failed(format!("{purpose} needs a looked-up value that may be secret").into()));
         }
         let (renderings, warnings) = renderings.map_err(|failure| {
             // A chart that Helm cannot even load is a mistake in `chart`, not in the values.
@@ -142,10 +147,6 @@ impl Charts {
                 Err(unloadable) => diagnostic("chart", label, unloadable),
             }
         })?;
-        if let Some(field) = &renderings.untraced {
-            let reason = format!("Formwork cannot compute {field} from the values that `lookup` finds");
-            return Err(Box::new(failed(reason.into()).refined(ErrorCode::EmptyChartLookup)));
-        }
         let release = Release {
             values: values.digest(&settings.values_files),
             situation: situation.clone(),

@@ -5,10 +5,9 @@
 
 use super::annotations::{RUNNING, events, runs_at};
 use super::generated_values::calls::{DOUBT, Run, Scope};
-use super::generated_values::copies::with_samples;
 use super::generated_values::find::{Field, other_differences};
 use super::generated_values::pattern::Pattern;
-use super::generated_values::traces::add_copies;
+use super::generated_values::traces::{add_copies, add_pinned};
 use super::generated_values::view::View;
 use super::lookups;
 use super::overlay::Overlay;
@@ -59,7 +58,7 @@ impl Runs<'_> {
     pub(super) fn renderings(&mut self) -> Result<(Renderings, Vec<String>), HelmError> {
         let values = self.values;
         let overlaid = self.overlay.map_or(self.chart, |overlay| overlay.path.as_path());
-        let answered = lookups::view(overlaid, self.situation, Json::clone).map_err(unwritable)?;
+        let answered = lookups::view(overlaid, self.situation).map_err(unwritable)?;
         let original = answered.as_ref().map_or(overlaid, View::path);
         // 1. Render the chart as it is.
         let all = self.all(original, Some("--include-crds"), &values.real)?;
@@ -103,13 +102,14 @@ impl Runs<'_> {
             let again = plain(&self.objects(real, &values.real)?);
             warnings.extend(self.add_unexplained(&own, &again, &mut fields)?);
         }
-        // 5. Render it with samples for the looked-up values, to check that the plugin can put in the real ones.
+        // 5. Add the fields that are made from looked-up values, or would be if the chart could see those.
         let mut untraced = None;
         if self.situation.sources().next().is_some() {
             let expected = expected.unwrap_or_else(|| plain(&objects));
-            let sampled = self.with_samples(overlaid)?;
-            untraced = add_copies(&mut objects, &mut fields, &expected, &plain(&sampled)).err();
+            let unexplained = warnings.first().map(|_| Pattern::opaque(self.digest_of_inputs()));
+            untraced = add_copies(&mut objects, &mut fields, &expected, unexplained.as_ref()).err();
         }
+        add_pinned(&objects, &mut fields, &self.situation.pinned);
         let mut renderings = Renderings { definitions, objects, fields, stand_in: None, untraced };
         // 6. Render it with stand-ins for the secret values, to find the fields that depend on secrets.
         if let Some(stand_in) = &values.stand_in {
@@ -153,16 +153,6 @@ impl Runs<'_> {
             }
         }
         unless_refused(self.objects(view.prepare(Run::First).map_err(unwritable)?, &values.real))
-    }
-
-    /// The objects with the first stand-ins, and with samples for the looked-up values; none if the chart fails.
-    fn with_samples(&mut self, chart: &Path) -> Result<Objects, HelmError> {
-        let values = self.values;
-        let closed = Situation { is_open: false, ..self.situation.clone() };
-        let sampled = lookups::view(chart, &closed, with_samples).map_err(unwritable)?;
-        let view = View::new(sampled.as_ref().map_or(chart, View::path), Scope::All).map_err(unwritable)?;
-        let objects = self.objects(view.prepare(Run::First).map_err(unwritable)?, &values.real);
-        Ok(unless_refused(objects)?.unwrap_or_default())
     }
 
     /// Adds the fields that differ between two real renderings although no stand-in shows why, and returns the warning

@@ -5,6 +5,7 @@
 
 use super::generated_values::Entry;
 use super::generated_values::copies::Source;
+use super::inspections::Inspection;
 use crate::object::text;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -35,7 +36,19 @@ pub struct Situation {
     pub(crate) is_open: bool,
     /// Whether `fail` does nothing, since the chart would object to the values that are hidden from it.
     pub(crate) ignores_fail: bool,
+    pub(crate) checks: Checks,
+    /// The values in the release's own objects that `lookup` does not find, because the chart would inspect them.
+    pub(crate) pinned: Vec<Source>,
     pub(crate) recording: Recording,
+}
+
+/// Whether an [`Inspection`] of a stand-in ends a rendering. No output of an unchecked one is applied.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Checks {
+    #[default]
+    On,
+    Off,
 }
 
 /// What the release's first phase says of a situation.
@@ -53,6 +66,11 @@ impl Situation {
     /// The objects that `lookup` finds.
     pub(crate) fn found(&self) -> impl Iterator<Item = &Found> {
         self.answers.iter().flat_map(|answer| &answer.found)
+    }
+
+    /// Whether it has contents that a caller who may only plan is not shown.
+    pub(crate) fn is_private(&self) -> bool {
+        self.found().any(|found| found.is_private)
     }
 
     /// The values that have stand-ins.
@@ -155,6 +173,12 @@ pub(crate) struct Found {
     pub(crate) is_applied: bool,
     /// Whether [`CONTENTS`] would show more of it.
     pub(crate) has_more: bool,
+    /// Whether [`OUTLINE`] would show less of it.
+    #[serde(default)]
+    pub(crate) is_private: bool,
+    /// The pointers of the sources that are as Formwork has written them, and so as the state has them.
+    #[serde(default)]
+    pub(crate) unchanged: Vec<String>,
 }
 
 /// A question to the plugin.
@@ -184,8 +208,8 @@ pub(crate) struct History {
     pub(crate) revision: u64,
     /// The situation of that revision, if that is recorded.
     pub(crate) situation: Option<Situation>,
-    /// The keys of its generated fields.
-    pub(crate) generated: BTreeSet<String>,
+    /// Whether that is left out because it is [private](Situation::is_private).
+    pub(crate) is_withheld: bool,
     /// The requests to regenerate that have been honoured.
     pub(crate) requests: BTreeSet<String>,
     /// Whether someone has changed a value since the release copied it.
@@ -221,6 +245,8 @@ pub(crate) struct Digests {
 pub struct Outcome {
     /// The `lookup` at which the rendering of an open situation has ended, without documents.
     pub(crate) unanswered: Option<Address>,
+    /// The need for a real value at which it has ended instead.
+    pub(crate) inspection: Option<Inspection>,
     pub(crate) digests: Digests,
     /// The chart's objects and hooks.
     pub(crate) objects: Vec<Address>,
@@ -229,6 +255,11 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    /// Whether the rendering has ended early.
+    pub(crate) fn is_question(&self) -> bool {
+        self.unanswered.is_some() || self.inspection.is_some()
+    }
+
     pub(crate) fn copies(&self, source: &Source) -> bool {
         self.entries.iter().any(|entry| entry.sources().contains(source))
     }

@@ -4,7 +4,7 @@
 //! for an item of a set, and `.` for the node itself. An atomic list or map has no children.
 
 use super::{items, text};
-use formwork_core_model::{Json, same};
+use formwork_core_model::{Json, Path, Segment, same};
 
 /// The field manager of every write.
 pub(crate) const MANAGER: &str = "formwork";
@@ -35,6 +35,29 @@ pub(super) fn is_ours(entry: &Json) -> bool {
 pub(crate) fn is_our_data(live: &Json, key: &str) -> bool {
     let has = |entry: &Json| !entry["fieldsV1"]["f:data"][format!("f:{key}")].is_null();
     entries(live).is_empty() || entries(live).iter().any(|entry| entry["manager"] == MANAGER && has(entry))
+}
+
+/// Whether a field has the value and the position that Formwork has applied.
+pub(crate) fn is_our_field(live: &Json, path: &Path) -> bool {
+    entries(live).iter().any(|entry| is_ours(entry) && covers(&entry["fieldsV1"], live, path.segments()))
+}
+
+/// Whether a field set has a path of a value, and the items that precede it in each list.
+fn covers(fields: &Json, value: &Json, path: &[Segment]) -> bool {
+    let Some(children) = fields.as_object() else { return false };
+    let item = |at: usize| {
+        let selects = |key: &str| Selector::parse(key).is_some_and(|selector| selector.selects(&value[at]));
+        children.iter().find(|(key, _)| selects(key)).map(|(_, node)| node)
+    };
+    match path {
+        _ if children.is_empty() => true,
+        [] => true,
+        [Segment::Key(key), rest @ ..] => covers(&fields[format!("f:{key}")], &value[&**key], rest),
+        [Segment::Index(at), rest @ ..] => {
+            (0..*at).all(|earlier| item(earlier).is_some())
+                && item(*at).is_some_and(|node| covers(node, &value[*at], rest))
+        }
+    }
 }
 
 /// Whether Formwork has applied an annotation of an object.

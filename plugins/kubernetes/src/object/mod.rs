@@ -25,7 +25,7 @@ pub(crate) mod unknown_fields;
 
 pub(crate) use answer::{Secrets, adopted_from_helm, observed, properties, shows_helms_fields};
 pub(crate) use declared::{DeclaredObject, TOKEN_ANNOTATION, is_awaited, manifest_of, timeout};
-pub(crate) use fields::{MANAGER, is_our_annotation, is_our_data};
+pub(crate) use fields::{MANAGER, is_our_annotation, is_our_data, is_our_field};
 pub(crate) use identity::{Identity, Type, group_of};
 pub(crate) use overwrite::{check_overwrite, guarded_fields, is_unwritten};
 pub(crate) use ports::{MAX_EQUAL_PORTS, protocol_of};

@@ -177,6 +177,8 @@ pub struct ObjectOptions {
     pub ignore_changes: Vec<PathPattern>,
     /// The positions of the documents that it depends on. Those that are left out are dropped.
     pub after: Vec<usize>,
+    /// Whether its write reads the other objects, which therefore wait for it.
+    pub reads_others: bool,
     /// Its previous label.
     pub alias: Option<String>,
 }
@@ -223,8 +225,8 @@ pub struct Sources {
     rendered: Mutex<HashMap<String, Rendered>>,
     /// The secret settings that any call has named, by the label of the source.
     secret_settings: Mutex<HashMap<String, Vec<Path>>>,
-    /// The situation that each chart was last rendered in, by its label.
-    situations: Mutex<HashMap<String, Situation>>,
+    /// The situation that each chart was last rendered in, by its stack, its target and its label.
+    situations: Mutex<HashMap<[String; 3], Situation>>,
     schemas: objects::Schemas,
     /// The minor version of a source and a target that name none.
     default_minor: u32,
@@ -319,7 +321,7 @@ impl Sources {
             return Ok(known.clone());
         }
         let output = renderer.render_for(request, capabilities, situation)?;
-        if output.documents.is_empty() && output.outcome.unanswered.is_none() {
+        if output.documents.is_empty() && !output.outcome.is_question() {
             return Err(vec![no_objects_error(
                 "",
                 &format!("The source `{}` has no objects", request.label),

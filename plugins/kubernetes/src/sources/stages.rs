@@ -45,13 +45,14 @@ impl Source<'_> {
             return self.in_situation(Situation::default());
         };
         let situations = || self.all.situations.lock().unwrap_or_else(PoisonError::into_inner);
+        let key = [self.call.stack, self.call.surroundings.target, self.call.label].map(str::to_owned);
         // The stand-ins of secret variables would look like an edit.
         if reader.is_repeating() {
-            let known = situations().get(self.call.label).cloned();
+            let known = situations().get(&key).cloned();
             return self.in_situation(known.unwrap_or_default());
         }
         let rendering = release::rendered(self.call, reader, needs, self, self.request.command == "destroy")?;
-        situations().insert(self.call.label.to_owned(), rendering.situation.clone());
+        situations().insert(key, rendering.situation.clone());
         Ok(rendering)
     }
 }

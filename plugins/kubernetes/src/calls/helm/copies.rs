@@ -4,6 +4,7 @@ use super::identity_of;
 use crate::calls::find;
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
+use crate::helm::concealed::hiding_command;
 use crate::helm::generated_values::Entry;
 use crate::helm::generated_values::copies::Source;
 use crate::helm::generated_values::pattern::Pattern;
@@ -25,8 +26,11 @@ impl Originals {
             let identity =
                 identity_of(&address.api_version, &address.kind, &address.namespace, &address.name);
             identity.check()?;
-            if let Some(found) = find(session, &identity).await? {
-                objects.insert(address, found.live);
+            match find(session, &identity).await {
+                Ok(found) => objects.extend(found.map(|found| (address, found.live))),
+                // `lookup` no longer finds it either, and the copies stay until the next revision.
+                Err(failure) if matches!(failure.cause, Cause::Denied) => {}
+                Err(failure) => return Err(failure),
             }
         }
         Ok(Self(objects))
@@ -40,7 +44,7 @@ impl Originals {
     pub(super) fn have_changed(&self, stored: &[Entry]) -> bool {
         let is_own_write = |source: &Source| {
             let written = self.0.get(&source.object).zip(source.key());
-            stored.iter().any(|entry| entry.is_in(&source.object))
+            stored.iter().flat_map(Entry::foreign_sources).all(|foreign| foreign != source)
                 && written.is_none_or(|(live, key)| is_our_data(live, key))
         };
         let copies = stored.iter().filter_map(|entry| entry.copies.as_ref());
@@ -61,9 +65,7 @@ impl Originals {
         let filled = match (values, present) {
             (Some(values), _) if applied.is_none() || present.is_none() => {
                 copies.digests = values.iter().map(|value| sha256_hex(value)).collect();
-                let by_stand_in: BTreeMap<String, Vec<u8>> =
-                    copies.sources.iter().map(Source::stand_in).zip(values).collect();
-                pattern.with_copies(&mut |stand_in| by_stand_in.get(stand_in).cloned())
+                with_values(entry, &pattern, &values)?
             }
             // The same rendering has been applied, which may have changed or deleted the originals.
             (_, Some(value)) => {
@@ -74,7 +76,7 @@ impl Originals {
         };
         let Some(filled) = filled else {
             let message = format!(
-                "{} copies a value that is gone, or is not text. To look it up again, set the chart's `rerun` to a \
+                "{} copies a value that is gone, has changed, or is not text. To look it up again, set the chart's `rerun` to a \
                  new text",
                 entry.shown()
             );
@@ -90,4 +92,36 @@ impl Originals {
         entry.copies = Some(copies);
         Ok(())
     }
+}
+
+/// An entry's pattern with the values of its sources; `None` if they are unlike their stand-ins.
+fn with_values(entry: &Entry, pattern: &Pattern, values: &[Vec<u8>]) -> Result<Option<Pattern>, Failure> {
+    let by_stand_in: BTreeMap<String, (&Source, &Vec<u8>)> = entry
+        .sources()
+        .iter()
+        .zip(values)
+        .map(|(source, value)| (source.stand_in(), (source, value)))
+        .collect();
+    if by_stand_in.values().any(|(source, value)| !source.admits(value)) {
+        return Ok(None);
+    }
+    let mut unquoted = None;
+    let filled = pattern.with_copies(&mut |occurrence| {
+        let (source, value) = *by_stand_in.get(&occurrence.stand_in)?;
+        if occurrence.needs_quotes(value) {
+            unquoted = Some(source);
+        }
+        Some(value.clone())
+    });
+    // A checksum of YAML only has to change with its inputs.
+    let is_checksum = entry.path.last().is_some_and(|key| key.contains("checksum"));
+    let Some(source) = unquoted.filter(|_| !is_checksum) else { return Ok(filled) };
+    let message = format!(
+        "{} is YAML with {}, which may need quotes there. Set that value in the chart's `values`. If the chart still \
+         looks it up, run `{}`",
+        entry.shown(),
+        source.shown(),
+        hiding_command(&source.object)
+    );
+    Err(Failure::new(Cause::Invalid, message))
 }

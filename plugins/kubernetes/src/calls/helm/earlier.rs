@@ -79,6 +79,14 @@ fn data_before(mut data: Data, operation: &str) -> Data {
     data
 }
 
+/// The Secret with the data that it had before its last update; `None` if that is not recorded.
+pub(super) fn before_last_update(secret: &Json) -> Option<Json> {
+    let earlier: Earlier =
+        serde_json::from_slice(&STANDARD.decode(text(&secret["data"][EARLIER])).ok()?).ok()?;
+    let data = data_before(secret["data"].as_object()?.clone(), &earlier.operation);
+    Some(serde_json::json!({ "data": data }))
+}
+
 /// Encodes the value of [`EARLIER`] for an update: the previous values of the keys that differ.
 fn note(before: &Data, after: &Data, operation: &str) -> String {
     let changed = before.keys().chain(after.keys()).filter(|key| before.get(*key) != after.get(*key));

@@ -2,14 +2,18 @@
 //! as random passwords. To *settle* them is to choose between the stored, the live and the newly generated value.
 
 use super::copies::Originals;
+use super::earlier::before_last_update;
 use super::record::Record;
 use super::{identity_of, phase_of, releases};
 use crate::calls::{collection, find, resolve};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::helm::annotations::{events, is_kept, runs_at};
+use crate::helm::generated_values::copies::Source;
 use crate::helm::generated_values::settle::{self, Known, Settled};
-use crate::helm::generated_values::{DRAWN, DRAWN_PATTERNS, Entry, INDEX, SECRET_TYPE, secret_name};
+use crate::helm::generated_values::{
+    DRAWN, DRAWN_PATTERNS, Entry, INDEX, SECRET_TYPE, requests_of, secret_name,
+};
 use crate::helm::phase::Stage;
 use crate::helm::situation::{Address, ReleaseName};
 use crate::object::{DeclaredObject, Identity, Type, is_applied_by_us, items, manifest_of};
@@ -21,6 +25,7 @@ use formwork_plugin::{Opinion, PlanChangeRequest, PropertyChange};
 use kube::core::params::ListParams;
 use serde::de::DeserializeOwned;
 use serde_json::json;
+use std::collections::BTreeSet;
 
 /// Decodes a Secret's base64 value as UTF-8 text.
 fn decoded(value: &str) -> Option<String> {
@@ -58,6 +63,15 @@ pub(crate) async fn try_settle(session: &Session, declared: &mut DeclaredObject)
         check_hooks_run(session, &declared.identity, edited).await?;
     }
     let mut opinion = settled.warnings.iter().cloned().fold(Opinion::default(), Opinion::warn);
+    let mut copied: BTreeSet<String> =
+        known.earlier.iter().flat_map(Entry::foreign_sources).map(Source::shown).collect();
+    for entry in &entries {
+        for source in entry.foreign_sources() {
+            if copied.insert(source.shown()) {
+                opinion = opinion.warn(format!("copies {} into {}", source.shown(), entry.shown()));
+            }
+        }
+    }
     // The chart generates new values at each rendering, so tell the planner which of them will not be written.
     let unchanged = |path: Path| PropertyChange::new(Path::of([Step::UNCHANGED]).join(&path), None, None);
     // A restore would not take back a new revision that only the state has. Release 0.2.0 had none.
@@ -120,7 +134,11 @@ async fn fill(session: &Session, declared: &mut DeclaredObject) -> Result<Option
     };
     // Helm may have generated other values since it got the release back.
     let found = if is_owned_by_helm { None } else { find(session, identity).await? };
-    let mut known = candidates(&found.map(|found| found.live).unwrap_or_default(), manifest);
+    let stored = found.map(|found| found.live).unwrap_or_default();
+    // A request to regenerate can be withdrawn until an object has got one of its values.
+    let withdrawn = before_unused_renewal(session, &stored).await?;
+    let withdrawn = withdrawn.filter(|before| requests_of(&entries_in(before)) == requests_of(&entries));
+    let mut known = candidates(withdrawn.as_ref().unwrap_or(&stored), manifest);
     // A value that is not stored yet may already be in use in the cluster, as after an installation by Helm.
     for entry in &entries {
         if !known.stored.contains_key(&entry.key)
@@ -148,6 +166,10 @@ async fn fill(session: &Session, declared: &mut DeclaredObject) -> Result<Option
         originals.fill(entry, &mut known)?;
     }
     let settled = settle::settle(&entries, &known).map_err(|reason| Failure::new(Cause::Invalid, reason))?;
+    if withdrawn.is_some() {
+        // The Secret does not have the values that were settled on.
+        known.stored.clear();
+    }
     // Write the chosen values and their index, and have both forms of each redacted from messages.
     let index = json!(settled.entries).to_string();
     for (key, value) in
@@ -162,7 +184,7 @@ async fn fill(session: &Session, declared: &mut DeclaredObject) -> Result<Option
 
 /// The values of the stored Secret, and the newly generated ones, which it takes out of the manifest.
 fn candidates(stored: &Json, manifest: &mut Json) -> Known {
-    let mut known = Known { earlier: parsed(&stored["data"][INDEX]).unwrap_or_default(), ..Known::default() };
+    let mut known = Known { earlier: entries_in(stored), ..Known::default() };
     for Entry { key, .. } in &known.earlier {
         known.stored.extend(stored["data"][key].as_str().and_then(decoded).map(|value| (key.clone(), value)));
     }
@@ -196,13 +218,37 @@ fn live_value(entry: &Entry, live: &Json) -> Option<String> {
     }
 }
 
-/// The entries that a release's Secret has.
-pub(super) async fn stored_entries(session: &Session, release: &ReleaseName) -> Result<Vec<Entry>, Failure> {
+/// A release's Secret of generated values; null if it has none.
+pub(super) async fn stored_secret(session: &Session, release: &ReleaseName) -> Result<Json, Failure> {
     let identity = identity_of("v1", "Secret", &release.namespace, &secret_name(&release.name));
-    Ok(find(session, &identity)
-        .await?
-        .and_then(|found| parsed(&found.live["data"][INDEX]))
-        .unwrap_or_default())
+    Ok(find(session, &identity).await?.map(|found| found.live).unwrap_or_default())
+}
+
+pub(super) fn entries_in(secret: &Json) -> Vec<Entry> {
+    parsed(&secret["data"][INDEX]).unwrap_or_default()
+}
+
+/// The Secret before its last update, if that has regenerated values and the objects still have the earlier ones.
+pub(super) async fn before_unused_renewal(session: &Session, secret: &Json) -> Result<Option<Json>, Failure> {
+    let Some(before) = before_last_update(secret) else { return Ok(None) };
+    let entries = entries_in(&before);
+    if requests_of(&entries_in(secret)).is_subset(&requests_of(&entries)) {
+        return Ok(None);
+    }
+    let mut is_unused = false;
+    for entry in &entries {
+        let earlier = &before["data"][&entry.key];
+        if *earlier != secret["data"][&entry.key]
+            && entry.kind != "Job"
+            && let Some(live) = live_object(session, entry).await?
+        {
+            if live_value(entry, &live) != earlier.as_str().and_then(decoded) {
+                return Ok(None);
+            }
+            is_unused = true;
+        }
+    }
+    Ok(is_unused.then_some(before))
 }
 
 /// The warning that the update of an object keeps the times that its chart has generated, which Helm would renew.
@@ -218,7 +264,7 @@ pub(crate) async fn kept_times(session: &Session, of: Type, request: &PlanChange
     let list = session.send(collection(&api, &identity.namespace).list(&parameters)).await.ok()?.body;
     let mut remarks = Vec::new();
     for secret in items(&list["items"]) {
-        let entries: Vec<Entry> = parsed(&secret["data"][INDEX]).unwrap_or_default();
+        let entries = entries_in(secret);
         for entry in entries.iter().filter(|entry| entry.kind == identity.kind && entry.name == identity.name)
         {
             if let Some(stored) = secret["data"][&entry.key].as_str().and_then(decoded)

@@ -1,19 +1,19 @@
 //! Answers the questions that the client asks while it renders a chart.
 //!
-//! **Architecture invariant:** no answer has a Secret's value, or a digest of one.
+//! **Architecture invariant:** no answer has a Secret's value, or a digest of one, unless the Secret itself allows that.
 
 use super::copies::Originals;
-use super::generated::stored_entries;
+use super::generated::{before_unused_renewal, entries_in, stored_secret};
 use super::record::Record;
 use super::{identity_of, phase_of, releases};
 use crate::calls::{collection, find_in_version, resolve};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
-use crate::helm::concealed::conceal;
-use crate::helm::generated_values::digest_of_patterns;
+use crate::helm::concealed::{conceal, is_hidden};
+use crate::helm::generated_values::{digest_of_patterns, requests_of};
 use crate::helm::phase::{Spec, Stage};
 use crate::helm::situation::{
-    Address, Answer, Digests, History, MESSAGE, Query, Recorded, ReleaseName, Standing, UNREAD,
+    Address, Answer, Digests, History, MESSAGE, Query, Recorded, ReleaseName, Situation, Standing, UNREAD,
 };
 use crate::object::{items, text};
 use formwork_core_model::Json;
@@ -32,7 +32,7 @@ pub(crate) async fn answer(
         identity_of("v1", "Secret", &release.namespace, &release.name).check()?;
     }
     let answer = match query {
-        Query::History(release) => serde_json::to_string(&history(session, &release).await?),
+        Query::History(release) => serde_json::to_string(&history(session, &release, shows_contents).await?),
         Query::IsApplied(release, digests) => {
             serde_json::to_string(&is_applied(session, &release, &digests).await?)
         }
@@ -69,7 +69,7 @@ async fn record_of(
     Record::load(session, &phase_of(&release.namespace, &release.name, stage)).await
 }
 
-async fn history(session: &Session, release: &ReleaseName) -> Result<History, Failure> {
+async fn history(session: &Session, release: &ReleaseName, shows_contents: bool) -> Result<History, Failure> {
     let ReleaseName { namespace, name } = release;
     if releases::is_visibly_owned_by_helm(session, namespace, name).await? {
         let revision = releases::last_number(session, namespace, name).await?;
@@ -86,14 +86,20 @@ async fn history(session: &Session, release: &ReleaseName) -> Result<History, Fa
         None => 1,
     };
     let is_installed = revision > 1 || last.is_some_and(|last| last.is_installed);
-    let entries = stored_entries(session, release).await?;
+    let secret = stored_secret(session, release).await?;
+    let entries = entries_in(&secret);
+    let mut requests = requests_of(&entries);
+    if let Some(before) = before_unused_renewal(session, &secret).await? {
+        requests = requests_of(&entries_in(&before));
+    }
     let has_outdated_copies = Originals::read(session, &entries).await?.have_changed(&entries);
+    let is_withheld = !shows_contents && situation.as_ref().is_some_and(Situation::is_private);
     Ok(History {
         standing: if is_installed { Standing::Installed } else { Standing::Unfinished },
         revision,
-        situation,
-        generated: entries.iter().map(|entry| entry.key.clone()).collect(),
-        requests: entries.into_iter().flat_map(|entry| entry.requests).collect(),
+        situation: situation.filter(|_| !is_withheld),
+        is_withheld,
+        requests,
         has_outdated_copies,
     })
 }
@@ -108,7 +114,7 @@ async fn is_applied(
     if let Some(recorded) = Recorded::parse(&first.spec.rendering) {
         return Ok(Some(recorded.fingerprint == digests.fingerprint));
     }
-    let entries = stored_entries(session, release).await?;
+    let entries = entries_in(&stored_secret(session, release).await?);
     let has_patterns = entries.iter().any(|entry| entry.pattern.is_some());
     if first.spec.chart != digests.chart || has_patterns && digest_of_patterns(&entries) != digests.patterns {
         return Ok(Some(false));
@@ -128,7 +134,8 @@ async fn look_up(session: &Session, address: Address, shows_contents: bool) -> R
             _ => return Err(failure),
         },
     };
-    let found = objects.iter().map(|live| conceal(live, shows_contents)).collect();
+    let found =
+        objects.iter().filter(|live| !is_hidden(live)).map(|live| conceal(live, shows_contents)).collect();
     Ok(Answer { address, found, is_denied })
 }
 

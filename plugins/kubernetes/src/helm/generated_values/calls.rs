@@ -4,7 +4,8 @@
 //! Helm takes no functions from outside, so each call becomes an `include` of a stand-in: `randAlpha 8` becomes
 //! `list 8 | include "formwork.randAlpha"`. That also works for a call whose last argument comes through a pipe.
 
-use crate::helm::lookups;
+use super::copies::{IN_YAML, PREFIX};
+use crate::helm::{inspections, lookups};
 use std::fmt::Write as _;
 
 /// The text with which a [probe](Run::Probe) fails.
@@ -51,8 +52,8 @@ pub(crate) enum Scope {
     Order,
     /// All whose results are random or depend on the time.
     All,
-    /// `lookup`, and the functions that would hide the stand-ins of its values.
-    Lookups { with_fail: bool },
+    /// `lookup`, and the functions that would hide or inspect the stand-ins of its values.
+    Lookups { with_fail: bool, has_stand_ins: bool },
 }
 
 impl Scope {
@@ -109,9 +110,14 @@ impl Rewriter {
         };
         // `tpl` can hide any call.
         let mut calls = vec![with_arguments(("tpl", ""))];
-        if let Scope::Lookups { with_fail } = scope {
+        if let Scope::Lookups { with_fail, has_stand_ins } = scope {
             calls.push(with_result("lookup"));
-            calls.extend(["sha1sum", "sha256sum", "urlquery"].map(|name| with_arguments((name, ""))));
+            if has_stand_ins {
+                calls.extend(
+                    ["sha1sum", "sha256sum", "trunc", "urlquery"].map(|name| with_arguments((name, ""))),
+                );
+                calls.extend(checked_calls(prefix));
+            }
             if with_fail {
                 calls.push(with_arguments(("fail", "")));
             }
@@ -137,8 +143,12 @@ impl Rewriter {
         }
         let names: Vec<&str> = self.calls.iter().map(|call| call.name).collect();
         let doubt = if run == Run::Probe { format!("fail `{DOUBT}`") } else { "``".to_owned() };
-        let own = if matches!(self.scope, Scope::Lookups { .. }) { lookups::STAND_INS } else { STAND_INS };
-        [own, OF_TPL]
+        let own = if matches!(self.scope, Scope::Lookups { .. }) {
+            inspections::templates() + lookups::STAND_INS
+        } else {
+            STAND_INS.to_owned()
+        };
+        [own.as_str(), OF_TPL]
             .concat()
             .replace("formwork.", self.scope.prefix())
             .replace("<CALLS>", &table)
@@ -190,6 +200,35 @@ impl Rewriter {
         }
         text
     }
+}
+
+/// The rewritings of the functions that may treat a looked-up value unlike its stand-in.
+fn checked_calls(prefix: &str) -> Vec<Call> {
+    let through = |name: &'static str, template: &str| Call {
+        name,
+        start: format!("list ($formwork# := dict) `{name}`"),
+        end: format!(" | include `{prefix}{template}` | get $formwork#"),
+    };
+    let mut calls: Vec<Call> = inspections::VARIADIC.split(' ').map(|name| through(name, name)).collect();
+    for (arity, names) in inspections::OF_FIXED_ARITY {
+        for name in names.split(' ') {
+            // The function is named only where the chart calls it, since an older Helm may not have it.
+            let mut call = through(name, "check");
+            _ = write!(call.end, " | {name}");
+            for at in 0..arity - 1 {
+                _ = write!(call.end, " (get $formwork# `{at}`)");
+            }
+            calls.push(call);
+        }
+    }
+    for name in ["toYaml", "toYamlPretty", "mustToYaml"] {
+        calls.push(Call {
+            name,
+            start: name.to_owned(),
+            end: format!(" | replace `{PREFIX}` `{PREFIX}{IN_YAML}`"),
+        });
+    }
+    calls
 }
 
 /// The length of the first token in an action. A field or a variable includes its `.` or `$`, so it is not a

@@ -9,18 +9,81 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use sha1::{Digest as _, Sha1};
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 /// The start of a stand-in, and the number of hexadecimal digits that follow it.
-const PREFIX: &str = "FormworkCopy";
+pub(crate) const PREFIX: &str = "FormworkCopy";
 const DIGITS: usize = 12;
-/// The starts of the marks that the templates print in place of a function's result, before its argument in base64.
-const MARKS: [&str; 4] = ["FWSHA256", "FWSHA1", "FWQUERY", "FWMARK"];
+/// The letter that `toYaml` adds to that start.
+pub(crate) const IN_YAML: char = 'Y';
+/// The functions that print a *mark* in place of their result: that start, this name, and their argument in base64.
+const DEFERRED: [&str; 4] = ["Sha256", "Sha1", "Query", "Trunc"];
+/// The start of the mark of a hash or a key, whose pattern is made from it.
+const GENERATED_MARK: &str = "FWMARK";
 const MARK_END: &str = "FWEND";
 /// The characters that Go's `urlquery` escapes.
 const QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// Gives the value of a stand-in; with `None`, the stand-in stays.
-pub(crate) type Replace<'a> = &'a mut dyn FnMut(&str) -> Option<Vec<u8>>;
+pub(crate) type Replace<'a> = &'a mut dyn FnMut(&Occurrence) -> Option<Vec<u8>>;
+
+/// A stand-in within a text.
+pub(crate) struct Occurrence {
+    /// See [`Source::stand_in`].
+    pub(crate) stand_in: String,
+    /// The start of its line, if `toYaml` has printed it there without escapes.
+    yaml_before: Option<String>,
+}
+
+impl Occurrence {
+    /// Whether `toYaml` may have printed this value in another style than its stand-in.
+    pub(crate) fn needs_quotes(&self, value: &[u8]) -> bool {
+        const KEYWORDS: [&str; 10] = ["true", "false", "yes", "no", "on", "off", "y", "n", "null", "~"];
+        let Some(before) = &self.yaml_before else { return false };
+        let value = String::from_utf8_lossy(value).to_lowercase();
+        let ends_scalar = ["\n", " #", ": "].iter().any(|part| value.contains(part))
+            || value.ends_with(':')
+            || value.contains('\'') && before.contains('\'');
+        let is_other_type = value.starts_with(|first: char| "!\"#%&'*,>@[]`{|} ".contains(first))
+            || value.parse::<f64>().is_ok()
+            || KEYWORDS.contains(&value.as_str());
+        ends_scalar || is_other_type && (before.ends_with(": ") || before.ends_with("- "))
+    }
+}
+
+/// All that a stand-in shows of its value.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum Shape {
+    /// Printable ASCII without spaces, commas, quotes and backslashes.
+    #[default]
+    Word,
+    /// Anything that does not start with white space.
+    Text,
+    Any,
+}
+
+impl Shape {
+    fn of(value: &[u8]) -> Self {
+        if value.iter().all(|byte| byte.is_ascii_graphic() && !b",\"'\\".contains(byte)) {
+            Self::Word
+        } else if value.trim_ascii_start() == value {
+            Self::Text
+        } else {
+            Self::Any
+        }
+    }
+
+    /// The text before a stand-in's digits. Each layer of escapes doubles the backslashes, and so can be counted.
+    fn sign(self) -> &'static str {
+        match self {
+            Self::Word => "",
+            Self::Text => r"X\\",
+            Self::Any => r"XW\\",
+        }
+    }
+}
 
 /// The place of a value in the cluster.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +94,8 @@ pub(crate) struct Source {
     /// Its position among the field's comma-separated items, and their number. Charts keep lists of passwords so.
     item: usize,
     items: usize,
+    #[serde(default)]
+    shape: Shape,
 }
 
 /// The values that a field is made from.
@@ -39,12 +104,51 @@ pub(crate) struct Copies {
     /// The fingerprint of the rendering. The values are read once for each.
     pub(crate) rendering: String,
     pub(crate) sources: Vec<Source>,
+    /// The objects of those sources that the release does not have.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) foreign: BTreeSet<Address>,
     /// The digest of each value as it was read. Only a stored entry has them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) digests: Vec<String>,
 }
 
+/// Writes [`Copies`] in base64. Entries are secrets, so a name that they spell out would be masked in messages.
+pub(super) mod encoded {
+    use super::{Copies, STANDARD};
+    use base64::Engine as _;
+    use serde::de::Error as _;
+    use serde::{Deserialize as _, Deserializer, Serialize, Serializer};
+
+    pub(crate) fn serialize<S: Serializer>(
+        copies: &impl Serialize,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&STANDARD.encode(serde_json::json!(copies).to_string()))
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<Copies>, D::Error> {
+        let bytes = STANDARD.decode(String::deserialize(deserializer)?).map_err(D::Error::custom)?;
+        serde_json::from_slice(&bytes).map_err(D::Error::custom)
+    }
+}
+
 impl Source {
+    /// The field, as messages name it.
+    pub(crate) fn shown(&self) -> String {
+        let Address { kind, namespace, name, .. } = &self.object;
+        let field = self.pointer.trim_start_matches('/').replace('/', ".").replace("~1", "/");
+        let object = if namespace.is_empty() { name.clone() } else { format!("{namespace}/{name}") };
+        format!("`{field}` of {kind} `{object}`")
+    }
+
+    /// Whether a value has the shape that the chart was shown.
+    pub(crate) fn admits(&self, value: &[u8]) -> bool {
+        Shape::of(value) <= self.shape
+    }
+
+    /// Its stand-in, without the signs between the start and the digits.
     pub(crate) fn stand_in(&self) -> String {
         format!("{PREFIX}{}", &sha256_hex(json!(self).to_string().as_bytes())[..DIGITS])
     }
@@ -71,7 +175,7 @@ fn contents(object: &Address, pointer: &str, value: &str) -> Vec<u8> {
 }
 
 /// The text that a chart gets for a field, whose values are added to `sources`. It shows only whether the field is
-/// empty, the number of items in a list, and the white space at its end.
+/// empty, the number of items in a list, the [`Shape`] of each, and the white space at its end.
 pub(crate) fn stand_in_for(
     object: &Address,
     pointer: &str,
@@ -86,10 +190,18 @@ pub(crate) fn stand_in_for(
     }
     let mut words = Vec::new();
     if !body.is_empty() {
-        for item in 0..items.len() {
-            let source =
-                Source { object: object.clone(), pointer: pointer.to_owned(), item, items: items.len() };
-            words.push(source.stand_in());
+        for (item, value) in items.iter().enumerate() {
+            let shape = Shape::of(value);
+            let source = Source {
+                object: object.clone(),
+                pointer: pointer.to_owned(),
+                item,
+                items: items.len(),
+                shape,
+            };
+            let mut word = source.stand_in();
+            word.insert_str(PREFIX.len(), shape.sign());
+            words.push(word);
             sources.push(source);
         }
     }
@@ -97,38 +209,31 @@ pub(crate) fn stand_in_for(
     if is_encoded(object, pointer) { STANDARD.encode(text) } else { text }
 }
 
-/// A regular expression for the texts that have a stand-in or a mark, as it is or in base64.
-pub(crate) fn expression() -> String {
-    let mut forms = vec![PREFIX.to_owned(), "FWSHA|FWQUERY".to_owned()];
+/// The texts of which each stand-in and each mark has one, within up to two layers of base64.
+pub(crate) static SPELLINGS: LazyLock<Vec<String>> = LazyLock::new(|| {
     // The encoding depends on the position within a group of three bytes.
-    forms.extend((0..3).map(|start| STANDARD.encode(&PREFIX[start..start + 9])));
-    forms.join("|")
+    let encodings = |text: &str| [0, 1, 2].map(|start| STANDARD.encode(&text[start..start + 9]));
+    let mut all = vec![PREFIX.to_owned()];
+    for once in encodings(PREFIX) {
+        all.extend(encodings(&once));
+        all.push(once);
+    }
+    all
+});
+
+/// Whether a text has a stand-in, even one that cannot be replaced.
+pub(crate) fn has_stand_in(text: &str) -> bool {
+    SPELLINGS.iter().any(|spelling| text.contains(spelling))
 }
 
 /// The stand-ins that a text is made from, in order and with repeats.
 pub(crate) fn stand_ins_in(text: &str) -> Vec<String> {
     let mut found = Vec::new();
-    replaced(text, &mut |stand_in| {
-        found.push(stand_in.to_owned());
+    replaced(text, &mut |occurrence| {
+        found.push(occurrence.stand_in.clone());
         None
     });
     found
-}
-
-/// A value with a sample in place of each stand-in. A sample differs from its stand-in in length and in case.
-pub(crate) fn with_samples(value: &Json) -> Json {
-    match value {
-        Json::String(text) => {
-            let bytes =
-                replaced(text, &mut |stand_in| Some(format!("xSample{}", &stand_in[PREFIX.len()..]).into()));
-            String::from_utf8_lossy(&bytes).into_owned().into()
-        }
-        Json::Array(items) => items.iter().map(with_samples).collect(),
-        Json::Object(members) => {
-            members.iter().map(|(key, member)| (key.clone(), with_samples(member))).collect()
-        }
-        other => other.clone(),
-    }
 }
 
 /// The text that the chart would have printed with the values of its stand-ins.
@@ -167,34 +272,58 @@ fn within(word: &str, replace: Replace<'_>) -> Option<Vec<u8>> {
 
 /// The length of the mark that begins a text, and the result of its function.
 fn of_mark(text: &str, replace: Replace<'_>) -> Option<(usize, Vec<u8>)> {
-    let mark = MARKS.into_iter().find(|mark| text.starts_with(mark))?;
-    let (encoded, _) = text[mark.len()..].split_once(MARK_END)?;
-    let argument = within(encoded, replace)?;
-    let result = match mark {
-        "FWSHA256" => sha256_hex(&argument),
-        "FWSHA1" => formwork_secret::hex(&Sha1::digest(&argument)),
-        "FWQUERY" => percent_encode(&argument, QUERY).to_string().replace("%20", "+"),
-        // It stands for a hash or a key, whose pattern is made from it.
-        _ => format!("{mark}{}{MARK_END}", STANDARD.encode(argument)),
+    let (name, rest) = if let Some(rest) = text.strip_prefix(GENERATED_MARK) {
+        (GENERATED_MARK, rest)
+    } else {
+        let named = text.strip_prefix(PREFIX)?.trim_start_matches(IN_YAML);
+        DEFERRED.into_iter().find_map(|name| Some((name, named.strip_prefix(name)?)))?
     };
-    Some((mark.len() + encoded.len() + MARK_END.len(), result.into()))
+    let (encoded, after) = rest.split_once(MARK_END)?;
+    let argument = within(encoded, replace)?;
+    let result = match name {
+        "Sha256" => sha256_hex(&argument),
+        "Sha1" => formwork_secret::hex(&Sha1::digest(&argument)),
+        "Query" => percent_encode(&argument, QUERY).to_string().replace("%20", "+"),
+        "Trunc" => truncated(std::str::from_utf8(&argument).ok()?)?.to_owned(),
+        _ => format!("{name}{}{MARK_END}", STANDARD.encode(argument)),
+    };
+    Some((text.len() - after.len(), result.into()))
 }
 
-/// The length of the stand-in that begins a text, and its value. `quote` and `indent` leave no trace in a stand-in, so
-/// the line before it shows whether the value needs them.
+/// The result of `trunc` for `LENGTH:TEXT`. A negative length counts from the end.
+fn truncated(arguments: &str) -> Option<&str> {
+    let (length, text) = arguments.split_once(':')?;
+    let length: isize = length.parse().ok()?;
+    let kept = length.unsigned_abs().min(text.len());
+    if length < 0 { text.get(text.len() - kept..) } else { text.get(..kept) }
+}
+
+/// The length of the stand-in that begins a text, and its value, escaped and indented as the stand-in is.
 fn of_stand_in(before: &str, text: &str, replace: Replace<'_>) -> Option<(usize, Vec<u8>)> {
-    let stand_in = text.get(..PREFIX.len() + DIGITS).filter(|word| word.starts_with(PREFIX))?;
+    let signed = text.strip_prefix(PREFIX)?;
+    let rest = signed.trim_start_matches([IN_YAML, 'X', 'W', '\\']);
+    let signs = &signed[..signed.len() - rest.len()];
+    let escapes = signs.matches('\\').count().max(2).ilog2() - 1;
     let line = before.rsplit('\n').next().unwrap_or_default();
-    let value = match String::from_utf8(replace(stand_in)?) {
-        Ok(value) if line.matches('"').count() % 2 == 1 => {
-            let quoted = json!(value).to_string();
-            quoted.as_bytes()[1..quoted.len() - 1].to_vec()
-        }
-        Ok(value) if line.trim().is_empty() => value.replace('\n', &format!("\n{line}")).into_bytes(),
+    let starts_line = line.trim().is_empty();
+    let is_in_yaml = signs.contains(IN_YAML) && escapes == 0 && !starts_line;
+    let occurrence = Occurrence {
+        stand_in: format!("{PREFIX}{}", rest.get(..DIGITS)?),
+        yaml_before: is_in_yaml.then(|| line.to_owned()),
+    };
+    let value = match String::from_utf8(replace(&occurrence)?) {
+        Ok(value) if escapes > 0 => (0..escapes).fold(value, |value, _| escaped(&value)).into_bytes(),
+        Ok(value) if starts_line => value.replace('\n', &format!("\n{line}")).into_bytes(),
         Ok(value) => value.into_bytes(),
         Err(binary) => binary.into_bytes(),
     };
-    Some((stand_in.len(), value))
+    Some((PREFIX.len() + signs.len() + DIGITS, value))
+}
+
+/// A text as it is between double quotes.
+fn escaped(text: &str) -> String {
+    let quoted = json!(text).to_string();
+    quoted[1..quoted.len() - 1].to_owned()
 }
 
 #[cfg(test)]
@@ -208,7 +337,9 @@ mod tests {
         let mut sources = Vec::new();
         let seen = stand_in_for(&Address::of(&live), "/data/a", &encoded, &mut sources);
         let text = template(&String::from_utf8(STANDARD.decode(seen).unwrap()).unwrap());
-        let mut read = |word: &str| sources.iter().find(|source| source.stand_in() == word)?.value_in(&live);
+        let mut read = |found: &Occurrence| {
+            sources.iter().find(|source| source.stand_in() == found.stand_in)?.value_in(&live)
+        };
         String::from_utf8(replaced(&text, &mut read)).unwrap()
     }
 
@@ -226,13 +357,20 @@ mod tests {
 
     #[test]
     fn a_value_is_quoted_indented_and_encoded_as_its_stand_in_is() {
-        assert_eq!(copied(b"a\"b", |word| format!("{{\"p\": \"{word}\"}}")), r#"{"p": "a\"b"}"#);
+        assert_eq!(copied(b"a\"b", |word| json!({ "p": word }).to_string()), r#"{"p":"a\"b"}"#);
+        assert_eq!(copied(br"a\b", |word| format!("p=\"{word}\"")), r#"p="a\b""#);
         assert_eq!(copied(b"a\nb\n", |word| format!("key: |\n  {word}")), "key: |\n  a\n  b\n");
         assert_eq!(
             copied(b"p", |word| format!("é Basic {}", STANDARD.encode(format!("u:{word}")))),
             "é Basic dTpw"
         );
-        assert_eq!(copied(b"a @", |word| format!("u:FWQUERY{}FWEND@h", STANDARD.encode(word))), "u:a+%40@h");
-        assert_eq!(copied(b"p", |word| format!("FWSHA256{}FWEND", STANDARD.encode(word))), sha256_hex(b"p"));
+        assert_eq!(
+            copied(b"a @", |word| format!("u:{PREFIX}Query{}FWEND@h", STANDARD.encode(word))),
+            "u:a+%40@h"
+        );
+        assert_eq!(
+            copied(b"p", |word| format!("{PREFIX}Sha256{}FWEND", STANDARD.encode(word))),
+            sha256_hex(b"p")
+        );
     }
 }

@@ -4,7 +4,8 @@
 use super::copies::{Copies, Source};
 use super::groups::groups;
 use super::pattern::Pattern;
-use super::{Entry, Nature, request_names, stored_text};
+use super::{Entry, Nature, recorded_request, request_names, stored_text};
+use crate::helm::situation::Address;
 use crate::object::{group_of, text};
 use formwork_core_model::{Json, Path, Segment, canonical_bytes, sha256_hex};
 use serde_json::json;
@@ -105,6 +106,8 @@ fn is_aligned(own: &[Json], other: &[Json]) -> bool {
 pub(crate) struct ReleaseContext<'a> {
     /// The objects, [blanked].
     pub(crate) objects: &'a [Json],
+    /// Their addresses, each with a namespace.
+    pub(crate) addresses: &'a [Address],
     /// The template of each object.
     pub(crate) templates: &'a [&'a str],
     pub(crate) namespace: &'a str,
@@ -127,7 +130,9 @@ impl ReleaseContext<'_> {
         if sources.is_empty() {
             return None;
         }
-        Some(Copies { rendering: self.fingerprint.to_owned(), sources, digests: Vec::new() })
+        let mut foreign: BTreeSet<Address> = sources.iter().map(|source| source.object.clone()).collect();
+        foreign.retain(|object| !self.addresses.iter().any(|own| own.is_same_object(object)));
+        Some(Copies { rendering: self.fingerprint.to_owned(), sources, foreign, digests: Vec::new() })
     }
 }
 
@@ -159,7 +164,7 @@ pub(crate) fn entries(fields: &[Field], values: &[String], context: &ReleaseCont
         let requests: BTreeSet<String> = members()
             .flat_map(|other| request_names(name_of(&fields[other]), &paths[other]))
             .filter_map(|name| context.regenerate.get_key_value(&name))
-            .map(|(name, request)| format!("{name}={request}"))
+            .map(|(name, request)| recorded_request(name, request))
             .collect();
         let api_version = text(&object["apiVersion"]);
         let kind = text(&object["kind"]);

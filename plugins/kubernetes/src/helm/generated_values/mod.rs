@@ -31,6 +31,7 @@ use copies::{Copies, Source};
 use formwork_core_model::{Json, sha256_hex};
 use pattern::Pattern;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The `type` of the Secret.
 pub(crate) const SECRET_TYPE: &str = "formwork/helm-generated";
@@ -81,7 +82,7 @@ pub(crate) struct Entry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) revision: Option<String>,
     /// The looked-up values that it is made from.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "copies::encoded")]
     pub(crate) copies: Option<Copies>,
 }
 
@@ -105,6 +106,24 @@ impl Entry {
 
     pub(crate) fn sources(&self) -> &[Source] {
         self.copies.as_ref().map_or(&[], |copies| &copies.sources)
+    }
+
+    /// The values that it copies from outside the release.
+    pub(crate) fn foreign_sources(&self) -> impl Iterator<Item = &Source> {
+        let is_foreign = move |source: &&Source| {
+            self.copies.as_ref().is_some_and(|copies| copies.foreign.contains(&source.object))
+        };
+        self.sources().iter().filter(is_foreign)
+    }
+
+    /// Whether it has both copied and generated parts.
+    pub(crate) fn is_mixed(&self) -> bool {
+        self.copies.is_some() && !self.pattern.as_ref().is_some_and(Pattern::is_literal)
+    }
+
+    /// Whether it has only fixed text, in place of a live value that the chart could not look up.
+    pub(crate) fn is_pinned(&self) -> bool {
+        self.copies.is_none() && self.pattern.as_ref().is_some_and(Pattern::is_literal)
     }
 
     /// Whether a looked-up value is from this very field.
@@ -157,6 +176,16 @@ pub(crate) fn request_names(object: &str, path: &[String]) -> [String; 2] {
         _ => object.to_owned(),
     };
     [narrowest, object.to_owned()]
+}
+
+/// A request to regenerate, as entries have it. They are secrets, so with its slash the name would be masked in hints.
+pub(crate) fn recorded_request(name: &str, request: &str) -> String {
+    format!("{}={request}", name.replace('/', " "))
+}
+
+/// The requests of all these entries.
+pub(crate) fn requests_of(entries: &[Entry]) -> BTreeSet<String> {
+    entries.iter().flat_map(|entry| entry.requests.clone()).collect()
 }
 
 /// The name of a release's Secret of generated values.

@@ -121,15 +121,6 @@ impl Pattern {
         found
     }
 
-    /// Whether the fixed text has more than stand-ins and the commas of a list.
-    pub(crate) fn surrounds_copies(&self) -> bool {
-        self.parts.iter().any(|part| {
-            let Part::Text(text) = part else { return false };
-            let rest = replaced(&decoded(text).unwrap_or_else(|| text.clone()), &mut |_| Some(Vec::new()));
-            rest.iter().any(|byte| *byte != b',' && !byte.is_ascii_whitespace())
-        })
-    }
-
     /// Builds a value of this pattern from the generated parts of one whose pattern differs only in its text.
     pub(crate) fn with_parts_of(&self, other: &Self, value: &str) -> Option<String> {
         let captures = if self.is_literal() { Vec::new() } else { other.captures(value)? };

@@ -5,7 +5,7 @@
 
 use super::held::{HELD, Held};
 use super::pattern::Pattern;
-use super::{Entry, Nature};
+use super::{Entry, Nature, requests_of};
 use formwork_core_model::sha256_hex;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,9 +58,10 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String
             (_, Some(pattern)) if entry.copies.is_some() => {
                 Ok(follow_copies(entry, pattern, old, value, known))
             }
+            (_, Some(pattern)) if entry.is_pinned() => keep_pinned(entry, pattern, value),
             // The chart has stopped looking the value up, so its pattern does not say which part is generated.
-            (Some(old), Some(pattern)) if old.copies.is_some() => {
-                adopt(entry, pattern, value, known, &mut remarks)
+            (Some(old), Some(pattern)) if old.copies.is_some() || old.is_pinned() => {
+                adopt(entry, pattern, value, known, &mut remarks).map_err(|reason| with_origin(reason, old))
             }
             (Some(old), Some(pattern)) => {
                 remarks.extend(unchecked_warning(entry, pattern, old));
@@ -163,9 +164,6 @@ impl Known {
 
     /// Whether the Secret has these contents already. Entries of release 0.2.0 count, so that its releases have empty plans.
     pub(crate) fn has(&self, settled: &Settled) -> bool {
-        let requests = |entries: &[Entry]| -> BTreeSet<String> {
-            entries.iter().flat_map(|entry| entry.requests.clone()).collect()
-        };
         let is_same = |(old, entry): (&Entry, &Entry)| match old.pattern {
             Some(_) => old == entry,
             None => {
@@ -175,7 +173,7 @@ impl Known {
         self.stored == settled.values
             && self.earlier.len() == settled.entries.len()
             && self.earlier.iter().zip(&settled.entries).all(is_same)
-            && requests(&self.earlier) == requests(&settled.entries)
+            && requests_of(&self.earlier) == requests_of(&settled.entries)
     }
 
     /// An entry as it is stored beside its value.
@@ -263,6 +261,28 @@ fn follow_copies(
         let is_copied = earlier.captures(value)?.iter().any(|part| pattern.has_in_text(part));
         if is_copied { None } else { pattern.carried_over(earlier, value) }
     })
+}
+
+/// Adds to the refusal for a field where its value came from.
+fn with_origin(reason: String, old: &Entry) -> String {
+    let Some(source) = old.sources().iter().find(|source| !old.is_place_of(source)) else { return reason };
+    format!(
+        "{reason}. It was made from {}. If that was deleted, bring it back first: apply the earlier `values` with `--force`",
+        source.shown()
+    )
+}
+
+/// Rejects the change of a value that the chart might have kept if it had seen it.
+fn keep_pinned(entry: &Entry, pattern: &Pattern, value: &str) -> FieldOutcome {
+    if pattern.matches(value) {
+        return Ok(Some(value.to_owned()));
+    }
+    Err(format!(
+        "{} would change, and the chart cannot look up its live value. To keep that, set it in the chart's `values`. \
+         To replace it, {}",
+        entry.shown(),
+        entry.regenerate_hint()
+    ))
 }
 
 /// The warning about a value of release 0.2.0 that cannot show whether it has today's inputs.
@@ -355,7 +375,8 @@ fn next_restart_value(entry: &Entry, pattern: &Pattern, value: &str) -> String {
 fn check_no_new_ties(kept: &[&Entry], known: &Known) -> Result<(), String> {
     let earlier_group = |entry: &Entry| {
         let old = known.earlier_with_same_key(entry)?;
-        let have_patterns = old.pattern.is_some() && entry.pattern.is_some() && old.copies.is_none();
+        let have_patterns =
+            old.pattern.is_some() && entry.pattern.is_some() && old.copies.is_none() && !old.is_pinned();
         if have_patterns && entry.nature != Nature::Restart { Some(old.group) } else { None }
     };
     for (at, entry) in kept.iter().enumerate() {

@@ -1,79 +1,118 @@
 //! Finds the fields that a chart makes from the values that it looks up. No I/O.
 
-use super::copies::{stand_ins_in, with_samples};
-use super::find::{Field, differences, is_generated};
+use super::copies::{Source, has_stand_in, replaced, stand_ins_in};
+use super::find::{Field, is_generated};
 use super::pattern::Pattern;
+use crate::helm::inspections::Inspection;
 use crate::helm::phase::described;
+use crate::helm::situation::Address;
 use crate::manifests::Manifest;
+use crate::object::SECRET_FIELDS;
 use formwork_core_model::{Json, Path, sha256_hex};
 
-/// Adds the fields that have stand-ins for looked-up values. `expected` was rendered with those stand-ins and `sampled`
-/// with their samples, both without chance. Replacing the stand-ins must turn the one into the other.
+/// Adds the fields that have stand-ins for looked-up values. `expected` are the objects as they are rendered without
+/// chance. A field with the pattern `unexplained` may be made from any value.
 ///
 /// # Errors
-/// Names a field that the plugin could not compute from the values.
+/// The plugin could not compute a field from the values.
 pub(crate) fn add_copies(
     objects: &mut [Manifest],
     fields: &mut Vec<Field>,
     expected: &[Json],
-    sampled: &[Json],
-) -> Result<(), String> {
-    if expected.len() != objects.len() || sampled.len() != objects.len() {
-        return Err("the number of its objects".to_owned());
-    }
-    let predicted: Vec<Json> = expected.iter().map(with_samples).collect();
-    let mut untraced = differences(&predicted, sampled);
-    for field in &*fields {
-        let in_value = field.value(expected).map(|value| stand_ins_in(&value)).unwrap_or_default();
-        let real = field.path.get(&objects[field.object].object).and_then(Json::as_str);
+    unexplained: Option<&Pattern>,
+) -> Result<(), Inspection> {
+    for field in &mut *fields {
+        let object = &mut objects[field.object].object;
+        let text = field.value(expected).unwrap_or_default();
+        let in_text = stand_ins_in(&text);
+        let real = field.path.get(object).and_then(Json::as_str);
         let is_regular = real.is_some_and(|real| field.pattern.matches(real));
         // A part that mixes a random value with a stand-in cannot be taken apart again.
-        let is_traced = in_value.is_empty() || is_regular && in_value == field.pattern.stand_ins();
-        if !is_traced {
-            untraced.push((field.object, field.path.clone()));
+        let is_traced = in_text.is_empty() || is_regular && in_text == field.pattern.stand_ins();
+        if is_traced && unexplained != Some(&field.pattern) {
+            continue;
         }
-    }
-    for (object, path) in untraced {
-        let name = format!("`{path}` of {}", described(&sampled[object]));
-        let restarts_pods = path.pointer().contains("/template/metadata/annotations/");
-        let Some(value) = path.get_mut(&mut objects[object].object).filter(|_| restarts_pods) else {
-            return Err(name);
+        let inspection = untraced(object, &field.path, &text);
+        let restarts_pods = field.path.pointer().contains("/template/metadata/annotations/");
+        let Some(value) = field.path.get_mut(object).filter(|_| restarts_pods) else {
+            return Err(inspection);
         };
         // Such a checksum only has to change with its inputs.
-        let sample = path.get(&sampled[object]).map(Json::to_string).unwrap_or_default();
-        let first = sha256_hex(sample.as_bytes());
-        let pattern = Pattern::of(&first, &sha256_hex(first.as_bytes()));
+        let first = field.pattern.digest();
+        field.pattern = Pattern::of(&first, &sha256_hex(first.as_bytes()));
+        field.is_json = false;
         *value = first.into();
-        fields.retain(|field| field.object != object || field.path != path);
-        fields.push(Field { object, path, pattern, is_json: false });
     }
-    for (object, manifest) in objects.iter().enumerate() {
-        add_literals(object, &manifest.object, &Path::root(), fields);
+    for (at, Manifest { object, .. }) in objects.iter().enumerate() {
+        add_literals(at, object, &Path::root(), fields)
+            .map_err(|(path, text)| untraced(object, &path, text))?;
     }
     Ok(())
 }
 
-/// Adds the strings within a value that have stand-ins and nothing random.
-fn add_literals(object: usize, value: &Json, path: &Path, fields: &mut Vec<Field>) {
+fn untraced(object: &Json, path: &Path, text: &str) -> Inspection {
+    Inspection {
+        purpose: format!("`{path}` of {}", described(object)),
+        is_decision: false,
+        stand_ins: stand_ins_in(text),
+    }
+}
+
+/// Adds the strings within a value that have stand-ins and nothing random. Fails with a text whose stand-in would stay.
+fn add_literals<'v>(
+    object: usize,
+    value: &'v Json,
+    path: &Path,
+    fields: &mut Vec<Field>,
+) -> Result<(), (Path, &'v str)> {
     match value {
-        Json::String(text) if !stand_ins_in(text).is_empty() && !is_generated(fields, object, path) => {
-            fields.push(Field {
-                object,
-                path: path.clone(),
-                pattern: Pattern::literal(text),
-                is_json: false,
-            });
+        Json::String(text) => {
+            let rest = replaced(text, &mut |_| Some(Vec::new()));
+            let is_copy = rest != text.as_bytes();
+            if has_stand_in(&String::from_utf8_lossy(&rest)) || is_copy && path.pointer() == "/metadata/name"
+            {
+                return Err((path.clone(), text.as_str()));
+            }
+            if is_copy {
+                add_literal(object, path, text, fields);
+            }
         }
         Json::Array(items) => {
             for (at, item) in items.iter().enumerate() {
-                add_literals(object, item, &path.index(at), fields);
+                add_literals(object, item, &path.index(at), fields)?;
             }
         }
         Json::Object(members) => {
             for (key, member) in members {
-                add_literals(object, member, &path.key(key.as_str()), fields);
+                if has_stand_in(key) {
+                    return Err((path.clone(), key.as_str()));
+                }
+                add_literals(object, member, &path.key(key.as_str()), fields)?;
             }
         }
         _ => {}
+    }
+    Ok(())
+}
+
+fn add_literal(object: usize, path: &Path, text: &str, fields: &mut Vec<Field>) {
+    if !is_generated(fields, object, path) {
+        fields.push(Field { object, path: path.clone(), pattern: Pattern::literal(text), is_json: false });
+    }
+}
+
+/// Adds the fields whose live values the chart has not seen. Like generated ones, they then change only on request.
+pub(crate) fn add_pinned(objects: &[Manifest], fields: &mut Vec<Field>, pinned: &[Source]) {
+    for (at, Manifest { object, .. }) in objects.iter().enumerate() {
+        let address = Address::of(object);
+        for key in
+            pinned.iter().filter(|source| source.object.is_same_object(&address)).filter_map(Source::key)
+        {
+            for field in SECRET_FIELDS {
+                if let Some(text) = object[field][key].as_str() {
+                    add_literal(at, &Path::of([field, key]), text, fields);
+                }
+            }
+        }
     }
 }

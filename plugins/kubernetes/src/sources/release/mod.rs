@@ -5,8 +5,10 @@
 //! |---|---|
 //! | `mod.rs` | whether a plan makes a new revision |
 //! | `revision.rs` | the rendering of a new revision |
+//! | `needed_value.rs` | a value for which a chart cannot use a stand-in |
 //! | `observer.rs` | the questions to the cluster and to the state |
 
+mod needed_value;
 mod observer;
 mod revision;
 
@@ -16,7 +18,7 @@ use crate::helm::generated_values::copies::Source;
 use crate::helm::situation::{Address, History, Outcome, Query, Recording, ReleaseName, Situation, Standing};
 use formwork_core_model::{Diagnostic, ErrorCode};
 use formwork_forma_model::expansion::{Expanded, SourceCall, TargetReader};
-use observer::Observer;
+use observer::{Depth, Observer};
 use revision::Revision;
 use std::collections::BTreeMap;
 
@@ -74,7 +76,13 @@ pub(super) fn rendered(
         Ok(history) => history,
         Err(reason) => return without_history(&observer, stages, &reason),
     };
-    let next = || Revision::new(&observer, needs, &history, stages).rendered();
+    let next = || next_revision(&observer, needs, &history, stages);
+    if history.is_withheld {
+        let predicate = "was applied with contents that you may not read, so it is planned as an upgrade";
+        let mut rendering = next()?;
+        rendering.rendered.warnings.push(lookup_warning(call.label, predicate));
+        return Ok(rendering);
+    }
     if matches!(history.standing, Standing::Absent | Standing::OfHelm) || history.has_outdated_copies {
         return next();
     }
@@ -108,6 +116,26 @@ pub(super) fn rendered(
     Ok(repeated)
 }
 
+/// Renders the next revision. If outlines give the same result, it records those, so that every caller can repeat it.
+fn next_revision(
+    observer: &Observer<'_>,
+    needs: &ReleaseNeeds,
+    history: &History,
+    stages: &dyn Stages,
+) -> Fallible<Rendering> {
+    let at = |depth: Depth| Revision::new(observer, needs, history, stages, depth).rendered();
+    let whole = at(Depth::Contents)?;
+    if !whole.situation.is_private() {
+        return Ok(whole);
+    }
+    let fingerprint = &whole.rendered.outcome.digests.fingerprint;
+    match at(Depth::Outline) {
+        Ok(outlined) if outlined.rendered.outcome.digests.fingerprint == *fingerprint => Ok(outlined),
+        // The stages keep the findings of their latest rendering.
+        _ => at(Depth::Contents),
+    }
+}
+
 /// Renders an installation for a cluster that cannot be asked. It may not exist yet.
 fn without_history(observer: &Observer<'_>, stages: &dyn Stages, reason: &str) -> Fallible<Rendering> {
     let recording = if observer.has_stored_situation() { Recording::Unread } else { Recording::Nothing };
@@ -138,7 +166,9 @@ fn new_values(observer: &Observer<'_>, history: &History, outcome: &Outcome) -> 
         return Ok(Vec::new());
     }
     let mut news = Vec::new();
-    for found in observer.look_up(addresses, history.standing)?.iter().flat_map(|answer| &answer.found) {
+    for found in
+        observer.look_up(addresses, history.standing, Depth::Outline)?.iter().flat_map(|answer| &answer.found)
+    {
         for source in &found.sources {
             let is_edited = found.edited.iter().any(|key| source.key() == Some(key));
             if (is_edited || !outcome.has(&source.object)) && !outcome.copies(source) {

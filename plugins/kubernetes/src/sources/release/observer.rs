@@ -1,6 +1,7 @@
 //! Asks the cluster and the state about a release.
 
 use super::Fallible;
+use crate::helm::generated_values::copies::Source;
 use crate::helm::phase;
 use crate::helm::situation::{
     Address, Answer, CONTENTS, Found, History, MESSAGE, OUTLINE, Query, ReleaseName, Standing,
@@ -18,6 +19,15 @@ use std::cell::OnceCell;
 /// The annotations with which Helm marks the objects of a release.
 const RELEASE_NAME: &str = "meta.helm.sh/release-name";
 const RELEASE_NAMESPACE: &str = "meta.helm.sh/release-namespace";
+
+/// How much of an object to ask for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Depth {
+    /// As much as a caller who may only plan can see.
+    Outline,
+    /// As much as this caller can see.
+    Contents,
+}
 
 /// The way to ask about one release.
 pub(super) struct Observer<'a> {
@@ -53,7 +63,9 @@ impl<'a> Observer<'a> {
     }
 
     pub(super) fn history(&self) -> Result<History, String> {
-        self.ask(OUTLINE, &Query::History(self.release.clone()))
+        let query = Query::History(self.release.clone());
+        let history: History = self.ask(OUTLINE, &query)?;
+        Ok(if history.is_withheld { self.ask(CONTENTS, &query).unwrap_or(history) } else { history })
     }
 
     /// Asks a cluster that has answered before, so that a guess would be wrong.
@@ -64,11 +76,18 @@ impl<'a> Observer<'a> {
         })
     }
 
-    /// Looks objects up, with as many of their contents as the caller may see.
-    pub(super) fn look_up(&self, addresses: Vec<Address>, standing: Standing) -> Fallible<Vec<Answer>> {
+    /// Looks objects up.
+    pub(super) fn look_up(
+        &self,
+        addresses: Vec<Address>,
+        standing: Standing,
+        depth: Depth,
+    ) -> Fallible<Vec<Answer>> {
         let query = Query::Objects(addresses);
         let mut answers: Vec<Answer> = self.require(&query)?;
-        if answers.iter().flat_map(|answer| &answer.found).any(|found| found.has_more) {
+        if depth == Depth::Contents
+            && answers.iter().flat_map(|answer| &answer.found).any(|found| found.has_more)
+        {
             answers = self.ask(CONTENTS, &query).unwrap_or(answers);
         }
         for found in answers.iter_mut().flat_map(|answer| &mut answer.found) {
@@ -93,15 +112,23 @@ impl<'a> Observer<'a> {
             found.edited.clear();
             return;
         };
-        for source in std::mem::take(&mut found.sources) {
-            let is_edited = found.edited.iter().any(|key| source.key() == Some(key));
-            let plain =
-                stored.properties.pointer(&source.pointer).filter(|value| value.is_string() && !is_edited);
-            match plain.zip(found.object.pointer_mut(&source.pointer)) {
-                Some((plain, value)) => value.clone_from(plain),
-                None => found.sources.push(source),
+        for source in found.sources.clone() {
+            show(found, &source, &stored.properties);
+        }
+    }
+
+    /// Shows a value of another resource of the stack, if the state has it in the clear. Returns whether it does.
+    pub(super) fn show_from_stack(&self, found: &mut Found, source: &Source) -> bool {
+        let Address { api_version, kind, .. } = &source.object;
+        let built_in = kinds::by_manifest(api_version, kind);
+        let type_name = built_in.map_or(kinds::CUSTOM_RESOURCE, |kind| kind.type_name.as_str());
+        for properties in self.reader.stored(self.call, type_name, "").unwrap_or_default() {
+            let resource = StoredResource { type_name: type_name.to_owned(), properties };
+            if address_of(&resource).is_same_object(&source.object) {
+                return show(found, source, &resource.properties);
             }
         }
+        false
     }
 
     /// Whether a looked-up object belongs to the release.
@@ -139,6 +166,18 @@ impl<'a> Observer<'a> {
         };
         stored.is_empty() || stored.len() == declared.len() && declared.iter().all(is_stored)
     }
+}
+
+/// Replaces a stand-in with the value that the stored properties have, if that is live and not secret.
+fn show(found: &mut Found, source: &Source, stored: &Json) -> bool {
+    let pointer = &source.pointer;
+    let plain =
+        stored.pointer(pointer).filter(|value| value.is_string() && found.unchanged.contains(pointer));
+    let Some((plain, value)) = plain.zip(found.object.pointer_mut(pointer)) else { return false };
+    value.clone_from(plain);
+    found.sources.retain(|other| other.pointer != *pointer);
+    found.unchanged.retain(|other| other != pointer);
+    true
 }
 
 fn address_of(resource: &StoredResource) -> Address {

@@ -1,23 +1,23 @@
 //! Renders a new revision of a release. Each `lookup` is answered when the chart first reaches it, since its arguments
 //! can depend on earlier answers.
 
-use super::observer::Observer;
+use super::needed_value::NeededValue;
+use super::observer::{Depth, Observer};
 use super::{Fallible, ReleaseNeeds, Rendering, Stages, lookup_warning};
 use crate::capabilities::Capabilities;
 use crate::helm::annotations::{events, is_kept};
-use crate::helm::generated_values::pattern::Pattern;
-use crate::helm::generated_values::{Entry, Nature};
-use crate::helm::situation::{Address, Answer, Found, History, Recording, Situation, Standing};
-use crate::sources::leaves::Leaves;
+use crate::helm::generated_values::copies::Source;
+use crate::helm::generated_values::recorded_request;
+use crate::helm::inspections::Inspection;
+use crate::helm::situation::{Address, Answer, Checks, Found, History, Recording, Situation, Standing};
 use crate::sources::{Rendered, error};
-use formwork_core_model::{Diagnostic, ErrorCode, Json};
+use formwork_core_model::{Diagnostic, Json};
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 
 /// The most distinct calls of `lookup` in one chart.
 const MAX_LOOKUPS: usize = 200;
-/// The most objects that are hidden one by one, to find the one whose stand-ins a chart cannot use.
-const MAX_SUSPECTS: usize = 8;
+/// Helm's words for a call of `fail` or `required`.
+const CHARTS_OWN_ERROR: &str = "execution error at";
 
 /// The parts of the cluster that `lookup` does not show.
 #[derive(Clone, Default)]
@@ -28,6 +28,9 @@ struct Hidden {
     /// Whether the chart does not see that it is upgraded.
     upgrade: bool,
     ignores_fail: bool,
+    checks: Checks,
+    /// See [`Situation::pinned`].
+    pinned: Vec<Source>,
 }
 
 impl Hidden {
@@ -58,7 +61,10 @@ pub(super) struct Revision<'a> {
     needs: &'a ReleaseNeeds,
     history: &'a History,
     stages: &'a dyn Stages,
+    depth: Depth,
     answers: RefCell<Vec<Answer>>,
+    /// The value for which the latest attempt has failed.
+    needed: RefCell<Option<NeededValue>>,
 }
 
 impl<'a> Revision<'a> {
@@ -67,17 +73,23 @@ impl<'a> Revision<'a> {
         needs: &'a ReleaseNeeds,
         history: &'a History,
         stages: &'a dyn Stages,
+        depth: Depth,
     ) -> Self {
-        Self { observer, needs, history, stages, answers: RefCell::default() }
+        Self {
+            observer,
+            needs,
+            history,
+            stages,
+            depth,
+            answers: RefCell::default(),
+            needed: RefCell::default(),
+        }
     }
 
     pub(super) fn rendered(&self) -> Fallible<Rendering> {
         let mut hidden = Hidden::default();
         let mut warnings = Vec::new();
-        let mut rendering = match self.checked(&hidden) {
-            Ok(rendering) => rendering,
-            Err(errors) => self.without_stand_ins(errors, &mut hidden, &mut warnings)?,
-        };
+        let mut rendering = self.without_needed_values(&mut hidden, &mut warnings)?;
         let omitted = self.omitted_because_found(&rendering, &hidden);
         if !omitted.is_empty() {
             hidden = hidden.and(&omitted);
@@ -112,11 +124,14 @@ impl<'a> Revision<'a> {
             answers,
             is_open: self.needs.calls_lookup,
             ignores_fail: hidden.ignores_fail,
+            checks: hidden.checks,
+            pinned: hidden.pinned.clone(),
             recording: Recording::Whole,
         }
     }
 
     fn attempt(&self, hidden: &Hidden) -> Fallible<Rendering> {
+        self.needed.take();
         let (rendered, capabilities) = self.stages.for_cluster(&|seen| self.answering(seen, hidden))?;
         Ok(Rendering {
             rendered,
@@ -125,103 +140,88 @@ impl<'a> Revision<'a> {
         })
     }
 
-    /// An [attempt](Self::attempt) that fails if the chart has tried to take a stand-in apart, as to get the password
-    /// out of a file. It then gets nothing, or the whole file, and would write that over the password.
-    fn checked(&self, hidden: &Hidden) -> Fallible<Rendering> {
-        let rendering = self.attempt(hidden)?;
-        let is_within_itself = |entry: &&Entry| {
-            entry.sources().iter().any(|source| entry.is_place_of(source))
-                && entry.pattern.as_ref().is_some_and(Pattern::surrounds_copies)
-        };
-        let nested = rendering.rendered.outcome.entries.iter().find(is_within_itself).cloned();
-        let Some(entry) = nested.or_else(|| self.emptied(&rendering.rendered)) else { return Ok(rendering) };
-        let message = format!(
-            "Cannot render the chart `{}`: Formwork cannot compute {} from the values that `lookup` finds",
-            self.observer.label(),
-            entry.shown()
-        );
-        let hint = "copy that value from the cluster into the chart's `values`";
-        Err(vec![error("", message).refined(ErrorCode::EmptyChartLookup).hint(hint)])
-    }
-
-    /// A field that has had a generated value and now has fixed text, although an installation would generate one.
-    fn emptied(&self, rendered: &Rendered) -> Option<Entry> {
-        let mut ended = self.history.generated.clone();
-        for entry in &rendered.outcome.entries {
-            ended.remove(&entry.key);
-        }
-        let objects = self.with_stand_ins();
-        if ended.is_empty() || objects.is_empty() {
-            return None;
-        }
-        let blind =
-            self.attempt(&Hidden { objects, upgrade: true, ignores_fail: true, ..Hidden::default() }).ok()?;
-        let manifests: Vec<Json> = rendered
-            .documents
-            .iter()
-            .map(|document| Leaves::default().hide(document.object.clone()))
-            .collect();
-        blind.rendered.outcome.entries.into_iter().find(|entry| {
-            let has_field =
-                |object: &Json| entry.is_in(&Address::of(object)) && entry.value_in(object).is_some();
-            ended.contains(&entry.key) && entry.nature != Nature::Restart && manifests.iter().any(has_field)
-        })
-    }
-
-    /// The objects found so far that have stand-ins.
-    fn with_stand_ins(&self) -> Vec<Address> {
-        let situation = self.situation(&Hidden::default());
-        let objects: BTreeSet<&Address> = situation.sources().map(|source| &source.object).collect();
-        objects.into_iter().cloned().collect()
-    }
-
     /// Renders the chart until it has the answer to each `lookup`.
     fn answering(&self, capabilities: &Capabilities, hidden: &Hidden) -> Fallible<Rendered> {
         while self.answers.borrow().len() < MAX_LOOKUPS {
             let mut rendered = self.stages.render(capabilities, &self.situation(hidden))?;
+            if let Some(inspection) = rendered.outcome.inspection.take() {
+                self.supply(inspection, hidden)?;
+                continue;
+            }
             let Some(address) = rendered.outcome.unanswered.take() else { return Ok(rendered) };
-            let answers = self.observer.look_up(vec![address], self.history.standing)?;
+            let answers = self.observer.look_up(vec![address], self.history.standing, self.depth)?;
             self.answers.borrow_mut().extend(answers);
         }
         let message = format!("The chart `{}` looks up {MAX_LOOKUPS} objects or more", self.observer.label());
         Err(vec![error("", message).hint("if it looks up a random name, set that name in its `values`")])
     }
 
-    /// Renders a chart that has failed, without the objects whose real values it may need, as to sign with a key. It
-    /// then generates those values, and the stored ones are kept.
-    fn without_stand_ins(
+    /// Shows the chart a value that it inspects, if the state has that in the clear.
+    fn supply(&self, inspection: Inspection, hidden: &Hidden) -> Fallible<()> {
+        let label = self.observer.label();
+        let situation = self.situation(hidden);
+        let is_meant = |source: &&Source| {
+            inspection.stand_ins.is_empty() || inspection.stand_ins.contains(&source.stand_in())
+        };
+        let source = situation.sources().find(is_meant);
+        let mut answers = self.answers.borrow_mut();
+        let mut all = answers.iter_mut().flat_map(|answer| &mut answer.found);
+        let found = source.and_then(|source| all.find(|found| found.sources.contains(source)));
+        let Some((source, found)) = source.zip(found) else {
+            return Err(vec![error("", format!("The chart `{label}` has a text that imitates a stand-in"))]);
+        };
+        if self.observer.show_from_stack(found, source) {
+            return Ok(());
+        }
+        let needed = NeededValue { inspection, source: source.clone(), found: found.clone() };
+        let refusal = needed.refusal(label);
+        self.needed.replace(Some(needed));
+        Err(vec![refusal])
+    }
+
+    /// Renders the chart without those of its own objects whose real values it needs, as to sign with a key. It then
+    /// makes those values as for an installation, and the plugin keeps the live ones.
+    fn without_needed_values(
         &self,
-        errors: Vec<Diagnostic>,
         hidden: &mut Hidden,
         warnings: &mut Vec<Diagnostic>,
     ) -> Fallible<Rendering> {
-        let Some(cause) = errors.first().filter(|first| first.precise_code != Some(ErrorCode::LookupFailed))
-        else {
-            return Err(errors);
-        };
-        // With this code, the chart itself has accepted the cluster as it is.
-        hidden.ignores_fail = cause.precise_code == Some(ErrorCode::EmptyChartLookup);
-        let mut tried: Vec<Vec<Address>> = vec![Vec::new()];
-        loop {
-            // An attempt can reach further calls of `lookup`.
-            let all = self.with_stand_ins();
-            let singles = all.iter().take(MAX_SUSPECTS).map(|address| vec![address.clone()]);
-            let Some(choice) = singles.chain([all.clone()]).find(|choice| !tried.contains(choice)) else {
+        let label = self.observer.label();
+        let mut all: Vec<NeededValue> = Vec::new();
+        let rendering = loop {
+            let mut errors = match self.attempt(hidden) {
+                Ok(rendering) => break rendering,
+                Err(errors) => errors,
+            };
+            let Some(needed) = self.needed.take() else {
+                errors.extend(all.last().map(|needed| needed.refusal(label)));
                 return Err(errors);
             };
-            if let Ok(rendering) = self.checked(&hidden.and(&choice)) {
-                let names: Vec<String> = choice.iter().map(Address::shown).collect();
-                let predicate =
-                    format!("needs the real values of {}, so `lookup` does not find that", names.join(", "));
-                let hint = "generated values are kept; set any other value that it would copy in `values`";
-                warnings.push(
-                    lookup_warning(self.observer.label(), &predicate).note(cause.message.clone()).hint(hint),
-                );
-                hidden.objects = choice;
-                return Ok(rendering);
+            if all.is_empty() {
+                hidden.ignores_fail = self.passes_guards(&needed)?;
             }
-            tried.push(choice);
+            hidden.objects.push(needed.source.object.clone());
+            hidden.pinned.extend(needed.found.sources.iter().cloned());
+            all.push(needed);
+        };
+        if let Some(needed) = all.iter().find(|needed| !needed.is_kept_by(&rendering.rendered.outcome)) {
+            return Err(vec![needed.refusal(label)]);
         }
+        warnings.extend(all.iter().map(|needed| needed.warning(label)));
+        Ok(rendering)
+    }
+
+    /// Lets the chart's guards see every object before one is hidden. Returns whether they were all reached.
+    fn passes_guards(&self, needed: &NeededValue) -> Fallible<bool> {
+        let Err(errors) = self.attempt(&Hidden { checks: Checks::Off, ..Hidden::default() }) else {
+            return Ok(true);
+        };
+        if let Some(own) = errors.iter().find(|error| error.message.contains(CHARTS_OWN_ERROR)) {
+            let note = format!("with a stand-in for the value: {}", own.message);
+            return Err(vec![needed.refusal(self.observer.label()).note(note)]);
+        }
+        // Without checks, only a complete output can show that a value is needed.
+        Ok(self.needed.take().is_some())
     }
 
     /// The objects of the release that the chart renders only if it does not find them. The plan would delete them.
@@ -242,7 +242,7 @@ impl<'a> Revision<'a> {
     /// Hides the values that `regenerate` newly names, so that the chart generates them.
     fn with_renewals(&self, rendering: Rendering, mut hidden: Hidden) -> Fallible<Rendering> {
         for (name, request) in &self.needs.regenerate {
-            if !self.history.requests.contains(&format!("{name}={request}")) {
+            if !self.history.requests.contains(&recorded_request(name, request)) {
                 hidden.renewed.push(name.clone());
             }
         }
@@ -251,17 +251,17 @@ impl<'a> Revision<'a> {
             return Ok(rendering);
         }
         hidden.ignores_fail = true;
-        if let Ok(renewed) = self.checked(&hidden) {
+        if let Ok(renewed) = self.attempt(&hidden) {
             return Ok(renewed);
         }
         // Some charts generate a key only with its whole Secret. The other keys then keep their stored values.
         for name in &mut hidden.renewed {
             name.truncate(name.find('/').unwrap_or(name.len()));
         }
-        if let Ok(renewed) = self.checked(&hidden) {
+        if let Ok(renewed) = self.attempt(&hidden) {
             return Ok(renewed);
         }
-        let mut renewed = self.checked(&Hidden { upgrade: true, ..hidden })?;
+        let mut renewed = self.attempt(&Hidden { upgrade: true, ..hidden })?;
         let predicate =
             "is rendered as an installation, since only that generates the values in `regenerate`";
         let hint = "apply this without other changes: hooks that the chart has only for upgrades do not run";
@@ -276,9 +276,10 @@ impl<'a> Revision<'a> {
         let is_installation = self.history.standing == Standing::Absent;
         let is_other_secret =
             address.is_of_secret() && !address.name.is_empty() && !rendering.rendered.outcome.has(address);
+        let is_copied = |source: &Source| rendering.rendered.outcome.copies(source);
         let predicate = if *is_denied {
             format!("looks up {shown}, and finds nothing: the target's credentials may not read that")
-        } else if found.iter().any(|found| found.has_more) {
+        } else if found.iter().any(|found| found.has_more && found.sources.iter().any(is_copied)) {
             format!(
                 "can only copy the contents of {shown}: to let it read them, plan with the permission to apply"
             )

@@ -1,0 +1,65 @@
+//! A looked-up value for which a chart cannot use a stand-in, and whether the chart can do without it. No I/O.
+
+use super::lookup_warning;
+use crate::helm::concealed::{hiding_command, showing_command};
+use crate::helm::generated_values::copies::Source;
+use crate::helm::inspections::Inspection;
+use crate::helm::situation::{Found, Outcome};
+use crate::sources::error;
+use formwork_core_model::{Diagnostic, ErrorCode};
+
+/// A value that a chart inspects.
+pub(super) struct NeededValue {
+    pub(super) inspection: Inspection,
+    pub(super) source: Source,
+    /// Its object.
+    pub(super) found: Found,
+}
+
+impl NeededValue {
+    /// Whether a rendering that has not found the object has an entry for each of its values, and so keeps them.
+    pub(super) fn is_kept_by(&self, blind: &Outcome) -> bool {
+        let entry_of = |source: &Source| blind.entries.iter().find(|entry| entry.is_place_of(source));
+        // A flag or a version says something about the release that the chart would not learn.
+        let is_dispensable =
+            entry_of(&self.source).is_some_and(|entry| !(self.inspection.is_decision && entry.is_pinned()));
+        let stays = |source: &Source| {
+            // An apply leaves the keys that others have added.
+            source.key().is_none_or(|key| self.found.edited.iter().any(|edited| edited == key))
+                || entry_of(source).is_some()
+        };
+        is_dispensable && self.found.sources.iter().all(stays)
+    }
+
+    /// The warning that the chart is rendered without the object.
+    pub(super) fn warning(&self, label: &str) -> Diagnostic {
+        let predicate = format!(
+            "needs the real values of {} for {}, so `lookup` does not find it. Its values are kept",
+            self.source.object.shown(),
+            self.inspection.purpose
+        );
+        lookup_warning(label, &predicate)
+    }
+
+    /// The error that the chart cannot be rendered without the value.
+    pub(super) fn refusal(&self, label: &str) -> Diagnostic {
+        let message = format!(
+            "The chart `{label}` needs {} for {}, but that value may be secret",
+            self.source.shown(),
+            self.inspection.purpose
+        );
+        let other_way = if self.found.has_more {
+            "plan with the permission to apply".to_owned()
+        } else {
+            format!(
+                "set it in `values`; if the chart still looks it up, run `{}`",
+                hiding_command(&self.source.object)
+            )
+        };
+        let hint = format!(
+            "if everyone who may plan may read it, run `{}`. Otherwise {other_way}",
+            showing_command(&self.found, &self.source)
+        );
+        error("", message).refined(ErrorCode::LookupFailed).hint(hint)
+    }
+}
