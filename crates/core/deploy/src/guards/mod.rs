@@ -28,6 +28,7 @@ mod immutable;
 mod in_use;
 mod lockout;
 mod locks;
+mod lost_secrets;
 pub mod modules;
 mod namesakes;
 mod one_owner;
@@ -100,6 +101,7 @@ static GUARDS: &[Guard] = &[
     guard!(contents),
     guard!(replaced_history),
     guard!(deleted_history),
+    guard!(lost_secrets),
     guard!(own_checks),
     guard!(environments),
     // Dependents and drift explain why a plan is not the approved one, so they come before the hash.

@@ -4,6 +4,7 @@ mod holders;
 mod list;
 mod postponed;
 mod relabelled;
+mod retained;
 
 use crate::world::{Cloud, World, forma, open};
 use crate::{MINUTE, Paused};
