@@ -114,6 +114,9 @@ impl PluginError {
             Self::SdkOccupied(_) => "name a new directory, or remove this one first",
             Self::NoVersions => "pass the directory of a plugin's source with `--path`",
             Self::SeveralVersioned(_) => "choose one with `--plugin`",
+            Self::Unknown { name, near: None } if name.starts_with("tf") => {
+                "a Terraform provider must be installed first, as with `formwork provider add hashicorp/aws`"
+            }
             Self::Unknown { near: None, .. } => "to see the installed plugins, run `formwork plugin list`",
             Self::Occupied(_) => "choose another directory with `--output-dir`",
             Self::Stage(StageError::NoProgram { .. }) => {

@@ -107,10 +107,9 @@ pub(crate) fn print_found(answer: DiscoverAnswer) -> io::Result<()> {
         ));
     }
     let columns = ["Target", "Type", "Label", "NativeID"];
-    let rows = answer
-        .found
-        .into_iter()
-        .map(|resource| [resource.target, resource.type_name, resource.label, resource.native_id]);
+    let rows = answer.found.into_iter().map(|resource| {
+        [resource.target, resource.type_name, resource.label, object_id::short(&resource.native_id)]
+    });
     let nothing = if answer.left_out.is_empty() {
         "no unmanaged resources were found"
     } else {

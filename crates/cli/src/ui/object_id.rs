@@ -26,9 +26,20 @@ pub(crate) fn short(id: &str) -> String {
     }
 }
 
+/// A sentence with the short form of each id that it has in backticks.
+pub(crate) fn shortened_in(sentence: &str) -> String {
+    sentence.split('`').map(short).collect::<Vec<_>>().join("`")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_identity_in_a_sentence_is_shortened() {
+        let cause = r#"`a` takes over `{"account_id":"1","bucket":"logs"}`"#;
+        assert_eq!(shortened_in(cause), "`a` takes over `logs`");
+    }
 
     #[test]
     fn an_identity_is_shown_without_its_place_unless_it_has_nothing_else() {

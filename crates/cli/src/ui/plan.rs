@@ -440,7 +440,7 @@ impl PlanText<'_> {
         let title = format!("{}{}   {marks}", self.name_of(change), self.target_and_id(change));
         self.write_title(&ShownAction::Update, title.trim_end(), change.0.place.as_ref());
         for cause in &brief.causes {
-            self.write_note(cause, self.style.quiet);
+            self.write_note(&object_id::shortened_in(cause), self.style.quiet);
         }
         self.is_cut |= brief.summary.is_some() || lines.iter().any(excerpt::is_cut);
         for line in lines {
@@ -500,7 +500,7 @@ impl PlanText<'_> {
             );
         }
         for cause in causes.into_iter().chain(dependencies.as_deref()) {
-            self.write_note(cause, self.style.quiet);
+            self.write_note(&object_id::shortened_in(cause), self.style.quiet);
         }
         let summary = match self.extent {
             Extent::Excerpt => super::crd::summarise(&change.0.resource_type, &mut properties),
