@@ -16,6 +16,8 @@ use std::collections::HashMap;
 const ID_KEYS: [&str; 3] = ["id", "arn", "uid"];
 /// The top-level properties that describe their own object. An id in one of them is not a use of that object.
 const OWN_KEYS: [&str; 8] = ["id", "arn", "uid", "name", "description", "tags", "labels", "location"];
+/// The top-level properties that name a role, in any service of its plugin.
+const ROLE_KEYS: [&str; 3] = ["role", "owner", "memberof"];
 /// The shortest generated id that is unlikely to match by chance, in bytes.
 const MIN_DISTINCT_LEN: usize = 6;
 
@@ -112,8 +114,11 @@ fn identifiers(owner: usize, resource: &FoundResource, class: Class<'_>) -> Vec<
     let mut found: Vec<Identifier> = Vec::new();
     let mut add = |value: &str, path: RefPath| {
         if !value.is_empty() && found.iter().all(|earlier| earlier.value != value) {
-            let is_chosen =
-                members.iter().any(|(key, member)| is_set_by_user(key) && contains(member, value));
+            let is_set = |text: &str| {
+                members.iter().any(|(key, member)| is_set_by_user(key) && contains(member, text))
+            };
+            // An id such as `NAMESPACE/NAME` may also be the name of an image or a path.
+            let is_chosen = is_set(value) || value.split('/').all(is_set);
             found.push(Identifier { owner, value: value.to_owned(), path, is_generated: !is_chosen });
         }
     };
@@ -165,8 +170,11 @@ fn certain_match<'c>(
             continue;
         }
         let (service, noun) = owner.type_name.as_str().rsplit_once("::")?;
+        let is_native_id = owner.native_id.as_ref().is_some_and(|id| id.as_str() == candidate.value);
+        let is_role = noun == "Role" && is_native_id && keys.len() == 1 && ROLE_KEYS.contains(&key.as_str());
         // The `userName` of a database does not name the user of another service.
-        if is_named_after(key, &folded(noun)) && (candidate.is_generated || service == own_service) {
+        let is_in_reach = candidate.is_generated || service == own_service;
+        if is_role || (is_in_reach && is_named_after(key, &folded(noun))) {
             named.push(candidate);
         } else if candidate.is_generated && is_distinct(&candidate.value) {
             distinct.push(candidate);

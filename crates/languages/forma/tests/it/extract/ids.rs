@@ -45,6 +45,7 @@ fn an_id_that_may_mean_something_else_stays_a_literal() {
         ("shop-01", vec![thing("chosen", "shop-01", json!({ "ThingName": "shop-01" }))]),
         ("thing-01", vec![plain("one", "thing-01"), plain("other", "thing-01")]),
         ("thing-01", vec![FoundResource { target: "far".into(), ..plain("far", "thing-01") }]),
+        ("k6/k6", vec![thing("joined", "k6/k6", json!({ "ThingName": "k6" }))]),
         ("thing-99", Vec::new()),
     ] {
         resources.push(user_of(id));
@@ -86,4 +87,25 @@ fn a_managed_resource_keeps_its_literal() {
     let managed = FoundResource { stack: Some("main".into()), ..user_of("thing-01") };
     let text = extracted(vec![thing("disk", "thing-01", json!({})), managed]);
     assert!(text.contains("attachedTo = \"thing-01\""), "{text}");
+}
+
+#[test]
+fn an_owner_refers_to_the_role_of_that_name() {
+    let mut world = World::empty("cloud");
+    for class in &mut world.shapes.classes {
+        if class.type_name.as_deref() == Some("CLOUD::STORAGE::Thing1") {
+            class.type_name = Some("CLOUD::STORAGE::Role".to_owned());
+        }
+        for member in class.members.iter_mut().filter(|member| member.key == "ThingId") {
+            member.key = "Owner".to_owned();
+        }
+    }
+    let role = thing("app", "app", json!({ "ThingName": "app" }));
+    let part = resource("part", "CLOUD::COMPUTE::Part0", json!({ "Owner": "app", "Size": 1 }));
+    world.resources = vec![
+        FoundResource { type_name: "CLOUD::STORAGE::Role".into(), ..role },
+        FoundResource { stack: None, native_id: Some("7".into()), ..part },
+    ];
+    refer_to_ids(&mut world.resources, std::slice::from_ref(&world.shapes), &ProjectId::from("p"));
+    assert!(world.text().contains("thingId = app.res."), "{}", world.text());
 }
