@@ -132,17 +132,32 @@ impl ValueWriter<'_, '_> {
 
 /// An output with entries for the keys that, as properties, would be taken for Terraform's `sensitive` and `value`.
 fn unlike_terraform(output: Member) -> Member {
-    let as_entry = |member: Member, name: &str| match member.what {
+    let mut output = without_flags(output);
+    map_members(&mut output, |member| as_entry(member, "value"));
+    output
+}
+
+/// A member in which `sensitive` is an entry, at any depth.
+fn without_flags(mut member: Member) -> Member {
+    map_members(&mut member, without_flags);
+    as_entry(member, "sensitive")
+}
+
+fn as_entry(member: Member, name: &str) -> Member {
+    match member.what {
         MemberKind::Property(key, code) if &*key == name => {
             Member { notes: member.notes, what: MemberKind::Entry(key, code) }
         }
         what => Member { notes: member.notes, what },
-    };
-    let mut output = as_entry(output, "sensitive");
-    if let MemberKind::Property(_, Code::New(_, body)) | MemberKind::Entry(_, Code::New(_, body)) =
-        &mut output.what
-    {
-        *body = std::mem::take(body).into_iter().map(|member| as_entry(member, "value")).collect();
     }
-    output
+}
+
+/// Changes each member of the object that `holder` has as its value.
+fn map_members(holder: &mut Member, change: fn(Member) -> Member) {
+    if let MemberKind::Property(_, Code::New(_, body))
+    | MemberKind::Entry(_, Code::New(_, body))
+    | MemberKind::Element(Code::New(_, body)) = &mut holder.what
+    {
+        *body = std::mem::take(body).into_iter().map(change).collect();
+    }
 }

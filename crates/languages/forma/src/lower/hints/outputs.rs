@@ -9,6 +9,9 @@ use std::sync::Arc;
 
 const OUTPUTS: &str = "outputs";
 
+/// The levels of an output that are searched. A wrong value may contain itself.
+const MAX_DEPTH: usize = 4;
+
 /// The arguments of Terraform's `output` block, besides `value`.
 const ARGUMENTS: [&str; 6] =
     ["sensitive", "description", "ephemeral", "depends_on", "dependsOn", "precondition"];
@@ -39,7 +42,13 @@ impl Walk<'_, '_, '_> {
         }
         for member in &block.members {
             let Ok(output) = self.session.probe_member(member) else { continue };
-            if !self.session.has_property(output, "value") || self.role_of(output).is_some() {
+            if self.role_of(output).is_some() {
+                continue;
+            }
+            if !self.session.has_property(output, "value") {
+                if !is_helper {
+                    self.check_nested_flags(output, span, MAX_DEPTH);
+                }
                 continue;
             }
             let name = if let Key::Property(name) = &member.key { &**name } else { r#"["NAME"]"# };
@@ -51,6 +60,22 @@ impl Walk<'_, '_, '_> {
                     .hint(format!("write `{name} = …`, and describe it in a comment"))
                     .note(format!("if the output is an object with this key, write `[\"{argument}\"] = …`"));
                 self.report_argument(error, output, &argument, span);
+            }
+        }
+    }
+
+    /// Rejects `sensitive = true` in a value and in its parts. An object of a class means something else by that name.
+    fn check_nested_flags(&mut self, value: Handle, span: Span, depth: usize) {
+        let Ok(View::Object(object)) = self.session.view(value) else { return };
+        if depth == 0 || object.kind == Members::Properties {
+            return;
+        }
+        if object.members.len() > 1 && self.is_flagged_sensitive(value) {
+            self.report_sensitive(value, "NAME", span);
+        }
+        for member in &object.members {
+            if let Ok(part) = self.session.probe_member(member) {
+                self.check_nested_flags(part, span, depth - 1);
             }
         }
     }
