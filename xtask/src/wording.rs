@@ -42,6 +42,10 @@ const EXEMPT: &[(&str, &str)] = &[
     ),
     ("crates/support/diagnostics/src/render.rs", "released servers repeat a note's list in the message"),
     ("crates/languages/forma/src/lower/thrown.rs", "Pkl's `throw` carries only a string"),
+    (
+        "crates/languages/forma/src/variables/examples.rs",
+        "Pkl has one detail for a wrong class and a wrong choice",
+    ),
     ("crates/hosting/plugin-host/src/hosted.rs", "tonic reports a timeout as a cancellation"),
     ("plugins/kubernetes/src/failure.rs", "the API server has one status for many causes"),
     ("plugins/postgres/src/failure.rs", "the server has one SQLSTATE for many causes"),

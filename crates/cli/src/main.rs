@@ -60,7 +60,9 @@ fn main() -> ExitCode {
     #[cfg(feature = "terraform")]
     context::describe_roots_with(commands::root::describe);
     // Each property of a forma is also a flag, so the parser needs to evaluate the forma.
+    let mut forma = None;
     let parameters = |file: &Path| {
+        forma = Some(file.to_owned());
         let _phase = activity::enter(Phase::Properties);
         context::select_project(Some(file), scan("environment").as_deref());
         if context::context().project().is_err() {
@@ -71,7 +73,16 @@ fn main() -> ExitCode {
     };
     let invocation = match args::parse(std::env::args_os(), parameters) {
         Ok(invocation) => invocation,
-        Err(error) => return exit::usage(&error),
+        Err(error) => {
+            // The flag may be that of a property, in a forma that does not parse.
+            if error.kind() == clap::error::ErrorKind::UnknownArgument
+                && let Some(file) = forma
+                && let Some(cause) = formwork_client::forma::syntax_error(&context::context(), &file)
+            {
+                ui::error::print(&error::CommandError::from(cause));
+            }
+            return exit::usage(&error);
+        }
     };
     drop(start_up);
     let exit = match commands::run(invocation) {

@@ -307,6 +307,13 @@ fn an_extracted_output_is_not_taken_for_one_of_terraform() {
 }
 
 #[test]
+fn a_syntax_error_is_shown_when_it_makes_the_flag_of_a_variable_unknown() {
+    let (home, _cloud) = project();
+    home.write("main.pkl", format!("{}outputs {{", forma(&bucket("one", ""))));
+    says(&apply(&home, &["--size", "3"]).exits(2), "syntax-error");
+}
+
+#[test]
 fn only_a_description_is_changed_without_confirmation() {
     let (home, _cloud) = project();
     applied(&home, &bucket("one", ""), &[]).ok();

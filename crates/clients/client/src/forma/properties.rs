@@ -2,8 +2,9 @@
 
 use super::host::FormaHost;
 use crate::context::Context;
-use crate::error::UsageError;
+use crate::error::{LoadError, UsageError};
 use crate::settings::Assignment;
+use formwork_core_model::DiagnosticCode;
 use formwork_forma::Forma;
 use indexmap::IndexMap;
 use serde_json::Value;
@@ -34,6 +35,15 @@ impl Parameter {
 pub fn parameters(context: &Context, file: &Path) -> Vec<Parameter> {
     let Ok(host) = FormaHost::new(context, file, &[], "eval", "properties") else { return Vec::new() };
     described(host.properties().unwrap_or_default())
+}
+
+/// The syntax error, if any, that keeps the properties of a forma from being listed.
+pub fn syntax_error(context: &Context, file: &Path) -> Option<LoadError> {
+    let host = FormaHost::new(context, file, &[], "eval", "properties").ok()?;
+    let error = host.failure(host.properties().err()?);
+    let LoadError::Invalid { diagnostics, .. } = &error else { return None };
+    let is_syntax = diagnostics.errors().any(|found| found.code == DiagnosticCode::SyntaxError);
+    is_syntax.then_some(error)
 }
 
 /// Converts the properties that an evaluation has rendered as JSON to [`Parameter`]s.

@@ -37,7 +37,11 @@ fn a_mistake_behind_a_variable_without_a_value_is_marked() {
         let found = errors(&mut editor, &main, variable, &items);
         assert!(matches!(&found[..], [only] if only.contains("`nmae`")), "{variable} {value}: {found:?}");
     }
-    for (members, expected) in [("name = 1", "Expected value"), ("", "`name` is required")] {
+    for (members, expected) in [
+        ("name = 1", "Expected value"),
+        ("name = properties.v.length", "Expected value"),
+        ("", "`name` is required"),
+    ] {
         let items = format!("new garden.Tree {{ label = properties.v; {members} }}");
         let found = errors(&mut editor, &main, "v: String", &items);
         assert!(matches!(&found[..], [only] if only.contains(expected)), "{members}: {found:?}");
@@ -81,4 +85,29 @@ fn a_stand_in_causes_no_error() {
     }
     let items = r#"new garden.Tree { label = "b"; group = properties.v; name = properties.all[0] }"#;
     assert_eq!(errors(&mut editor, &main, "v: String\nall: Listing<String>", items), [""; 0]);
+}
+
+#[test]
+fn a_repeated_label_is_marked_although_a_secret_has_no_value() {
+    if ran_in_empty_home() {
+        return;
+    }
+    let (_directory, main, mut editor) = project();
+    let items = "new garden.Tree { label = \"b\"; name = properties.v }\n".repeat(2);
+    let found = errors(&mut editor, &main, "@formae.Sensitive\nv: String", &items);
+    assert!(matches!(&found[..], [only] if only.contains("more than once")), "{found:?}");
+}
+
+#[test]
+fn a_mistake_is_marked_although_a_variable_file_is_missing() {
+    if ran_in_empty_home() {
+        return;
+    }
+    let (_directory, main, mut editor) = project();
+    let file = r#"{"project": "garden", "environments": {"dev": {"varFiles": ["secrets.env"]}}}"#;
+    std::fs::write(main.with_file_name("formwork.json"), file).expect("written");
+    let found = errors(&mut editor, &main, "v: String", "new garden.Tree { label = properties.v; nmae = 1 }");
+    for expected in ["secrets.env", "`nmae`"] {
+        assert!(found.iter().any(|error| error.contains(expected)), "{found:?}");
+    }
 }
