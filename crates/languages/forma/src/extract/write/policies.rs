@@ -156,6 +156,8 @@ fn as_entry(member: Member, name: &str) -> Member {
 fn map_members(holder: &mut Member, change: fn(Member) -> Member) {
     if let MemberKind::Property(_, Code::New(_, body))
     | MemberKind::Entry(_, Code::New(_, body))
+    | MemberKind::Amended(_, body)
+    | MemberKind::AmendedEntry(_, body)
     | MemberKind::Element(Code::New(_, body)) = &mut holder.what
     {
         *body = std::mem::take(body).into_iter().map(change).collect();
