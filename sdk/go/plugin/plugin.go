@@ -7,6 +7,7 @@ package plugin
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"time"
 
 	"github.com/platform-engineering-labs/formae/pkg/model"
@@ -51,6 +52,17 @@ type Configurable interface {
 // OidcTokenSource issues OpenID Connect identity tokens.
 type OidcTokenSource interface {
 	IdentityToken(ctx context.Context, audience string) (string, error)
+}
+
+// NewOidcTokenSource returns the source that an [OidcAware] plugin is given.
+func NewOidcTokenSource() OidcTokenSource {
+	return noBroker{}
+}
+
+type noBroker struct{}
+
+func (noBroker) IdentityToken(context.Context, string) (string, error) {
+	return "", errors.New("Formwork has no OIDC token broker: pass credentials through `environment` in plugins.json")
 }
 
 // OidcAware is implemented by a plugin that can exchange an identity token for

@@ -216,6 +216,9 @@ var _ = plugin.OidcOperationInfo{
 }
 
 func TestNoOperationHasABroker(t *testing.T) {
+	if _, err := plugin.NewOidcTokenSource().IdentityToken(t.Context(), "audience"); err == nil {
+		t.Error("got a token")
+	}
 	if info, found := plugin.OidcOperationMetadata(t.Context()); found || info != (plugin.OidcOperationInfo{}) {
 		t.Errorf("got %v, %v", info, found)
 	}

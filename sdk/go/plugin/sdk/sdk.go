@@ -2,7 +2,6 @@
 package sdk
 
 import (
-	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -65,7 +64,7 @@ func run(served plugin.ResourcePlugin, logger *slog.Logger) error {
 		return err
 	}
 	if aware, ok := served.(plugin.OidcAware); ok {
-		aware.SetOidcTokenSource(noBroker{})
+		aware.SetOidcTokenSource(plugin.NewOidcTokenSource())
 	}
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
@@ -112,10 +111,4 @@ func configure(served plugin.ResourcePlugin) error {
 		return fmt.Errorf("the plugin rejected its settings: %w", err)
 	}
 	return nil
-}
-
-type noBroker struct{}
-
-func (noBroker) IdentityToken(context.Context, string) (string, error) {
-	return "", errors.New("Formwork has no OIDC token broker: pass credentials through `environment` in plugins.json")
 }
