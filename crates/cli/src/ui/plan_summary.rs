@@ -295,11 +295,14 @@ impl<'a> Summary<'a> {
                     }
                     None => label.clone(),
                 };
-                found.entry(risk).or_default().push(ObjectAtRisk {
-                    type_name,
-                    name,
-                    note: warnings.join("; "),
-                });
+                let mut note = warnings.join("; ");
+                // The word `forget` says that the object stays, which leaves the room to the reason.
+                if risk == Risk::Forget
+                    && let Some((_, reason)) = note.split_once(", since ")
+                {
+                    note = reason.to_owned();
+                }
+                found.entry(risk).or_default().push(ObjectAtRisk { type_name, name, note });
             }
             for object in deleted_along(change, &label) {
                 found.entry(Risk::DeleteAlong).or_default().push(object);

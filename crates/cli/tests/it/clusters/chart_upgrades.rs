@@ -5,7 +5,7 @@ use super::charts::Shop;
 use formwork_core_model::sha256_hex;
 
 /// Keeps a root password and a list of further ones, and refuses an upgrade that does not find them.
-const DATABASE: &str = r#"
+pub(super) const DATABASE: &str = r#"
 {{- $live := (lookup "v1" "Secret" .Release.Namespace "db").data | default dict }}
 {{- if and .Release.IsUpgrade (not $live.root) }}{{ fail "the password is missing" }}{{ end }}
 {{- $root := $live.root | default "" | b64dec | default (randAlpha (int (.Values.size | default 12))) }}
@@ -35,7 +35,7 @@ data: {tag: "{{ .Values.tag }}"}
 {apiVersion: v1, kind: ConfigMap, metadata: {name: run-{{ .Release.Revision }} }}
 "#;
 
-fn with_chart(major: u8, template: &str) -> Option<Shop> {
+pub(super) fn with_chart(major: u8, template: &str) -> Option<Shop> {
     let shop = Shop::new(major)?;
     shop.write_own(template);
     Some(shop)
@@ -43,14 +43,14 @@ fn with_chart(major: u8, template: &str) -> Option<Shop> {
 
 /// Applies the chart with these members, checks that the next plan is empty, and returns the apply's output.
 #[track_caller]
-fn apply(shop: &Shop, members: &str) -> String {
+pub(super) fn apply(shop: &Shop, members: &str) -> String {
     shop.declare(&format!("chart = \"./own\"\n{members}"));
     let shown = shop.project.apply().ok().shown();
     shop.project.assert_plans_nothing();
     shown
 }
 
-fn secret(shop: &Shop, name: &str, key: &str) -> String {
+pub(super) fn secret(shop: &Shop, name: &str, key: &str) -> String {
     shop.project.kubectl(&format!("get secret {name} --output=go-template={{{{.data.{key}|base64decode}}}}"))
 }
 
@@ -140,7 +140,7 @@ fn values_stay_if_the_chart_drops_what_it_finds_or_cannot_use_a_stand_in() {
     let template = r#"
 {{- $old := lookup "v1" "Secret" .Release.Namespace "cut" }}
 {{- $word := dig "data" "word" (randAlpha 16 | b64enc) $old | b64dec }}
-{apiVersion: v1, kind: Secret, metadata: {name: cut}, stringData: {word: {{ $word }}, start: {{ trunc 9 $word }} }}
+{apiVersion: v1, kind: Secret, metadata: {name: cut}, stringData: {word: {{ $word }}, start: {{ substr 0 9 $word }} }}
 {{- if not (lookup "v1" "Secret" .Release.Namespace "once") }}
 ---
 {apiVersion: v1, kind: Secret, metadata: {name: once}, stringData: {word: {{ randAlpha 16 }} }}
@@ -244,4 +244,50 @@ fn a_restore_leaves_nothing_to_record() {
     shop.declare("chart = \"./own\"; values { hook = \"NOT_VALID\" }");
     shop.project.run("apply --yes --on-failure restore").exits(1);
     assert!(apply(&shop, "values { hook = \"valid\" }").contains("No changes"));
+}
+
+#[test]
+fn an_upgrade_that_copies_its_passwords_can_be_rolled_back() {
+    let Some(shop) = with_chart(3, &format!("{DATABASE}  tag: v{{{{ .Values.tag }}}}")) else { return };
+    shop.declare("chart = \"./own\"; values { tag = 1 }");
+    let first = shop.project.run("apply --yes --output-consumer machine").ok().json();
+    let root = secret(&shop, "db", "root");
+    apply(&shop, "values { tag = 2 }");
+    shop.project.run(&format!("rollback --stack s --to {} --yes", first["id"].as_str().unwrap())).ok();
+    assert_eq!(shop.project.get("configmap/client")["data"]["tag"], "v1");
+    assert_eq!(secret(&shop, "db", "root"), root);
+}
+
+#[test]
+fn a_request_to_regenerate_can_be_withdrawn_until_it_reaches_an_object() {
+    let hook = "{apiVersion: v1, kind: ConfigMap, metadata: {name: {{ .Values.hook }}, annotations: {helm.sh/hook: pre-upgrade}}}";
+    let random =
+        "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {root: {{ randAlpha 16 }} }}\n";
+    let members = |hook: &str, request: u8| {
+        format!(r#"values {{ hook = "{hook}" }}; regenerate {{ ["db/root"] = "{request}" }}"#)
+    };
+    for template in [DATABASE, random] {
+        let Some(shop) = with_chart(3, &format!("{template}---\n{hook}")) else { return };
+        apply(&shop, &members("valid", 1));
+        let root = secret(&shop, "db", "root");
+        shop.declare(&format!("chart = \"./own\"; {}", members("NOT_VALID", 2)));
+        assert_shows(&shop.project.apply().exits(1), &["regenerates"]);
+        apply(&shop, &members("valid", 1));
+        assert_eq!(secret(&shop, "db", "root"), root);
+    }
+}
+
+#[test]
+fn a_refusal_names_the_deleted_secret_that_a_field_was_made_from() {
+    let url = "{apiVersion: v1, kind: Secret, metadata: {name: url}, stringData: {url: '{{ $root }}@{{ .Values.host }}'}}";
+    let template = format!("{DATABASE}---\n{url}").replace(".Release.IsUpgrade", "false");
+    let Some(shop) = with_chart(3, &template) else { return };
+    apply(&shop, "values { host = 1 }");
+    apply(&shop, "values { host = 2 }");
+    shop.project.kubectl("delete secret db");
+    shop.declare("chart = \"./own\"; values { host = 3 }");
+    assert_shows(
+        &shop.project.run("apply --yes --force").exits(1),
+        &["It was made from `data.root` of Secret"],
+    );
 }

@@ -4,6 +4,7 @@
 mod bad_input;
 mod capabilities;
 mod chart_failures;
+mod chart_lookups;
 mod chart_removal;
 mod chart_upgrades;
 mod charts;

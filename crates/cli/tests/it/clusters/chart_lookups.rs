@@ -1,0 +1,214 @@
+//! The stand-ins that `lookup` returns for secret values: a chart gives Helm's result, or is refused.
+
+use super::assert_shows;
+use super::chart_upgrades::{DATABASE, apply, secret, with_chart};
+use super::charts::Shop;
+use crate::common::{Ran, text};
+use serde_json::json;
+
+/// A chart whose ConfigMap `web` has the result of a pipeline, in which `$value` is from the Secret `their-login`.
+fn using_their_value(pipeline: &str) -> String {
+    let template = r#"
+{{- $value := lookup "v1" "Secret" .Release.Namespace "their-login" | dig "data" "word" "" | b64dec }}
+{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {result: {{ PIPELINE | quote }} }}"#;
+    template.replace("PIPELINE", pipeline)
+}
+
+fn set_their_value(shop: &Shop, value: &str) {
+    let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "their-login"}, "stringData": {"word": value}});
+    shop.project.home.write("theirs.json", secret.to_string());
+    shop.project
+        .kubectl(&format!("apply --filename={}", shop.project.home.path().join("theirs.json").display()));
+}
+
+#[track_caller]
+fn refusal(shop: &Shop, members: &str) -> Ran {
+    shop.declare(&format!("chart = \"./own\"\n{members}"));
+    shop.project.apply().exits(1)
+}
+
+/// Runs the `kubectl` command of a message that sets this annotation.
+#[track_caller]
+fn follow(shop: &Shop, ran: &Ran, annotation: &str) {
+    let shown = ran.shown();
+    let command = shown.split('`').find(|part| part.contains(annotation)).expect(&shown);
+    shop.project.kubectl(command.strip_prefix("kubectl ").unwrap());
+}
+
+#[track_caller]
+fn assert_result_is_helms(shop: &Shop) {
+    let printed = shop.helm(&["template", "shop", "./own", "--dry-run=server"]).unwrap();
+    let ours = shop.project.get("configmap/web")["data"]["result"].to_string();
+    assert!(printed.contains(&ours), "{ours} is not in {printed}");
+}
+
+#[test]
+fn a_copied_value_is_printed_as_by_helm_and_the_plan_names_its_secret() {
+    let pipeline = r#"printf "a=\"%s\" %s %s %s %v %v %s" $value (quote $value) (dict "p" $value | toJson)
+        (sha256sum $value | trunc 9) (ne $value "") (b64enc $value | quote | trimAll "\"") (trim $value)"#;
+    for major in [3, 4] {
+        let Some(shop) = with_chart(major, &using_their_value(pipeline)) else { return };
+        set_their_value(&shop, r#"a #"canary\c"#);
+        let shown = apply(&shop, "");
+        let warning = format!("copies `data.word` of Secret `{}/their-login` into", shop.project.namespace);
+        assert!(shown.contains(&warning) && !shown.contains("canary"), "{shown}");
+        assert_result_is_helms(&shop);
+    }
+}
+
+#[test]
+fn a_chart_inspects_anothers_value_only_if_its_secret_allows_that() {
+    let Some(shop) = Shop::new(4) else { return };
+    set_their_value(&shop, "user:canary@db");
+    let pipelines = [
+        r#"ne $value "true""#,
+        "int $value",
+        r#"printf "%.4s" $value"#,
+        "b64dec $value",
+        r#"has $value (list "a")"#,
+        "tpl `{{ len .value }}` (dict `value` $value)",
+        r#"$value | splitList "@" | last"#,
+    ];
+    for pipeline in pipelines {
+        shop.write_own(&using_their_value(pipeline));
+        assert_shows(&refusal(&shop, ""), &["needs `data.word` of Secret"]);
+    }
+    follow(&shop, &refusal(&shop, ""), "lookup-shows");
+    apply(&shop, "");
+    assert_result_is_helms(&shop);
+}
+
+#[test]
+fn a_value_is_not_put_into_yaml_without_the_quotes_that_it_needs() {
+    let Some(shop) = with_chart(3, &using_their_value(r#"dict "p" $value | toYaml"#)) else { return };
+    set_their_value(&shop, "p@ss-word");
+    apply(&shop, "");
+    assert_result_is_helms(&shop);
+    set_their_value(&shop, "a #b");
+    follow(&shop, &refusal(&shop, ""), "lookup-hides");
+    apply(&shop, "");
+}
+
+#[test]
+fn a_value_is_copied_before_the_same_apply_overwrites_it() {
+    let template = r#"
+{{- $old := lookup "v1" "Secret" .Release.Namespace "key" | dig "data" "word" "" }}
+{apiVersion: v1, kind: Secret, metadata: {name: key}, stringData: {word: {{ .Values.word }} }}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: previous}, data: {word: "{{ $old }}"}}"#;
+    let Some(shop) = with_chart(3, template) else { return };
+    for word in ["one", "two", "three"] {
+        apply(&shop, &format!("values {{ word = \"{word}\" }}"));
+    }
+    assert_eq!(["previous", "key"].map(|name| secret(&shop, name, "word")), ["two", "three"]);
+}
+
+#[test]
+fn a_charts_guard_holds_even_if_it_needs_a_real_value() {
+    let template = r#"
+{{- $old := lookup "v1" "Secret" .Release.Namespace "db" }}
+{{- $word := dig "data" "word" (randAlpha 16 | b64enc) $old | b64dec | FUNCTION }}
+{{- if and $old (ne $old.metadata.labels.major .Values.major) }}{{ fail "dump the data first" }}{{ end }}
+{apiVersion: v1, kind: Secret, metadata: {name: db, labels: {major: {{ .Values.major }} }}, stringData: {word: {{ $word }} }}"#;
+    for function in ["print", "upper"] {
+        let Some(shop) = with_chart(3, &template.replace("FUNCTION", function)) else { return };
+        apply(&shop, "values { major = \"v14\" }");
+        assert_shows(&refusal(&shop, "values { major = \"v16\" }"), &["dump the data first"]);
+        apply(&shop, "values { major = \"v14\" }; rerun = \"1\"");
+    }
+}
+
+#[test]
+fn a_given_password_that_the_chart_cannot_look_up_changes_only_on_request() {
+    let template = r#"
+{{- $old := lookup "v1" "Secret" .Release.Namespace "db" | dig "data" "file" "e30=" | b64dec | fromJson }}
+{{- $word := .Values.word | default $old.word | default FALLBACK }}
+{apiVersion: v1, kind: Secret, metadata: {name: db}, data: {file: {{ dict "word" $word | toJson | b64enc }} }}"#;
+    for fallback in ["`changeme`", "(randAlpha 16)"] {
+        let Some(shop) = with_chart(3, &template.replace("FALLBACK", fallback)) else { return };
+        apply(&shop, "values { word = \"given\" }");
+        let remedy = "regenerate { [\"db/file\"] = \"1\" }";
+        assert_shows(&refusal(&shop, ""), &["`data.file` of Secret `db`", remedy]);
+        apply(&shop, "values { word = \"given\" }; rerun = \"1\"");
+        assert_shows(&refusal(&shop, ""), &[remedy]);
+        assert!(secret(&shop, "db", "file").contains("given"));
+        apply(&shop, remedy);
+        assert!(!secret(&shop, "db", "file").contains("given"));
+    }
+}
+
+#[test]
+fn certificates_stay_if_the_chart_signs_with_a_key_that_it_looks_up() {
+    let template = r#"
+{{- $ca := "" }}
+{{- with (lookup "v1" "Secret" .Release.Namespace "ca").data }}{{ $ca = buildCustomCert .crt .key }}
+{{- else }}{{ $ca = genCA "ca" 9 }}{{ end }}
+{apiVersion: v1, kind: Secret, metadata: {name: ca}, data: {crt: {{ b64enc $ca.Cert }}, key: {{ b64enc $ca.Key }} }}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: web}, data: {crt: {{ (genSignedCert "web" nil nil 9 $ca).Cert | b64enc }} }}"#;
+    let Some(shop) = with_chart(3, template) else { return };
+    let certificates = || ["ca", "web"].map(|name| secret(&shop, name, "crt"));
+    apply(&shop, "");
+    let before = certificates();
+    apply(&shop, "rerun = \"1\"");
+    assert_eq!(certificates(), before);
+}
+
+#[test]
+fn a_caller_who_may_only_plan_submits_an_upgrade_and_sees_no_contents() {
+    let theirs = r#"(lookup "v1" "ConfigMap" .Release.Namespace "theirs")"#;
+    let template = format!("{DATABASE}  found: is-{{{{ not (empty {theirs}) }}}}");
+    let Some(shop) = with_chart(3, &template) else { return };
+    let home = &shop.project.home;
+    shop.project.kubectl("create configmap theirs --from-literal=mode=canary");
+    apply(&shop, "");
+    let root = secret(&shop, "db", "root");
+    let _agent = home.agent();
+    let [ada, bob] = ["ada", "bob"].map(|name| {
+        home.run_fed(&["create-user", "--username", name, "--role", "admin"], b"a long password").ok();
+        text(&home.run_fed(&["login", "--username", name], b"a long password").ok().json(), "token")
+            .to_owned()
+    });
+    let by = |token: &str, line: &str| {
+        home.run_with(&Vec::from_iter(line.split(' ')), &[("FORMWORK_TOKEN", token)])
+    };
+    let project = format!("--project-id {}", text(&home.json(&["list-projects"])["data"][0], "id"));
+    let document = r#"{"statement":[{"effect":"Allow","action":["stacks:PlanStack","stacks:ListStacks"]}]}"#;
+    let policy = home.json(&["create-policy", "--name", "plan", "--document", document]);
+    let key =
+        by(&ada, &format!("create-api-key --name ci {project} --policy-ids [{}]", policy["id"])).ok().json();
+    let plan = |flag: &str| by(text(&key, "key"), &format!("plan {project} {flag}"));
+
+    plan("--detailed-exitcode").ok();
+    shop.declare("chart = \"./own\"; values { users = 2 }");
+    let submitted = plan("--submit --plan-output-consumer machine").ok();
+    assert!(!submitted.shown().contains(&root));
+    for verb in ["approve", "apply"] {
+        by(&bob, &format!("review {verb} {}", text(&submitted.json(), "id"))).ok();
+    }
+    assert!(secret(&shop, "db", "root") == root && secret(&shop, "db", "users").contains(','));
+    plan("--detailed-exitcode").ok();
+
+    // The release records these contents, and does not show them to the planner.
+    shop.write_own(&format!("{DATABASE}  size: is-{{{{ len {theirs}.data.mode }}}}"));
+    apply(&shop, "");
+    assert_shows(&plan("--detailed-exitcode").exits(1), &["plan with the permission to apply"]);
+}
+
+#[test]
+fn a_release_is_not_installed_again_because_its_cluster_was_unreachable() {
+    let Some(shop) = with_chart(3, DATABASE) else { return };
+    let project = &shop.project;
+    apply(&shop, "");
+    apply(&shop, "values { users = 2 }");
+    let before = project.get("secret/db")["data"].clone();
+    let kubeconfig = project.home.path().join("kubeconfig");
+    let aside = kubeconfig.with_extension("aside");
+    std::fs::rename(&kubeconfig, &aside).unwrap();
+    let planned = project.run("plan --out blind.plan");
+    std::fs::rename(&aside, &kubeconfig).unwrap();
+    assert_shows(&planned, &["cannot see its release"]);
+    assert_ne!(project.run("apply --plan blind.plan --yes").code, Some(0));
+    assert_eq!(project.get("secret/db")["data"], before);
+    project.assert_plans_nothing();
+}
