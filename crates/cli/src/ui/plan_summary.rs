@@ -295,13 +295,12 @@ impl<'a> Summary<'a> {
                     }
                     None => label.clone(),
                 };
-                let mut note = warnings.join("; ");
+                let all = warnings.join("; ");
                 // The word `forget` says that the object stays, which leaves the room to the reason.
-                if risk == Risk::Forget
-                    && let Some((_, reason)) = note.split_once(", since ")
-                {
-                    note = reason.to_owned();
-                }
+                let note = match all.split_once(", since ") {
+                    Some((_, reason)) if risk == Risk::Forget => reason.to_owned(),
+                    _ => all,
+                };
                 found.entry(risk).or_default().push(ObjectAtRisk { type_name, name, note });
             }
             for object in deleted_along(change, &label) {

@@ -37,7 +37,7 @@ fn follow(shop: &Shop, ran: &Ran, annotation: &str) {
 
 #[track_caller]
 fn assert_result_is_helms(shop: &Shop) {
-    let printed = shop.helm(&["template", "shop", "./own", "--dry-run=server"]).unwrap();
+    let printed = shop.helm(&["template", "shop", "./own", "--dry-run=server", "--take-ownership"]).unwrap();
     let ours = shop.project.get("configmap/web")["data"]["result"].to_string();
     assert!(printed.contains(&ours), "{ours} is not in {printed}");
 }
@@ -170,7 +170,7 @@ fn a_caller_who_may_only_plan_submits_an_upgrade_and_sees_no_contents() {
             .to_owned()
     });
     let by = |token: &str, line: &str| {
-        home.run_with(&Vec::from_iter(line.split(' ')), &[("FORMWORK_TOKEN", token)])
+        home.run_with(&line.split(' ').collect::<Vec<_>>(), &[("FORMWORK_TOKEN", token)])
     };
     let project = format!("--project-id {}", text(&home.json(&["list-projects"])["data"][0], "id"));
     let document = r#"{"statement":[{"effect":"Allow","action":["stacks:PlanStack","stacks:ListStacks"]}]}"#;
@@ -181,7 +181,7 @@ fn a_caller_who_may_only_plan_submits_an_upgrade_and_sees_no_contents() {
 
     plan("--detailed-exitcode").ok();
     shop.declare("chart = \"./own\"; values { users = 2 }");
-    let submitted = plan("--submit --plan-output-consumer machine").ok();
+    let submitted = plan("--submit --output-consumer machine").ok();
     assert!(!submitted.shown().contains(&root));
     for verb in ["approve", "apply"] {
         by(&bob, &format!("review {verb} {}", text(&submitted.json(), "id"))).ok();
@@ -205,7 +205,7 @@ fn a_release_is_not_installed_again_because_its_cluster_was_unreachable() {
     let kubeconfig = project.home.path().join("kubeconfig");
     let aside = kubeconfig.with_extension("aside");
     std::fs::rename(&kubeconfig, &aside).unwrap();
-    let planned = project.run("plan --out blind.plan");
+    let planned = project.run("plan --plan-out blind.plan");
     std::fs::rename(&aside, &kubeconfig).unwrap();
     assert_shows(&planned, &["cannot see its release"]);
     assert_ne!(project.run("apply --plan blind.plan --yes").code, Some(0));

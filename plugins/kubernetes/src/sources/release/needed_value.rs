@@ -2,11 +2,12 @@
 
 use super::lookup_warning;
 use crate::helm::concealed::{hiding_command, showing_command};
+use crate::helm::generated_values::Entry;
 use crate::helm::generated_values::copies::Source;
 use crate::helm::inspections::Inspection;
 use crate::helm::situation::{Found, Outcome};
 use crate::sources::error;
-use formwork_core_model::{Diagnostic, ErrorCode};
+use formwork_core_model::Diagnostic;
 
 /// A value that a chart inspects.
 pub(super) struct NeededValue {
@@ -18,7 +19,8 @@ pub(super) struct NeededValue {
 
 impl NeededValue {
     /// Whether a rendering that has not found the object has an entry for each of its values, and so keeps them.
-    pub(super) fn is_kept_by(&self, blind: &Outcome) -> bool {
+    /// `unchecked` are the entries of one that has found it, which show its copies in other Secrets.
+    pub(super) fn is_kept_by(&self, blind: &Outcome, unchecked: &[Entry]) -> bool {
         let entry_of = |source: &Source| blind.entries.iter().find(|entry| entry.is_place_of(source));
         // A flag or a version says something about the release that the chart would not learn.
         let is_dispensable =
@@ -28,7 +30,12 @@ impl NeededValue {
             source.key().is_none_or(|key| self.found.edited.iter().any(|edited| edited == key))
                 || entry_of(source).is_some()
         };
-        is_dispensable && self.found.sources.iter().all(stays)
+        let is_lost_copy = |copy: &Entry| {
+            copy.kind == "Secret"
+                && copy.sources().iter().any(|source| source.object == self.source.object)
+                && blind.entries.iter().all(|entry| entry.key != copy.key)
+        };
+        is_dispensable && self.found.sources.iter().all(stays) && !unchecked.iter().any(is_lost_copy)
     }
 
     /// The warning that the chart is rendered without the object.
@@ -60,6 +67,6 @@ impl NeededValue {
             "if everyone who may plan may read it, run `{}`. Otherwise {other_way}",
             showing_command(&self.found, &self.source)
         );
-        error("", message).refined(ErrorCode::LookupFailed).hint(hint)
+        error("", message).hint(hint)
     }
 }

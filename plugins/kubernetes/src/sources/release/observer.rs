@@ -10,7 +10,7 @@ use crate::kinds;
 use crate::object::items;
 use crate::sources::error;
 use crate::sources::leaves::{Leaves, is_marker};
-use formwork_core_model::{ErrorCode, Json, mask};
+use formwork_core_model::{Json, mask};
 use formwork_forma_model::expansion::{Expanded, SourceCall, StoredResource, TargetAnswer, TargetReader};
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -72,7 +72,7 @@ impl<'a> Observer<'a> {
     pub(super) fn require<T: DeserializeOwned>(&self, query: &Query) -> Fallible<T> {
         self.ask(OUTLINE, query).map_err(|reason| {
             let message = format!("The chart `{}` cannot read from its cluster: {reason}", self.label());
-            vec![error("", message).refined(ErrorCode::LookupFailed)]
+            vec![error("", message)]
         })
     }
 

@@ -7,7 +7,7 @@ use super::{Fallible, ReleaseNeeds, Rendering, Stages, lookup_warning};
 use crate::capabilities::Capabilities;
 use crate::helm::annotations::{events, is_kept};
 use crate::helm::generated_values::copies::Source;
-use crate::helm::generated_values::recorded_request;
+use crate::helm::generated_values::{Entry, recorded_request, request_names};
 use crate::helm::inspections::Inspection;
 use crate::helm::situation::{Address, Answer, Checks, Found, History, Recording, Situation, Standing};
 use crate::sources::{Rendered, error};
@@ -188,6 +188,7 @@ impl<'a> Revision<'a> {
     ) -> Fallible<Rendering> {
         let label = self.observer.label();
         let mut all: Vec<NeededValue> = Vec::new();
+        let mut unchecked = None;
         let rendering = loop {
             let mut errors = match self.attempt(hidden) {
                 Ok(rendering) => break rendering,
@@ -198,30 +199,35 @@ impl<'a> Revision<'a> {
                 return Err(errors);
             };
             if all.is_empty() {
-                hidden.ignores_fail = self.passes_guards(&needed)?;
+                unchecked = self.past_guards(&needed)?;
+                hidden.ignores_fail = unchecked.is_some();
             }
             hidden.objects.push(needed.source.object.clone());
             hidden.pinned.extend(needed.found.sources.iter().cloned());
             all.push(needed);
         };
-        if let Some(needed) = all.iter().find(|needed| !needed.is_kept_by(&rendering.rendered.outcome)) {
+        let unchecked = unchecked.unwrap_or_default();
+        if let Some(needed) =
+            all.iter().find(|needed| !needed.is_kept_by(&rendering.rendered.outcome, &unchecked))
+        {
             return Err(vec![needed.refusal(label)]);
         }
         warnings.extend(all.iter().map(|needed| needed.warning(label)));
         Ok(rendering)
     }
 
-    /// Lets the chart's guards see every object before one is hidden. Returns whether they were all reached.
-    fn passes_guards(&self, needed: &NeededValue) -> Fallible<bool> {
-        let Err(errors) = self.attempt(&Hidden { checks: Checks::Off, ..Hidden::default() }) else {
-            return Ok(true);
+    /// Lets the chart's guards see every object before one is hidden. Returns the entries, if all guards were reached.
+    fn past_guards(&self, needed: &NeededValue) -> Fallible<Option<Vec<Entry>>> {
+        let errors = match self.attempt(&Hidden { checks: Checks::Off, ..Hidden::default() }) {
+            Ok(rendering) => return Ok(Some(rendering.rendered.outcome.entries)),
+            Err(errors) => errors,
         };
         if let Some(own) = errors.iter().find(|error| error.message.contains(CHARTS_OWN_ERROR)) {
             let note = format!("with a stand-in for the value: {}", own.message);
             return Err(vec![needed.refusal(self.observer.label()).note(note)]);
         }
         // Without checks, only a complete output can show that a value is needed.
-        Ok(self.needed.take().is_some())
+        Ok(self.needed.take().map(|_| Vec::new()))
     }
 
     /// The objects of the release that the chart renders only if it does not find them. The plan would delete them.
@@ -251,14 +257,14 @@ impl<'a> Revision<'a> {
             return Ok(rendering);
         }
         hidden.ignores_fail = true;
-        if let Ok(renewed) = self.attempt(&hidden) {
+        if let Some(renewed) = self.generating(&hidden, &rendering) {
             return Ok(renewed);
         }
         // Some charts generate a key only with its whole Secret. The other keys then keep their stored values.
         for name in &mut hidden.renewed {
             name.truncate(name.find('/').unwrap_or(name.len()));
         }
-        if let Ok(renewed) = self.attempt(&hidden) {
+        if let Some(renewed) = self.generating(&hidden, &rendering) {
             return Ok(renewed);
         }
         let mut renewed = self.attempt(&Hidden { upgrade: true, ..hidden })?;
@@ -267,6 +273,23 @@ impl<'a> Revision<'a> {
         let hint = "apply this without other changes: hooks that the chart has only for upgrades do not run";
         renewed.rendered.warnings.push(lookup_warning(self.observer.label(), predicate).hint(hint));
         Ok(renewed)
+    }
+
+    /// An attempt, unless it has fixed text in a field to renew, which `before` copies and an installation generates.
+    fn generating(&self, hidden: &Hidden, before: &Rendering) -> Option<Rendering> {
+        let has = |rendering: &Rendering, old: &Entry| {
+            rendering.rendered.outcome.entries.iter().any(|entry| entry.key == old.key)
+        };
+        let renewed = self.attempt(hidden).ok()?;
+        // A chart may generate a key only with its whole object.
+        let objects = hidden.renewed.iter().filter_map(|name| name.split('/').next()).map(str::to_owned);
+        let installation = Hidden { upgrade: true, renewed: objects.collect(), ..hidden.clone() };
+        let is_emptied = |old: &Entry| {
+            request_names(&old.name, &old.path).iter().any(|name| hidden.renewed.contains(name))
+                && !has(&renewed, old)
+                && self.attempt(&installation).ok().is_none_or(|first| has(&first, old))
+        };
+        if before.rendered.outcome.entries.iter().any(is_emptied) { None } else { Some(renewed) }
     }
 
     /// The warning about an answer that the chart's author may not expect.
