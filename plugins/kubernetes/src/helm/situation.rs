@@ -223,7 +223,7 @@ pub(crate) enum Standing {
     Absent,
     /// Helm has the release.
     OfHelm,
-    /// Its installation has begun, but has not succeeded.
+    /// Its installation has begun, and can start again.
     Unfinished,
     Installed,
 }

@@ -212,3 +212,14 @@ fn a_release_is_not_installed_again_because_its_cluster_was_unreachable() {
     assert_eq!(project.get("secret/db")["data"], before);
     project.assert_plans_nothing();
 }
+
+#[test]
+fn a_password_that_was_changed_by_hand_stays_if_the_chart_cannot_escape_it() {
+    let template = format!("{DATABASE}  sql: {{{{ $root | replace `'` `''` | quote }}}}");
+    let Some(shop) = with_chart(3, &template) else { return };
+    apply(&shop, "");
+    assert!(!apply(&shop, "rerun = \"1\"").contains("needs the real values"));
+    shop.project.kubectl(r#"patch secret db --patch={"stringData":{"root":"it's"}}"#);
+    assert_shows(&refusal(&shop, "rerun = \"2\""), &["needs `data.root` of Secret"]);
+    assert_eq!(secret(&shop, "db", "root"), "it's");
+}

@@ -291,3 +291,23 @@ fn a_refusal_names_the_deleted_secret_that_a_field_was_made_from() {
         &["It was made from `data.root` of Secret"],
     );
 }
+
+#[test]
+fn a_release_is_upgraded_after_a_failed_last_hook_and_without_its_first_record() {
+    let template = r#"
+{{- $event := ternary "install" "upgrade" .Release.IsInstall }}
+{apiVersion: v1, kind: ConfigMap, metadata: {name: first, annotations: {helm.sh/hook: pre-{{ $event }} }}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: {{ .Values.last }}, annotations: {helm.sh/hook: post-{{ $event }} }}}"#;
+    let Some(shop) = with_chart(3, template) else { return };
+    let upgrade = |last: &str| {
+        shop.declare(&format!("chart = \"./own\"; values {{ last = \"{last}\" }}"));
+        shop.project.run("apply --yes --force")
+    };
+    upgrade("NOT_VALID").exits(1);
+    assert_shows(&upgrade("second").ok(), &["! pre-upgrade", "! post-upgrade"]);
+    shop.project.kubectl("delete secret formwork.helm.shop.before");
+    assert_shows(&upgrade("third").ok(), &["! pre-upgrade", "! post-upgrade"]);
+    assert_eq!(shop.has(["second", "third"]), [true, true]);
+    shop.project.assert_plans_nothing();
+}

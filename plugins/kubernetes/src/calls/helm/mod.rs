@@ -76,7 +76,7 @@ pub(crate) async fn dry_run(session: &Session, properties: &Json, is_new: bool) 
         let mut record = Record::new(Spec { hooks: items(&properties["spec"]["hooks"]).to_vec(), ..spec });
         match old {
             Some(old) => record.follow(old),
-            None => record.start_write(),
+            None => start_unrecorded(session, namespace, &mut record).await?,
         }
         let Some(run) = &record.run else { return Ok(None) };
         let event = record.spec.stage.events().iter().position(|event| *event == run.event);
@@ -104,6 +104,16 @@ pub(crate) async fn dry_run(session: &Session, properties: &Json, is_new: bool) 
         }
         Err(failure) => Err(failure),
     }
+}
+
+/// Starts the write of a phase that has no record. If the last phase has one, the release is not installed again.
+async fn start_unrecorded(session: &Session, namespace: &str, record: &mut Record) -> Result<(), Failure> {
+    if record.spec.stage == Stage::Before {
+        let last = phase_of(namespace, &record.spec.release, Stage::After);
+        record.is_installed = Record::load(session, &last).await?.is_some();
+    }
+    record.start_write();
+    Ok(())
 }
 
 /// Rejects a release whose templates no longer render anything. Its CRDs keep it from counting as empty.
@@ -188,7 +198,7 @@ pub(crate) async fn write(
             record.taken_over_in.clone_from(&record.operation);
             record.run = (record.spec.stage == Stage::After).then(|| Run::new(TAKE_OVER));
         }
-        None => record.start_write(),
+        None => start_unrecorded(session, &identity.namespace, &mut record).await?,
     }
     // The last phase exists again, so clear any note that its delete left on the first.
     if operation == Operation::Create && record.spec.stage == Stage::After {

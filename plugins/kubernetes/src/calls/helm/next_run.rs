@@ -4,7 +4,7 @@
 use super::TAKE_OVER;
 use super::record::{Record, Run};
 use crate::helm::annotations::{hooks_of, runs_at};
-use crate::helm::phase::Spec;
+use crate::helm::phase::{Spec, Stage};
 use formwork_core_model::Json;
 
 impl Record {
@@ -37,6 +37,9 @@ impl Record {
         // An operation writes a resource a second time only to roll it back.
         let is_undo = !is_same && old.operation.is_some() && old.operation == self.operation;
         self.inherit(&old);
+        // The revision after a failed installation may have its hooks only for upgrades.
+        self.is_installed |=
+            self.spec.stage == Stage::After && hooks_of(&self.spec.hooks, "post-install").is_empty();
         // An unfinished run of the delete hooks is dropped.
         match old.run.filter(|run| run.event != self.spec.stage.events()[2]) {
             Some(run) if run.event == TAKE_OVER => self.run = Some(Run::new(TAKE_OVER)),

@@ -9,6 +9,7 @@ use super::{identity_of, phase_of, releases};
 use crate::calls::{collection, find_in_version, resolve};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
+use crate::helm::annotations::hooks_of;
 use crate::helm::concealed::{conceal, is_hidden};
 use crate::helm::generated_values::{digest_of_patterns, requests_of};
 use crate::helm::phase::{Spec, Stage};
@@ -75,17 +76,19 @@ async fn history(session: &Session, release: &ReleaseName, shows_contents: bool)
         let revision = releases::last_number(session, namespace, name).await?;
         return Ok(History { standing: Standing::OfHelm, revision, ..History::default() });
     }
-    let Some(first) = record_of(session, release, Stage::Before).await? else {
-        return Ok(History::default());
-    };
+    let first = record_of(session, release, Stage::Before).await?;
     let last = record_of(session, release, Stage::After).await?;
+    // Someone may have deleted the first record of a release that still runs.
+    let Some(first) = first.as_ref().or(last.as_ref()) else { return Ok(History::default()) };
     let situation = Recorded::parse(&first.spec.rendering).map(|recorded| recorded.situation);
     let revision = match &situation {
         Some(situation) => situation.upgrades + 1,
         None if first.taken_over_in.is_some() => releases::last_number(session, namespace, name).await?,
         None => 1,
     };
-    let is_installed = revision > 1 || last.is_some_and(|last| last.is_installed);
+    // As with Helm, an edit after a failed installation is an upgrade, once hooks have run that are not repeated.
+    let has_run_hooks = first.is_installed && !hooks_of(&first.spec.hooks, "pre-install").is_empty();
+    let is_installed = revision > 1 || last.is_some() || has_run_hooks;
     let secret = stored_secret(session, release).await?;
     let entries = entries_in(&secret);
     let mut requests = requests_of(&entries);

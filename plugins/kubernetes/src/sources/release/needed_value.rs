@@ -26,9 +26,10 @@ impl NeededValue {
         let is_dispensable =
             entry_of(&self.source).is_some_and(|entry| !(self.inspection.is_decision && entry.is_pinned()));
         let stays = |source: &Source| {
-            // An apply leaves the keys that others have added.
-            source.key().is_none_or(|key| self.found.edited.iter().any(|edited| edited == key))
-                || entry_of(source).is_some()
+            let Some(key) = source.key() else { return true };
+            let is_edited = self.found.edited.iter().any(|edited| edited == key);
+            // An apply leaves a key that someone has added, but would undo the change of one that it writes.
+            entry_of(source).map_or(is_edited, |entry| !is_edited || entry.is_pinned())
         };
         let is_lost_copy = |copy: &Entry| {
             copy.kind == "Secret"

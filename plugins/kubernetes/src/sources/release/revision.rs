@@ -223,8 +223,8 @@ impl<'a> Revision<'a> {
             Err(errors) => errors,
         };
         if let Some(own) = errors.iter().find(|error| error.message.contains(CHARTS_OWN_ERROR)) {
-            let note = format!("with a stand-in for the value: {}", own.message);
-            return Err(vec![needed.refusal(self.observer.label()).note(note)]);
+            let own = own.clone().note("the chart saw a stand-in for the value that the next error names");
+            return Err(vec![own, needed.refusal(self.observer.label())]);
         }
         // Without checks, only a complete output can show that a value is needed.
         Ok(self.needed.take().map(|_| Vec::new()))
