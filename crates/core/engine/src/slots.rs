@@ -112,7 +112,7 @@ pub(crate) async fn open_row_slots(
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum RowSlotsError {
     /// The store could not be read. The cause is logged.
-    #[error("the stored secrets can't be read")]
+    #[error("the database that stores the state could not be read")]
     Unread,
     /// One of them can't be opened.
     #[error(transparent)]

@@ -25,8 +25,14 @@ forma {
 "#;
 
 /// The words of the errors that a kill or a restart may cause.
-const EXPECTED: [&str; 5] =
-    ["cannot connect to", "the connection to", "OPERATION_IN_PROGRESS", "REQUEST_TIMEOUT", "PLAN_OUTDATED"];
+const EXPECTED: [&str; 6] = [
+    "cannot connect to",
+    "the connection to",
+    "OPERATION_IN_PROGRESS",
+    "the database that stores the state",
+    "REQUEST_TIMEOUT",
+    "PLAN_OUTDATED",
+];
 
 /// A client, and how far it is.
 #[derive(Debug, Default)]
