@@ -234,7 +234,7 @@ impl ResourcePlugin for KubernetesPlugin {
             calls::check_not_removed(&session, sent).await?;
             let version = calls::preflight(&session, request.target_config.expose(), of, sent).await?;
             let untested = calls::untested(&session).await;
-            let times = calls::helm::kept_times(&session, of, &request).await;
+            let times = calls::helm::generated_warning(&session, of, &request).await;
             let adoption = calls::check_adoption(&session, context, of, &request).await?;
             Ok([version, untested, times].into_iter().flatten().fold(adoption, Opinion::warn))
         };

@@ -20,7 +20,8 @@ pub(super) const OF_FIXED_ARITY: [(usize, &str); 5] = [
     ),
     (
         2,
-        "abbrev buildCustomCert contains decryptAES div encryptAES ge get gt has hasKey hasPrefix hasSuffix le lt mod \
+        "abbrev buildCustomCert contains dateModify date_modify decryptAES deepEqual div encryptAES ge get gt has hasKey \
+         hasPrefix hasSuffix le lt mod mustDateModify must_date_modify \
          mustHas mustRegexFind mustRegexMatch mustToDate ne regexFind regexMatch semverCompare split splitList sub toDate \
          trimAll trimPrefix trimSuffix trimall unset wrap",
     ),
@@ -33,12 +34,13 @@ pub(super) const OF_FIXED_ARITY: [(usize, &str); 5] = [
     (6, "genSignedCertWithKey"),
 ];
 /// Those that take any number of arguments.
-pub(super) const VARIADIC: &str = "add addf divf eq html index js max maxf min minf mul mulf mustWithout omit pick pluck printf round subf without";
+pub(super) const VARIADIC: &str = "add addf biggest dig divf eq html index js max maxf min minf mul mulf \
+    mustWithout omit pick pluck printf round subf without";
 /// The most arguments that those are passed without `tpl`, which is slow.
 const DIRECT_ARGUMENTS: usize = 6;
 /// Those with which a chart reads a flag, a version or a count.
-const DECISIONS: &str = "add add1 atoi contains eq float64 ge gt has hasPrefix hasSuffix int int64 le lower lt ne \
-    regexMatch semver semverCompare sub";
+const DECISIONS: &str = "add add1 atoi contains deepEqual dig eq float64 ge get gt has hasKey hasPrefix hasSuffix \
+    index int int64 le lower lt ne regexMatch semver semverCompare sub";
 
 /// A chart's need for the real value of a stand-in.
 #[derive(Clone)]

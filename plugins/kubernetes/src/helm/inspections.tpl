@@ -22,7 +22,7 @@
     {{- $_ := set (first $) $key $argument }}
     {{- if typeIs "string" $argument }}
       {{- if ge (len $argument) 24 }}{{ $words = print $words (include "formwork.words" $argument) }}{{ end }}
-    {{- else if eq (index $ 1) "has" "mustHas" "uniq" "mustUniq" "without" "mustWithout" "sortAlpha" "urlJoin" }}
+    {{- else if eq (index $ 1) "deepEqual" "has" "mustHas" "uniq" "mustUniq" "without" "mustWithout" "sortAlpha" "urlJoin" }}
       {{- $words = print $words (include "formwork.words" (toString $argument)) }}
     {{- end }}
   {{- end }}
@@ -44,6 +44,11 @@
     {{- $fixed := ternary $first $last $isFirstFixed }}
     {{- $isYamlAndWord := and (contains ": " (print $first $last)) (regexMatch `^\S{0,20}$` $fixed) }}
     {{- and (eq (len .) 3) (or (eq $first $last) (not $fixed) $isYamlAndWord) }}
+  {{- else if eq $name "deepEqual" }}
+    {{- or (eq $first $last) (not (index . 1)) (not (last .)) }}
+  {{- else if eq $name "dig" }}
+    {{- /* Only its keys are read. The default and the map come last. */}}
+    {{- not (include "formwork.words" (initial . | initial | join " ")) }}
   {{- else if eq $name "printf" }}
     {{- $readsValue := regexMatch `FormworkCopyY*[X0-9a-f]` $first }}
     {{- not (or $readsValue (regexMatch `%[^svqdtfg]` (regexReplaceAll `%%|%[\d.]*[df]|\[\d+\]` $first ""))) }}

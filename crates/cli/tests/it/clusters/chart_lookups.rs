@@ -45,7 +45,7 @@ fn assert_result_is_helms(shop: &Shop) {
 #[test]
 fn a_copied_value_is_printed_as_by_helm_and_the_plan_names_its_secret() {
     let pipeline = r#"printf "a=\"%s\" %s %s %s %v %v %s" $value (quote $value) (dict "p" $value | toJson)
-        (sha256sum $value | trunc 9) (ne $value "") (b64enc $value | quote | trimAll "\"") (trim $value)"#;
+        (sha256sum $value | trunc 9) (ne $value "") (b64enc $value | quote | trimAll "\"") (dig "a" $value dict | trim)"#;
     for major in [3, 4] {
         let Some(shop) = with_chart(major, &using_their_value(pipeline)) else { return };
         set_their_value(&shop, r#"a #"canary\c"#);
@@ -63,6 +63,8 @@ fn a_chart_inspects_anothers_value_only_if_its_secret_allows_that() {
     let pipelines = [
         r#"ne $value "true""#,
         "int $value",
+        "dig $value 1 (dict `a` 2)",
+        "deepEqual (list $value) (list `a`)",
         r#"printf "%.4s" $value"#,
         "b64dec $value",
         r#"has $value (list "a")"#,
@@ -222,4 +224,34 @@ fn a_password_that_was_changed_by_hand_stays_if_the_chart_cannot_escape_it() {
     shop.project.kubectl(r#"patch secret db --patch={"stringData":{"root":"it's"}}"#);
     assert_shows(&refusal(&shop, "rerun = \"2\""), &["needs `data.root` of Secret"]);
     assert_eq!(secret(&shop, "db", "root"), "it's");
+}
+
+#[test]
+fn a_checksum_of_yaml_follows_a_value_that_needs_quotes() {
+    let Some(shop) = with_chart(3, &using_their_value("dict `p` $value | toYaml | sha256sum")) else {
+        return;
+    };
+    let [first, second] = ["a #b", "a #c"].map(|value| {
+        set_their_value(&shop, value);
+        apply(&shop, "");
+        shop.project.get("configmap/web")["data"]["result"].clone()
+    });
+    assert_ne!(first, second);
+}
+
+#[test]
+fn a_secret_is_not_hidden_if_that_would_repeat_a_hook_or_empty_a_copy() {
+    let secret = r#"
+{{- $old := lookup "v1" "Secret" .Release.Namespace "db" | dig "data" "word" "" | b64dec }}
+{{- $_ := len $old }}
+{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {word: {{ $old | default (randAlpha 16) }} }}"#;
+    let hook = "{{ if not $old }}{apiVersion: v1, kind: ServiceAccount,
+        metadata: {name: reset, annotations: {helm.sh/hook: pre-upgrade}}}{{ end }}";
+    let copy = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {word: '{{ $old }}'}}";
+    let Some(shop) = with_chart(3, secret) else { return };
+    apply(&shop, "");
+    for other in [hook, copy] {
+        shop.write_own(&format!("{secret}\n---\n{other}"));
+        assert_shows(&refusal(&shop, ""), &["needs `data.word` of Secret"]);
+    }
 }

@@ -272,6 +272,10 @@ fn a_request_to_regenerate_can_be_withdrawn_until_it_reaches_an_object() {
         let root = secret(&shop, "db", "root");
         shop.declare(&format!("chart = \"./own\"; {}", members("NOT_VALID", 2)));
         assert_shows(&shop.project.apply().exits(1), &["regenerates"]);
+        for hook in ["NOT_VALID", "valid"] {
+            shop.declare(&format!("chart = \"./own\"; {}", members(hook, 2)));
+            assert_shows(&shop.project.run("plan"), &["regenerates"]);
+        }
         apply(&shop, &members("valid", 1));
         assert_eq!(secret(&shop, "db", "root"), root);
     }

@@ -113,9 +113,7 @@ fn with_values(entry: &Entry, pattern: &Pattern, values: &[Vec<u8>]) -> Result<O
         }
         Some(value.clone())
     });
-    // A checksum of YAML only has to change with its inputs.
-    let is_checksum = entry.path.last().is_some_and(|key| key.contains("checksum"));
-    let Some(source) = unquoted.filter(|_| !is_checksum) else { return Ok(filled) };
+    let Some(source) = unquoted else { return Ok(filled) };
     let message = format!(
         "{} is YAML with {}, which may need quotes there. Set that value in the chart's `values`. If the chart still \
          looks it up, run `{}`",

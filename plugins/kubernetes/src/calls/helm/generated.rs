@@ -16,7 +16,7 @@ use crate::helm::generated_values::{
 };
 use crate::helm::phase::Stage;
 use crate::helm::situation::{Address, ReleaseName};
-use crate::object::{DeclaredObject, Identity, Type, is_applied_by_us, items, manifest_of};
+use crate::object::{DeclaredObject, Identity, Type, is_applied_by_us, is_our_data, items, manifest_of};
 use crate::schema::DECODED_DATA;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -251,8 +251,25 @@ pub(super) async fn before_unused_renewal(session: &Session, secret: &Json) -> R
     Ok(is_unused.then_some(before))
 }
 
-/// The warning that the update of an object keeps the times that its chart has generated, which Helm would renew.
-pub(crate) async fn kept_times(session: &Session, of: Type, request: &PlanChangeRequest) -> Option<String> {
+/// Whether a manifest has a value that an earlier apply has regenerated, and that the live object has not got yet.
+async fn is_pending_renewal(session: &Session, secret: &Json, entry: &Entry, manifest: &Json) -> bool {
+    let stored = secret["data"][&entry.key].as_str().and_then(decoded);
+    let declared = entry.value_in(manifest).or_else(|| live_value(entry, manifest));
+    if entry.requests.is_empty() || entry.copies.is_some() || declared != stored {
+        return false;
+    }
+    let Ok(Some(live)) = live_object(session, entry).await else { return false };
+    let is_edited = entry.kind == "Secret" && entry.path.last().is_some_and(|key| !is_our_data(&live, key));
+    !is_edited && live_value(entry, &live).is_some_and(|value| Some(value) != stored)
+}
+
+/// The warning that the update of an object keeps the times that its chart has generated, which Helm would renew, or
+/// completes a `regenerate` whose apply has failed.
+pub(crate) async fn generated_warning(
+    session: &Session,
+    of: Type,
+    request: &PlanChangeRequest,
+) -> Option<String> {
     let identity = Identity::parse(of, request.native_id.as_ref()?).ok()?;
     let manifest = manifest_of(of, request.properties.expose());
     // A generated field is a secret.
@@ -267,7 +284,9 @@ pub(crate) async fn kept_times(session: &Session, of: Type, request: &PlanChange
         let entries = entries_in(secret);
         for entry in entries.iter().filter(|entry| entry.kind == identity.kind && entry.name == identity.name)
         {
-            if let Some(stored) = secret["data"][&entry.key].as_str().and_then(decoded)
+            if is_pending_renewal(session, secret, entry, &manifest).await {
+                remarks.push(format!("regenerates {}", entry.shown()));
+            } else if let Some(stored) = secret["data"][&entry.key].as_str().and_then(decoded)
                 && entry.pattern.as_ref().is_some_and(|pattern| pattern.has_time(&stored))
                 && entry.value_in(&manifest) == Some(stored)
             {

@@ -14,7 +14,7 @@ mod releases;
 mod renames;
 
 pub(crate) use earlier::settle_update;
-pub(crate) use generated::{kept_times, settle, try_settle};
+pub(crate) use generated::{generated_warning, settle, try_settle};
 pub(crate) use queries::answer;
 pub(crate) use releases::stored_manifests;
 pub(crate) use renames::renames;

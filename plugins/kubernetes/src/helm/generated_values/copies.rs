@@ -279,7 +279,14 @@ fn of_mark(text: &str, replace: Replace<'_>) -> Option<(usize, Vec<u8>)> {
         DEFERRED.into_iter().find_map(|name| Some((name, named.strip_prefix(name)?)))?
     };
     let (encoded, after) = rest.split_once(MARK_END)?;
-    let argument = within(encoded, replace)?;
+    let argument = if name.starts_with("Sha") {
+        // A checksum of YAML only has to change with its inputs, so their quotes do not matter.
+        within(encoded, &mut |found| {
+            replace(&Occurrence { stand_in: found.stand_in.clone(), yaml_before: None })
+        })?
+    } else {
+        within(encoded, replace)?
+    };
     let result = match name {
         "Sha256" => sha256_hex(&argument),
         "Sha1" => formwork_secret::hex(&Sha1::digest(&argument)),

@@ -19,8 +19,8 @@ pub(super) struct NeededValue {
 
 impl NeededValue {
     /// Whether a rendering that has not found the object has an entry for each of its values, and so keeps them.
-    /// `unchecked` are the entries of one that has found it, which show its copies in other Secrets.
-    pub(super) fn is_kept_by(&self, blind: &Outcome, unchecked: &[Entry]) -> bool {
+    /// `unchecked` is one that has found it, and shows its copies and the objects that depend on it.
+    pub(super) fn is_kept_by(&self, blind: &Outcome, unchecked: Option<&Outcome>) -> bool {
         let entry_of = |source: &Source| blind.entries.iter().find(|entry| entry.is_place_of(source));
         // A flag or a version says something about the release that the chart would not learn.
         let is_dispensable =
@@ -32,11 +32,18 @@ impl NeededValue {
             entry_of(source).map_or(is_edited, |entry| !is_edited || entry.is_pinned())
         };
         let is_lost_copy = |copy: &Entry| {
-            copy.kind == "Secret"
-                && copy.sources().iter().any(|source| source.object == self.source.object)
+            // Outside Secrets, a pinned value's copy becomes fixed text too, and a checksum holds no value.
+            let needs_entry = |source: &Source| {
+                copy.kind == "Secret"
+                    || !(entry_of(source).is_some_and(Entry::is_pinned)
+                        || copy.path.iter().any(|step| step == "annotations"))
+            };
+            copy.sources().iter().any(|source| source.object == self.source.object && needs_entry(source))
                 && blind.entries.iter().all(|entry| entry.key != copy.key)
         };
-        is_dispensable && self.found.sources.iter().all(stays) && !unchecked.iter().any(is_lost_copy)
+        let is_alike = unchecked
+            .is_none_or(|seeing| kinds(seeing) == kinds(blind) && !seeing.entries.iter().any(is_lost_copy));
+        is_dispensable && self.found.sources.iter().all(stays) && is_alike
     }
 
     /// The warning that the chart is rendered without the object.
@@ -47,6 +54,7 @@ impl NeededValue {
             self.inspection.purpose
         );
         lookup_warning(label, &predicate)
+            .hint("check the plan: the rest of the chart is rendered as if that object did not exist")
     }
 
     /// The error that the chart cannot be rendered without the value.
@@ -70,4 +78,13 @@ impl NeededValue {
         );
         error("", message).hint(hint)
     }
+}
+
+/// The kind of each object and hook, since names may be random. A chart may leave out the Secrets and ConfigMaps that it
+/// finds, so those do not count.
+fn kinds(outcome: &Outcome) -> Vec<&str> {
+    let mut all: Vec<&str> = outcome.objects.iter().map(|object| object.kind.as_str()).collect();
+    all.retain(|kind| !["ConfigMap", "Secret"].contains(kind));
+    all.sort_unstable();
+    all
 }

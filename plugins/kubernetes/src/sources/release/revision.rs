@@ -9,7 +9,9 @@ use crate::helm::annotations::{events, is_kept};
 use crate::helm::generated_values::copies::Source;
 use crate::helm::generated_values::{Entry, recorded_request, request_names};
 use crate::helm::inspections::Inspection;
-use crate::helm::situation::{Address, Answer, Checks, Found, History, Recording, Situation, Standing};
+use crate::helm::situation::{
+    Address, Answer, Checks, Found, History, Outcome, Recording, Situation, Standing,
+};
 use crate::sources::{Rendered, error};
 use formwork_core_model::{Diagnostic, Json};
 use std::cell::RefCell;
@@ -200,15 +202,15 @@ impl<'a> Revision<'a> {
             };
             if all.is_empty() {
                 unchecked = self.past_guards(&needed)?;
-                hidden.ignores_fail = unchecked.is_some();
+                // Without checks, only a complete output can show that a value is needed.
+                hidden.ignores_fail = unchecked.is_some() || self.needed.take().is_some();
             }
             hidden.objects.push(needed.source.object.clone());
             hidden.pinned.extend(needed.found.sources.iter().cloned());
             all.push(needed);
         };
-        let unchecked = unchecked.unwrap_or_default();
         if let Some(needed) =
-            all.iter().find(|needed| !needed.is_kept_by(&rendering.rendered.outcome, &unchecked))
+            all.iter().find(|needed| !needed.is_kept_by(&rendering.rendered.outcome, unchecked.as_ref()))
         {
             return Err(vec![needed.refusal(label)]);
         }
@@ -216,18 +218,17 @@ impl<'a> Revision<'a> {
         Ok(rendering)
     }
 
-    /// Lets the chart's guards see every object before one is hidden. Returns the entries, if all guards were reached.
-    fn past_guards(&self, needed: &NeededValue) -> Fallible<Option<Vec<Entry>>> {
+    /// Lets the chart's guards see every object before one is hidden. Returns the outcome, if there is one.
+    fn past_guards(&self, needed: &NeededValue) -> Fallible<Option<Outcome>> {
         let errors = match self.attempt(&Hidden { checks: Checks::Off, ..Hidden::default() }) {
-            Ok(rendering) => return Ok(Some(rendering.rendered.outcome.entries)),
+            Ok(rendering) => return Ok(Some(rendering.rendered.outcome)),
             Err(errors) => errors,
         };
         if let Some(own) = errors.iter().find(|error| error.message.contains(CHARTS_OWN_ERROR)) {
             let own = own.clone().note("the chart saw a stand-in for the value that the next error names");
             return Err(vec![own, needed.refusal(self.observer.label())]);
         }
-        // Without checks, only a complete output can show that a value is needed.
-        Ok(self.needed.take().map(|_| Vec::new()))
+        Ok(None)
     }
 
     /// The objects of the release that the chart renders only if it does not find them. The plan would delete them.
