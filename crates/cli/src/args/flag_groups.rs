@@ -10,6 +10,9 @@ const EVERYDAY: [&str; 13] = [
     "plan", "message", "json",
 ];
 
+/// A flag that only this command's `-h` shows.
+const EVERYDAY_FOR_PLAN: (&str, &str) = ("plan", "detailed-exitcode");
+
 /// The other flags, by heading.
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Scope", &["mode", "exclude", "on-dependents", "project-id"]),
@@ -36,6 +39,7 @@ fn grouped(mut command: Command) -> Command {
     for (position, (heading, flag)) in everyday.chain(others).enumerate() {
         let found = command.get_arguments().find(|arg| arg.get_long() == Some(flag));
         let Some(id) = found.map(|arg| arg.get_id().clone()) else { continue };
+        let heading = heading.filter(|_| (command.get_name(), flag) != EVERYDAY_FOR_PLAN);
         // This also moves the flag to the end, which gives the headings their order.
         command = command.mut_arg(id, |arg| {
             arg.help_heading(heading).hide_short_help(heading.is_some()).display_order(position)
@@ -56,7 +60,10 @@ mod tests {
             let arguments = tree.find_subcommand(name).expect(name).get_arguments();
             let ungrouped = arguments.filter(|arg| !arg.is_hide_set() && arg.get_help_heading().is_none());
             for flag in ungrouped.filter_map(clap::Arg::get_long) {
-                assert!(EVERYDAY.contains(&flag), "`{name} --{flag}` is in no group");
+                assert!(
+                    EVERYDAY.contains(&flag) || (name, flag) == EVERYDAY_FOR_PLAN,
+                    "`{name} --{flag}` is in no group"
+                );
             }
         }
     }
