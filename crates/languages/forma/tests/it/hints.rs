@@ -265,3 +265,10 @@ fn a_helper_value_named_outputs_is_no_error() {
         assert!(!found.has_errors(), "{case}: {found:?}");
     }
 }
+
+#[test]
+fn a_listed_module_instance_is_one_error_without_a_warning() {
+    let case = "class C { resources: Listing<formae.Resource> = new { NOTE{} } } NL local c = new C {} |>> c";
+    let (found, _) = diagnosed(&source("extends", case));
+    assert_eq!((found.errors().count(), found.warnings().count()), (1, 0), "{found:?}");
+}

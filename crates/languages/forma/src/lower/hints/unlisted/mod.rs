@@ -116,7 +116,10 @@ impl Walk<'_, '_, '_> {
                 self.hints.unlisted.insert(Arc::clone(&definition.name));
             }
         }
-        self.check_nested(&nested, checked, &mut search);
+        // An item that has failed may be the one that was meant to list them.
+        if !self.has_failed_item {
+            self.check_nested(&nested, checked, &mut search);
+        }
         Ok(())
     }
 
