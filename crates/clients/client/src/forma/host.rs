@@ -10,7 +10,7 @@ use crate::project::definition::nearest_project;
 use crate::settings::{Assignment, EvalOptions, ProjectOptions};
 use formwork_absorb::{Absorbed, Change, Drifted, Guard};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, ProjectId, SourceFile};
-use formwork_forma::variables::{Findings, examples, findings};
+use formwork_forma::variables::{Findings, examples, examples_for_empty, findings};
 use formwork_forma::{Editable, Expander, Forma, FormaError, FormaRequest, Invalid, SourceInputs};
 use indexmap::IndexMap;
 use pkl_core::ModuleSource;
@@ -244,6 +244,11 @@ impl FormaHost {
     /// The text of a stand-in for each variable without a value, by its flag.
     pub(super) fn examples(&self) -> BTreeMap<String, String> {
         self.watched(|| examples(&self.host.evaluator, &self.module))
+    }
+
+    /// The same for each variable that is empty or null, since no value was given.
+    pub(super) fn examples_for_empty(&self) -> BTreeMap<String, String> {
+        self.watched(|| examples_for_empty(&self.host.evaluator, &self.module))
     }
 
     /// The top-level properties of a module that holds plain values.

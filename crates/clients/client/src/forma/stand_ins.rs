@@ -6,7 +6,9 @@ use crate::confinement::STAND_IN;
 use crate::context::Context;
 use crate::error::{FileError, LoadError};
 use crate::settings::Assignment;
-use formwork_core_model::DiagnosticDetail;
+use formwork_core_model::{Diagnostic, DiagnosticDetail, SourceMap};
+use formwork_forma::variables::holds_for_any_value;
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 
 /// The result of a check with stand-ins.
@@ -15,6 +17,8 @@ pub struct StandInCheck {
     pub result: Result<Checked, LoadError>,
     /// Whether only secrets were lacking. Those may not decide which resources exist, or what their labels are.
     pub lacks_only_secrets: bool,
+    /// The errors of the first check that a value for an empty collection or a `formae.Prop` may cure.
+    pub curable: Vec<Diagnostic>,
 }
 
 /// Checks a forma again, with stand-ins for the values whose lack has caused `failure`. `None` if it has another cause,
@@ -29,19 +33,31 @@ pub fn check_with_stand_ins(
 ) -> Option<StandInCheck> {
     let lacks_file = matches!(failure, LoadError::File(FileError::Read { source, .. }) if source.kind() == ErrorKind::NotFound);
     let mut lacking = Vec::new();
-    if let LoadError::Invalid { diagnostics, .. } = failure {
-        lacking.extend(
-            diagnostics.errors().filter_map(|error| error.detail.as_ref()).filter(|detail| is_lack(detail)),
-        );
+    let mut suspects = Vec::new();
+    if let LoadError::Invalid { diagnostics, map } = failure {
+        for error in diagnostics.errors() {
+            match &error.detail {
+                Some(detail) if is_lack(detail) => lacking.push(detail),
+                Some(DiagnosticDetail::TimeLimit | DiagnosticDetail::MemoryLimit) => {}
+                _ if error.is_refusal() || holds_for_any_value(error, map) => {}
+                _ => suspects.push((error, map)),
+            }
+        }
     }
-    if (lacking.is_empty() && !lacks_file) || !context.is_preview() {
+    let lacks_value = lacks_file || !lacking.is_empty();
+    if (!lacks_value && suspects.is_empty()) || !context.is_preview() {
         return None;
     }
     let mut context = with_given(context, input);
     context.confinement.as_mut()?.has_stand_ins = true;
     let var_files = context.var_files(input.var_files);
     let (host, _) = host_for(&context, input, &var_files).ok()?;
+    let empty = if suspects.is_empty() { BTreeMap::new() } else { host.examples_for_empty() };
+    if !lacks_value && empty.is_empty() {
+        return None;
+    }
     let mut stand_ins = host.examples();
+    stand_ins.extend(empty.clone());
     let lacks_only_variables =
         !lacks_file && lacking.iter().all(|detail| matches!(detail, DiagnosticDetail::Variable { .. }));
     // A property that only `read` asks for has no type. Finding the examples has asked for all the others.
@@ -59,7 +75,34 @@ pub fn check_with_stand_ins(
     let mut properties = input.properties.to_vec();
     properties.extend(stand_ins.into_iter().map(|(name, text)| Assignment { name, value: Some(text) }));
     let result = check(&context, &FormaInput { properties: &properties, ..*input });
-    Some(StandInCheck { result, lacks_only_secrets })
+    let curable = suspects
+        .into_iter()
+        .filter(|(error, map)| {
+            !empty.is_empty() && (!recurs(error, &result) || may_need_members(error, map, &empty))
+        })
+        .map(|(error, _)| error.clone())
+        .collect();
+    Some(StandInCheck { result, lacks_only_secrets, curable })
+}
+
+/// Whether another check has found the same error.
+fn recurs(error: &Diagnostic, result: &Result<Checked, LoadError>) -> bool {
+    let Err(LoadError::Invalid { diagnostics, .. }) = result else { return false };
+    diagnostics.errors().any(|other| other.place == error.place && other.message == error.message)
+}
+
+/// Whether the failing line may need members that these stand-ins lack: it names one, or looks up a key while one is a map.
+fn may_need_members(error: &Diagnostic, map: &SourceMap, stand_ins: &BTreeMap<String, String>) -> bool {
+    if !matches!(error.detail, None | Some(DiagnosticDetail::UnexpectedNull)) {
+        return false;
+    }
+    let Some(place) = &error.place else { return false };
+    let Some(file) = map.file(place) else { return false };
+    let line = file.line(place.line);
+    let looks_up_key = line.contains('[') || line.contains("getOrNull(");
+    stand_ins.iter().any(|(name, text)| {
+        line.contains(&format!("properties.{name}")) || (looks_up_key && text.contains('{'))
+    })
 }
 
 /// Whether an error is about a variable or an environment variable that has no value here.

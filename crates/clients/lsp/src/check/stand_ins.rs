@@ -5,7 +5,12 @@ use formwork_client::error::LoadError;
 use formwork_client::forma::{self, Checked};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Severity};
 use formwork_forma::variables::holds_for_any_value;
+use gen_lsp_types::DiagnosticSeverity;
 use std::sync::Arc;
+
+/// The hint in place of an error that a variable's value may cure.
+const MAY_NEED_VALUE: &str = "This may need a variable that has no value here\n\
+    hint: the editor tries a stand-in. You can name a file with the value in the setting `varFiles`";
 
 impl Check<'_> {
     /// Adds the findings of a check with stand-ins, except those that a stand-in may have caused. Returns whether that
@@ -14,6 +19,22 @@ impl Check<'_> {
         let warnings = Arc::new(Warnings::default());
         let context = self.confined.clone().with_observer(warnings.clone());
         let Some(checked) = forma::check_with_stand_ins(&context, &self.input, failure) else { return false };
+        for error in checked.curable.iter().map(|error| self.places.finding(error)) {
+            let is_same = |known: &Finding| {
+                known.path == error.path && known.range == error.range && known.message == error.message
+            };
+            findings.retain(|known| !is_same(known));
+            let message = format!(
+                "{MAY_NEED_VALUE}\nwithout a value: {}",
+                error.message.lines().next().unwrap_or_default()
+            );
+            findings.push(Finding {
+                severity: DiagnosticSeverity::Hint,
+                message,
+                fixes: Vec::new(),
+                ..error
+            });
+        }
         // The errors of a valid evaluation come from the empty server, which lacks the resources of other stacks.
         let knows_labels = checked.lacks_only_secrets && checked.result.is_err();
         let (found, map, is_whole) = match checked.result {

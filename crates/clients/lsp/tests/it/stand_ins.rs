@@ -27,6 +27,8 @@ fn a_mistake_behind_a_variable_without_a_value_is_marked() {
         ("v: Boolean", "properties.v"),
         ("v: Duration", "properties.v"),
         ("v: Listing<String>(!isEmpty)", "properties.v[0]"),
+        ("v: Listing<String>", "properties.v[0]"),
+        ("v: Mapping<String, Bed>", "properties.v.toMap().values.first.size"),
         ("v: Bed", "properties.v.size"),
         (r#"v: String = read("env:HOME")"#, "properties.v"),
         ("", r#"read("env:NOT_SET").toInt()"#),
@@ -109,5 +111,36 @@ fn a_mistake_is_marked_although_a_variable_file_is_missing() {
     let found = errors(&mut editor, &main, "v: String", "new garden.Tree { label = properties.v; nmae = 1 }");
     for expected in ["secrets.env", "`nmae`"] {
         assert!(found.iter().any(|error| error.contains(expected)), "{found:?}");
+    }
+}
+
+#[test]
+fn an_unset_collection_causes_no_error_and_hides_none() {
+    if ran_in_empty_home() {
+        return;
+    }
+    let (_directory, main, mut editor) = project();
+    let wrong = r#"new garden.Tree { label = "b"; name = throw("no") }"#;
+    for (variable, value) in [
+        ("v: Listing<String>", "properties.v[2]"),
+        ("v: List<String>", "properties.v.first"),
+        ("v: Mapping<String, String>", r#"properties.v["a"]"#),
+    ] {
+        let items = format!("new garden.Tree {{ label = \"a\"; name = {value} }}\n{wrong}");
+        assert_eq!(errors(&mut editor, &main, variable, &items), ["no"], "{value}");
+    }
+}
+
+#[test]
+fn a_prop_without_a_value_gets_a_stand_in() {
+    if ran_in_empty_home() {
+        return;
+    }
+    let (_directory, main, mut editor) = project();
+    let variables = r#"properties { v = new formae.Prop { flag = "v" } }"#;
+    for (rest, expected) in [("", 0), (".toUpperCase()", 0), (".trim().lenght", 1)] {
+        editor.edit(&main, &(forma(&format!("properties.v.value{rest}")) + variables));
+        let found = editor.checked(&main);
+        assert_eq!(found.iter().filter(|finding| finding["severity"] == 1).count(), expected, "{found:?}");
     }
 }

@@ -7,9 +7,18 @@ use std::collections::BTreeMap;
 
 /// The text of a stand-in for each variable without a value, by its flag. One whose type accepts none is left out.
 pub fn examples(evaluator: &Evaluator, module: &ModuleSource) -> BTreeMap<String, String> {
+    example_texts(evaluator, module, "exampleTexts")
+}
+
+/// The same for each collection that is empty, and each `formae.Prop` that is null, since no value was given.
+pub fn examples_for_empty(evaluator: &Evaluator, module: &ModuleSource) -> BTreeMap<String, String> {
+    example_texts(evaluator, module, "textsForEmpty")
+}
+
+fn example_texts(evaluator: &Evaluator, module: &ModuleSource, member: &str) -> BTreeMap<String, String> {
     let found = evaluator.session(module, |session| {
         let findings = session.property(session.module(), "$findings")?;
-        let texts = session.property(findings, "exampleTexts")?;
+        let texts = session.property(findings, member)?;
         Ok(from_tree(&session.export(texts)?).ok())
     });
     found.ok().flatten().unwrap_or_default()

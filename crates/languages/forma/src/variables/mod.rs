@@ -11,6 +11,6 @@ mod masks;
 mod replay;
 mod secrecy;
 
-pub use examples::{code_at, examples, holds_for_any_value, is_literal};
+pub use examples::{code_at, examples, examples_for_empty, holds_for_any_value, is_literal};
 pub use findings::{Finding, Findings, Mistake, findings};
 pub use secrecy::Secrecy;
