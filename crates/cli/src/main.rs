@@ -60,24 +60,27 @@ fn main() -> ExitCode {
     #[cfg(feature = "terraform")]
     context::describe_roots_with(commands::root::describe);
     // Each property of a forma is also a flag, so the parser needs to evaluate the forma.
-    let mut forma = None;
+    let mut syntax_error = None;
     let parameters = |file: &Path| {
-        forma = Some(file.to_owned());
         let _phase = activity::enter(Phase::Properties);
         context::select_project(Some(file), scan("environment").as_deref());
         if context::context().project().is_err() {
             // `--environment` may turn out to set a property of the forma, so try without it.
             context::select_project(Some(file), None);
         }
-        formwork_client::forma::parameters(&context::context(), file)
+        formwork_client::forma::parameters_or_syntax_error(&context::context(), file).unwrap_or_else(
+            |error| {
+                syntax_error = Some(error);
+                Vec::new()
+            },
+        )
     };
     let invocation = match args::parse(std::env::args_os(), parameters) {
         Ok(invocation) => invocation,
         Err(error) => {
             // The flag may be that of a property, in a forma that does not parse.
             if error.kind() == clap::error::ErrorKind::UnknownArgument
-                && let Some(file) = forma
-                && let Some(cause) = formwork_client::forma::syntax_error(&context::context(), &file)
+                && let Some(cause) = syntax_error
             {
                 ui::error::print(&error::CommandError::from(cause));
             }

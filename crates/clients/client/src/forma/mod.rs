@@ -21,7 +21,7 @@ pub use json_file::{DECLARING, is_json};
 pub use load::{Evaluated, FormaInput, check_versions, evaluate, load};
 pub use neighbours::{AppliedStack, Neighbours};
 pub use plan::{live_drift, plan, request};
-pub use properties::{Parameter, parameters, syntax_error};
+pub use properties::{Parameter, parameters, parameters_or_syntax_error};
 pub use stand_ins::{StandInCheck, check_with_stand_ins};
 pub use unchecked::{Checked, check};
 pub use var_files::Variables;

@@ -33,17 +33,23 @@ impl Parameter {
 
 /// Lists the properties of a forma. The list is empty if they cannot be evaluated; loading the forma reports why.
 pub fn parameters(context: &Context, file: &Path) -> Vec<Parameter> {
-    let Ok(host) = FormaHost::new(context, file, &[], "eval", "properties") else { return Vec::new() };
-    described(host.properties().unwrap_or_default())
+    parameters_or_syntax_error(context, file).unwrap_or_default()
 }
 
-/// The syntax error, if any, that keeps the properties of a forma from being listed.
-pub fn syntax_error(context: &Context, file: &Path) -> Option<LoadError> {
-    let host = FormaHost::new(context, file, &[], "eval", "properties").ok()?;
-    let error = host.failure(host.properties().err()?);
-    let LoadError::Invalid { diagnostics, .. } = &error else { return None };
+/// Like [`parameters`], for a caller that may not get as far as loading the forma.
+///
+/// # Errors
+///
+/// If a syntax error keeps the properties from being listed.
+pub fn parameters_or_syntax_error(context: &Context, file: &Path) -> Result<Vec<Parameter>, LoadError> {
+    let Ok(host) = FormaHost::new(context, file, &[], "eval", "properties") else { return Ok(Vec::new()) };
+    let error = match host.properties() {
+        Ok(properties) => return Ok(described(properties)),
+        Err(error) => host.failure(error),
+    };
+    let LoadError::Invalid { diagnostics, .. } = &error else { return Ok(Vec::new()) };
     let is_syntax = diagnostics.errors().any(|found| found.code == DiagnosticCode::SyntaxError);
-    is_syntax.then_some(error)
+    if is_syntax { Err(error) } else { Ok(Vec::new()) }
 }
 
 /// Converts the properties that an evaluation has rendered as JSON to [`Parameter`]s.
