@@ -1,6 +1,7 @@
 //! A cluster's version and APIs: as the plugin reports them, and as a chart sees them. No I/O.
 
 use crate::kinds::{self, MINORS, is_word};
+use crate::object::group_of;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -112,6 +113,13 @@ impl Capabilities {
 /// An entry without its last part, which is the API version of a `GROUP/VERSION/KIND`.
 pub(crate) fn api_version_of(entry: &str) -> &str {
     entry.rsplit_once('/').map_or("", |(api_version, _)| api_version)
+}
+
+/// Whether Kubernetes itself serves a group, so that its kinds need no CRD.
+pub(crate) fn is_built_in(group: &str) -> bool {
+    !group.contains('.')
+        || UNTYPED_VERSIONS.iter().any(|api_version| group_of(api_version) == group)
+        || kinds::all().iter().any(|kind| kind.group == group)
 }
 
 /// Whether a text can stand between quotes in a template without escaping.

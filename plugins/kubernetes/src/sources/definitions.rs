@@ -7,8 +7,8 @@
 use super::cluster::{Needs, Render};
 use super::leaves::Leaves;
 use super::{Document, Rendered};
-use crate::capabilities::{Capabilities, api_version_of};
-use crate::kinds::{self, is_word};
+use crate::capabilities::{Capabilities, api_version_of, is_built_in};
+use crate::kinds::is_word;
 use crate::manifests;
 use crate::object::{group_of, items, text};
 use formwork_core_model::{Diagnostic, Expr, Json, Path};
@@ -158,10 +158,9 @@ fn suspects(capabilities: &Capabilities, rendered: &Rendered, needs: &Needs) -> 
     for entry in &capabilities.apis {
         let Some((api_version, kind)) = entry.rsplit_once('/') else { continue };
         let Some((group, _)) = api_version.split_once('/') else { continue };
-        let is_built_in = !group.contains('.') || kinds::all().iter().any(|known| known.group == group);
         let is_given = needs.given_apis.iter().any(|given| given == entry || given == api_version);
         // `Scale` is the kind of a subresource, which no CRD defines.
-        if is_built_in || is_given || kind == "Scale" || own.contains(entry) {
+        if is_built_in(group) || is_given || kind == "Scale" || own.contains(entry) {
             continue;
         }
         if needs.mentions(group) || !group.ends_with(".k8s.io") && needs.mentions(kind) {
@@ -228,4 +227,21 @@ fn show_own_kinds(
         hidden_versions.extend(api_versions(&lost));
     }
     rendered
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_custom_kind_can_make_a_source_omit_its_crd() {
+        let custom = "example.com/v1/Widget";
+        let mut capabilities = Capabilities::assumed(34);
+        for entry in ["authorization.k8s.io/v1/SubjectAccessReview", "events.k8s.io/v1/Event", custom] {
+            capabilities.add_kind(entry);
+        }
+        let role = "apiGroups: [rbac.authorization.k8s.io, events.k8s.io, example.com]";
+        let needs = Needs { texts: vec![role.to_owned()], ..Needs::default() };
+        assert_eq!(Vec::from_iter(suspects(&capabilities, &Rendered::default(), &needs)), [custom]);
+    }
 }
