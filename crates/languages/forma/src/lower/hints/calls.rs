@@ -52,7 +52,8 @@ impl Walk<'_, '_, '_> {
     }
 }
 
-/// Masks the quoted text of each property that has one of these names.
+/// Masks the quoted text of each property that has one of these names. If that is `sensitive`, it masks the whole
+/// object, whose entries and elements have no names.
 pub(in crate::lower) fn masked(file: SourceFile, names: &HashSet<Arc<str>>) -> SourceFile {
     if !names.iter().any(|name| file.text.contains(&**name)) {
         return file;
@@ -63,6 +64,12 @@ pub(in crate::lower) fn masked(file: SourceFile, names: &HashSet<Arc<str>>) -> S
         module.ast.properties().iter().filter(|property| names.contains(module.name(property.name)))
     {
         blank(&mut text, property.name.span.end as usize..property.span.end as usize);
+        if module.name(property.name) == "sensitive" {
+            let around = module.ast.bodies().iter().filter(|body| body.span.contains(property.span.start));
+            if let Some(object) = around.min_by_key(|body| body.span.len()) {
+                blank(&mut text, object.span.start as usize..object.span.end as usize);
+            }
+        }
     }
     SourceFile::new(file.name, text)
 }

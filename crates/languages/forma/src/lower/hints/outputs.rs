@@ -45,16 +45,17 @@ impl Walk<'_, '_, '_> {
             if self.role_of(output).is_some() {
                 continue;
             }
-            if !self.session.has_property(output, "value") {
-                if !is_helper {
-                    self.check_nested_flags(output, span, MAX_DEPTH);
-                }
+            let has_value = self.session.has_property(output, "value");
+            let name = if let Key::Property(name) = &member.key { &**name } else { r#"["NAME"]"# };
+            if has_value && self.is_flagged_sensitive(output) {
+                self.report_sensitive(output, name, span);
                 continue;
             }
-            let name = if let Key::Property(name) = &member.key { &**name } else { r#"["NAME"]"# };
-            if self.is_flagged_sensitive(output) {
-                self.report_sensitive(output, name, span);
-            } else if !is_helper && let Some(argument) = self.output_argument(output) {
+            if is_helper {
+                continue;
+            }
+            self.check_nested_flags(output, span, MAX_DEPTH);
+            if has_value && let Some(argument) = self.output_argument(output) {
                 let message = format!("An output is only a value, and has no `{argument}`");
                 let error = Diagnostic::error(DiagnosticCode::UnknownKey, Path::root(), message)
                     .hint(format!("write `{name} = …`, and describe it in a comment"))
@@ -66,17 +67,22 @@ impl Walk<'_, '_, '_> {
 
     /// Rejects `sensitive = true` in a value and in its parts. An object of a class means something else by that name.
     fn check_nested_flags(&mut self, value: Handle, span: Span, depth: usize) {
-        let Ok(View::Object(object)) = self.session.view(value) else { return };
-        if depth == 0 || object.kind == Members::Properties {
+        if depth == 0 {
             return;
         }
-        if object.members.len() > 1 && self.is_flagged_sensitive(value) {
-            self.report_sensitive(value, "NAME", span);
-        }
-        for member in &object.members {
-            if let Ok(part) = self.session.probe_member(member) {
-                self.check_nested_flags(part, span, depth - 1);
+        let parts: Vec<Handle> = match self.session.view(value) {
+            Ok(View::Items(items)) => items,
+            Ok(View::Map(entries)) => entries.into_iter().map(|(_, part)| part).collect(),
+            Ok(View::Object(object)) if object.kind != Members::Properties => {
+                if object.members.len() > 1 && self.is_flagged_sensitive(value) {
+                    self.report_sensitive(value, "NAME", span);
+                }
+                object.members.iter().filter_map(|member| self.session.probe_member(member).ok()).collect()
             }
+            _ => return,
+        };
+        for part in parts {
+            self.check_nested_flags(part, span, depth - 1);
         }
     }
 
@@ -108,7 +114,10 @@ impl Walk<'_, '_, '_> {
         let message = "`sensitive = true` does not hide an output";
         let error = Diagnostic::error(DiagnosticCode::UnknownKey, Path::root(), message)
             .hint(format!("write `{name} = formae.value(…).opaque`"))
-            .note(format!("for a reference, write `{name} = ….opaque`"));
+            .note(format!("for a reference, write `{name} = ….opaque`"))
+            .note(
+                r#"if it is only data, write `["sensitive"] = true`, or parse it with `useMapping = true`"#,
+            );
         self.report_argument(error, object, "sensitive", span);
     }
 
