@@ -85,14 +85,23 @@ impl Generator {
         resources
     }
 
-    /// Gives a resource other properties, or only more.
+    /// Gives a resource other properties, only more, or one other value. With several immutable properties, as in a
+    /// quota, a wholly new declaration is nearly always refused.
     fn redeclare(&mut self, resources: &mut JsonMap, label: &str) {
         let type_name = resources[label]["type"].as_str().unwrap().to_owned();
         let Some(mut properties) = self.properties(resources, &type_name, label, true) else { return };
-        let mut merged = properties.clone();
-        merged.extend(resources[label]["properties"].as_object().unwrap().clone());
-        if self.below(3) == 0 && is_valid(&type_name, &merged) {
-            properties = merged;
+        let old = resources[label]["properties"].as_object().unwrap().clone();
+        let edited: JsonMap = match self.below(3) {
+            0 => properties.clone().into_iter().chain(old).collect(),
+            1 => {
+                let mut changes = Vec::from_iter(properties.clone());
+                changes.retain(|(key, value)| old.get(key) != Some(value));
+                old.into_iter().chain(self.pick(&changes)).collect()
+            }
+            _ => properties.clone(),
+        };
+        if is_valid(&type_name, &edited) {
+            properties = edited;
         }
         resources[label]["properties"] = Json::Object(properties);
     }
