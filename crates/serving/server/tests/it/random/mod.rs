@@ -73,8 +73,8 @@ impl Story {
 
     async fn planned(&self, template: &Template) -> Done {
         let changes = self.world.changes(&self.formation, &template.body()).await.into_iter();
-        // What is left over of a failed deploy goes beside whatever else is done.
-        changes.filter(|(_, action)| action != "replace-cleanup").collect()
+        // The old object of a failed deploy's replacement is deleted or released beside whatever else is done.
+        changes.filter(|(_, action)| action != "replace-cleanup" && action != "replace-retained").collect()
     }
 
     /// What the last operation did.
@@ -135,7 +135,15 @@ impl Story {
         let replaced = |id: &str| planned.contains(&(id.to_owned(), "replace".to_owned()));
         let retained =
             |id: &str| next.resources.get(id).is_some_and(|resource| resource["deletion_policy"] == "retain");
-        let kept = rows.iter().filter(|(logical_id, _)| replaced(logical_id) || retained(logical_id));
+        // A rollback also keeps a new object whose name is a value of an updated one, even by chance.
+        let updated = done.iter().filter(|(_, action)| action == "update");
+        let updated: String = updated.map(|(id, _)| next.resources[id]["properties"].to_string()).collect();
+        let named = |id: &str| {
+            let name = next.resources.get(id).and_then(|resource| resource["properties"].get("name"));
+            done.contains(&(id.to_owned(), "create".to_owned()))
+                && name.is_some_and(|name| updated.contains(&name.to_string()))
+        };
+        let kept = rows.iter().filter(|(id, _)| replaced(id) || retained(id) || named(id));
         let kept: BTreeSet<_> = kept.map(|(_, physical)| physical.clone()).collect();
         let after = self.objects().await;
         for (id, (type_name, ..)) in &after {
