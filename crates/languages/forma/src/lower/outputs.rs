@@ -111,9 +111,7 @@ impl Walk<'_, '_, '_> {
             self.push(diagnostic.at(self.place(span)).hint("write `outputs { name = value }`"));
             return Ok(nothing());
         }
-        let lowered = self.value(outputs, ValueLocation::new(span))?;
-        self.check_output_arguments(outputs, span, is_read);
-        Ok(Some(lowered))
+        self.value(outputs, ValueLocation::of_outputs(span, is_read)).map(Some)
     }
 }
 

@@ -43,18 +43,39 @@ pub(super) struct ValueLocation {
     pinned: bool,
     /// Whether the null properties of a `Dynamic` are kept. In a patch they have a meaning.
     keeps_nulls: bool,
+    /// `None` outside of `outputs`.
+    outputs: Option<OutputsUse>,
     depth: usize,
+}
+
+/// The use that a forma makes of a property named `outputs`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OutputsUse {
+    Published,
+    /// The forma also reads it, so it may be a helper value.
+    Read,
 }
 
 impl ValueLocation {
     /// The location of a top-level value.
     pub(super) fn new(span: Span) -> Self {
-        Self { span, pinned: false, keeps_nulls: false, depth: 0 }
+        Self { span, pinned: false, keeps_nulls: false, outputs: None, depth: 0 }
     }
 
     /// The location of a source's settings.
     pub(super) fn keeping_nulls(span: Span) -> Self {
         Self { keeps_nulls: true, ..Self::new(span) }
+    }
+
+    /// The location of `outputs`. `is_read` says that the forma's own code reads it.
+    pub(super) fn of_outputs(span: Span, is_read: bool) -> Self {
+        let outputs = if is_read { OutputsUse::Read } else { OutputsUse::Published };
+        Self { outputs: Some(outputs), ..Self::new(span) }
+    }
+
+    /// Whether the value here is a whole output, and cannot be part of a helper value.
+    pub(super) fn is_one_output(self) -> bool {
+        self.outputs == Some(OutputsUse::Published) && self.depth == 1
     }
 
     /// The location for a value that is derived from the one here.
@@ -66,6 +87,11 @@ impl ValueLocation {
 impl Walk<'_, '_, '_> {
     /// Lowers a value to its sent form. Parts that cannot be evaluated are reported and become null.
     pub(super) fn value(&mut self, value: Handle, at: ValueLocation) -> Result<Lowered, Stop> {
+        self.keyed_value(value, None, at)
+    }
+
+    /// Lowers a value. `key` is its key if it is a member of an object.
+    fn keyed_value(&mut self, value: Handle, key: Option<&Key>, at: ValueLocation) -> Result<Lowered, Stop> {
         if self.is_too_deep(at.span, at.depth) {
             // Null would also be reported as missing.
             return Ok(Lowered::plain(false, at.span));
@@ -81,7 +107,12 @@ impl Walk<'_, '_, '_> {
             }
             View::Items(items) => self.items(&items, at)?,
             View::Map(entries) => self.map(&entries, at)?,
-            View::Object(object) => self.object(value, &object, at)?,
+            View::Object(object) => {
+                if at.outputs.is_some() {
+                    self.check_output_arguments(value, &object, key, at);
+                }
+                self.object(value, &object, at)?
+            }
             View::Class(_) => {
                 let name = self.session.property(value, "simpleName")?;
                 Lowered::plain(text(self.session, name)?.as_ref(), at.span)
@@ -233,7 +264,7 @@ impl Walk<'_, '_, '_> {
         let value = self.session.value_of(member);
         match self.evaluated(value, at.span)? {
             Some(value) => {
-                let mut lowered = self.value(value, at)?;
+                let mut lowered = self.keyed_value(value, Some(&member.key), at)?;
                 lowered.node.key = member.place.and_then(|code| self.sources.own_name(self.session, code));
                 Ok(lowered)
             }

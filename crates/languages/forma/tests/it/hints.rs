@@ -267,6 +267,15 @@ fn a_helper_value_named_outputs_is_no_error() {
 }
 
 #[test]
+fn a_helper_value_with_a_sensitive_flag_is_not_published() {
+    let case =
+        r#"outputs { dir = "x"; db { key = "canary"; sensitive = true } } |>> NOTE{path = outputs.dir }"#;
+    let (found, _) = diagnosed(&source("extends", case));
+    assert_eq!((found.errors().count(), found.warnings().count()), (0, 1), "{found:?}");
+    assert!(found.warnings().all(|warning| warning.message.contains("`outputs` is ignored")), "{found:?}");
+}
+
+#[test]
 fn a_listed_module_instance_is_one_error_without_a_warning() {
     let case = "class C { resources: Listing<formae.Resource> = new { NOTE{} } } NL local c = new C {} |>> c";
     let (found, _) = diagnosed(&source("extends", case));

@@ -52,8 +52,8 @@ impl Walk<'_, '_, '_> {
     }
 }
 
-/// Masks the quoted text of each property that has one of these names. If that is `sensitive`, it masks the whole
-/// object, whose entries and elements have no names.
+/// Masks the quoted text of each property that has one of these names. If that is `sensitive`, it masks the outermost
+/// object around it, because entries and elements have no names, and the flag may be inside a `when`.
 pub(in crate::lower) fn masked(file: SourceFile, names: &HashSet<Arc<str>>) -> SourceFile {
     if !names.iter().any(|name| file.text.contains(&**name)) {
         return file;
@@ -66,7 +66,7 @@ pub(in crate::lower) fn masked(file: SourceFile, names: &HashSet<Arc<str>>) -> S
         blank(&mut text, property.name.span.end as usize..property.span.end as usize);
         if module.name(property.name) == "sensitive" {
             let around = module.ast.bodies().iter().filter(|body| body.span.contains(property.span.start));
-            if let Some(object) = around.min_by_key(|body| body.span.len()) {
+            if let Some(object) = around.max_by_key(|body| body.span.len()) {
                 blank(&mut text, object.span.start as usize..object.span.end as usize);
             }
         }

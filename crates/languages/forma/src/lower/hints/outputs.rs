@@ -1,20 +1,18 @@
 //! Tells outputs from a helper value of that name, and rejects those that are written as in Terraform.
 
 use super::scopes::{Holder, Kind, Module};
+use crate::lower::values::ValueLocation;
 use crate::lower::{Stop, Walk};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
-use pkl_core::{Handle, Key, Members, View};
+use pkl_core::{Handle, Key, Members, ObjectView, View};
 use pkl_parser::ast::ExprKind;
-use std::sync::Arc;
 
 const OUTPUTS: &str = "outputs";
-
-/// The levels of an output that are searched. A wrong value may contain itself.
-const MAX_DEPTH: usize = 4;
+const SENSITIVE: &str = "sensitive";
 
 /// The arguments of Terraform's `output` block, besides `value`.
 const ARGUMENTS: [&str; 6] =
-    ["sensitive", "description", "ephemeral", "depends_on", "dependsOn", "precondition"];
+    [SENSITIVE, "description", "ephemeral", "depends_on", "dependsOn", "precondition"];
 
 impl Walk<'_, '_, '_> {
     /// Whether the forma's own code reads the top-level `outputs`. Call it before the walk reads that.
@@ -33,100 +31,81 @@ impl Walk<'_, '_, '_> {
         Ok(mentions_outputs(&self.parsed(&uri, &text), own))
     }
 
-    /// Rejects Terraform's arguments of an output, which would be published as data. In a helper value, only
-    /// `sensitive = true` beside a `value` counts.
-    pub(in crate::lower) fn check_output_arguments(&mut self, outputs: Handle, span: Span, is_helper: bool) {
-        let Ok(View::Object(block)) = self.session.view(outputs) else { return };
-        if !is_helper && block.members.len() > 1 && self.is_flagged_sensitive(outputs) {
-            self.report_sensitive(outputs, "NAME", span);
-        }
-        for member in &block.members {
-            let Ok(output) = self.session.probe_member(member) else { continue };
-            if self.role_of(output).is_some() {
-                continue;
-            }
-            let has_value = self.session.has_property(output, "value");
-            let name = if let Key::Property(name) = &member.key { &**name } else { r#"["NAME"]"# };
-            if has_value && self.is_flagged_sensitive(output) {
-                self.report_sensitive(output, name, span);
-                continue;
-            }
-            if is_helper {
-                continue;
-            }
-            self.check_nested_flags(output, span, MAX_DEPTH);
-            if has_value && let Some(argument) = self.output_argument(output) {
-                let message = format!("An output is only a value, and has no `{argument}`");
-                let error = Diagnostic::error(DiagnosticCode::UnknownKey, Path::root(), message)
-                    .hint(format!("write `{name} = …`, and describe it in a comment"))
-                    .note(format!("if the output is an object with this key, write `[\"{argument}\"] = …`"));
-                self.report_argument(error, output, &argument, span);
-            }
-        }
-    }
-
-    /// Rejects `sensitive = true` in a value and in its parts. An object of a class means something else by that name.
-    fn check_nested_flags(&mut self, value: Handle, span: Span, depth: usize) {
-        if depth == 0 {
+    /// Rejects Terraform's arguments of an output, which would be published as data. It is called for `outputs`
+    /// itself and for each object in it. `key` is the object's key in its parent.
+    pub(in crate::lower) fn check_output_arguments(
+        &mut self,
+        value: Handle,
+        object: &ObjectView,
+        key: Option<&Key>,
+        at: ValueLocation,
+    ) {
+        if self.role_of(value).is_some() {
             return;
         }
-        let parts: Vec<Handle> = match self.session.view(value) {
-            Ok(View::Items(items)) => items,
-            Ok(View::Map(entries)) => entries.into_iter().map(|(_, part)| part).collect(),
-            Ok(View::Object(object)) if object.kind != Members::Properties => {
-                if object.members.len() > 1 && self.is_flagged_sensitive(value) {
-                    self.report_sensitive(value, "NAME", span);
-                }
-                object.members.iter().filter_map(|member| self.session.probe_member(member).ok()).collect()
-            }
-            _ => return,
+        let has_value = self.session.has_property(value, "value");
+        let name = match key {
+            Some(Key::Property(name)) if has_value => name,
+            Some(Key::Entry(_)) if has_value => r#"["NAME"]"#,
+            _ => "NAME",
         };
-        for part in parts {
-            self.check_nested_flags(part, span, depth - 1);
+        // A class without a `value` has its own meaning for `sensitive`.
+        let has_class = object.kind == Members::Properties;
+        let may_hold_secret = has_value || (!has_class && object.members.len() > 1);
+        if may_hold_secret && matches!(self.optional(value, SENSITIVE), Ok(View::Bool(true))) {
+            self.report_argument(not_hidden(name, has_class), value, SENSITIVE, at.span);
+        } else if has_value
+            && at.is_one_output()
+            && let Some(argument) = output_argument(object)
+        {
+            let message = format!("An output is only a value, and has no `{argument}`");
+            let error = Diagnostic::error(DiagnosticCode::UnknownKey, Path::root(), message)
+                .hint(format!("write `{name} = …`, and describe it in a comment"))
+                .note(format!("if the output is an object with this key, write `[\"{argument}\"] = …`"));
+            self.report_argument(error, value, argument, at.span);
         }
-    }
-
-    fn is_flagged_sensitive(&mut self, object: Handle) -> bool {
-        matches!(self.optional(object, "sensitive"), Ok(View::Bool(true)))
-    }
-
-    /// The first of Terraform's arguments in an object without a class, if it has only those and `value`.
-    fn output_argument(&mut self, output: Handle) -> Option<Arc<str>> {
-        let Ok(View::Object(object)) = self.session.view(output) else { return None };
-        if object.kind != Members::Any {
-            return None;
-        }
-        let mut arguments = Vec::new();
-        for member in &object.members {
-            match &member.key {
-                Key::Property(name) if &**name == "value" => {}
-                Key::Property(name) if ARGUMENTS.contains(&&**name) => arguments.push(Arc::clone(name)),
-                _ => return None,
-            }
-        }
-        arguments.into_iter().next()
-    }
-
-    fn report_sensitive(&mut self, object: Handle, name: &str, span: Span) {
-        // The secret may be written on the line that is shown.
-        let definitions = self.session.definitions(object);
-        self.hints.secret_inputs.extend(definitions.into_iter().map(|definition| definition.name));
-        let message = "`sensitive = true` does not hide an output";
-        let error = Diagnostic::error(DiagnosticCode::UnknownKey, Path::root(), message)
-            .hint(format!("write `{name} = formae.value(…).opaque`"))
-            .note(format!("for a reference, write `{name} = ….opaque`"))
-            .note(
-                r#"if it is only data, write `["sensitive"] = true`, or parse it with `useMapping = true`"#,
-            );
-        self.report_argument(error, object, "sensitive", span);
     }
 
     /// Adds an error at the name of a property, or else at `span`.
     fn report_argument(&mut self, error: Diagnostic, object: Handle, name: &str, span: Span) {
+        if self.session.has_property(object, SENSITIVE) {
+            // The secret may be written on the line that is shown.
+            let definitions = self.session.definitions(object);
+            self.hints.secret_inputs.extend(definitions.into_iter().map(|definition| definition.name));
+        }
         let code = self.session.code_of_property(object, name);
         let span = code.and_then(|code| self.sources.own_name(self.session, code)).unwrap_or(span);
         self.push(error.at(self.place(span)));
     }
+}
+
+/// The error for `sensitive = true` in the output `name`.
+fn not_hidden(name: &str, has_class: bool) -> Diagnostic {
+    let as_data = if has_class {
+        "if it is only data, convert the object with `.toMap()`"
+    } else {
+        r#"if it is only data, write `["sensitive"] = true`, or parse it with `useMapping = true`"#
+    };
+    Diagnostic::error(DiagnosticCode::UnknownKey, Path::root(), "`sensitive = true` does not hide an output")
+        .hint(format!("write `{name} = formae.value(…).opaque`"))
+        .note(format!("for a reference, write `{name} = ….opaque`"))
+        .note(as_data)
+}
+
+/// The first of Terraform's arguments in an object without a class, if it has only those and `value`.
+fn output_argument(object: &ObjectView) -> Option<&str> {
+    if object.kind != Members::Any {
+        return None;
+    }
+    let mut first = None;
+    for member in &object.members {
+        match &member.key {
+            Key::Property(name) if &**name == "value" => {}
+            Key::Property(name) if ARGUMENTS.contains(&&**name) => first = first.or(Some(&**name)),
+            _ => return None,
+        }
+    }
+    first
 }
 
 /// Whether a module names its top-level `outputs` outside of that property's `own` code.
