@@ -1,6 +1,7 @@
 //! Finds the inputs of calls to Terraform modules, to list them in hints and to mask the sensitive ones in excerpts.
 //! They are hidden Pkl properties, which the rest of the walk never sees.
 
+use super::outputs::{SENSITIVE, strings_beside_flags};
 use super::scopes::Module;
 use crate::lower::Walk;
 use formwork_core_model::SourceFile;
@@ -52,8 +53,8 @@ impl Walk<'_, '_, '_> {
     }
 }
 
-/// Masks the quoted text of each property that has one of these names. If that is `sensitive`, it masks the outermost
-/// object around it, because entries and elements have no names, and the flag may be inside a `when`.
+/// Masks the quoted text of each property that has one of these names. If one is `sensitive`, it masks all strings
+/// of that object, whose entries and elements have no names.
 pub(in crate::lower) fn masked(file: SourceFile, names: &HashSet<Arc<str>>) -> SourceFile {
     if !names.iter().any(|name| file.text.contains(&**name)) {
         return file;
@@ -64,11 +65,10 @@ pub(in crate::lower) fn masked(file: SourceFile, names: &HashSet<Arc<str>>) -> S
         module.ast.properties().iter().filter(|property| names.contains(module.name(property.name)))
     {
         blank(&mut text, property.name.span.end as usize..property.span.end as usize);
-        if module.name(property.name) == "sensitive" {
-            let around = module.ast.bodies().iter().filter(|body| body.span.contains(property.span.start));
-            if let Some(object) = around.max_by_key(|body| body.span.len()) {
-                blank(&mut text, object.span.start as usize..object.span.end as usize);
-            }
+    }
+    if names.contains(SENSITIVE) {
+        for string in strings_beside_flags(&module, &file.text) {
+            blank(&mut text, string);
         }
     }
     SourceFile::new(file.name, text)

@@ -5,10 +5,11 @@ use crate::lower::values::ValueLocation;
 use crate::lower::{Stop, Walk};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
 use pkl_core::{Handle, Key, Members, ObjectView, View};
-use pkl_parser::ast::ExprKind;
+use pkl_parser::ast::{Body, ExprKind};
+use std::ops::Range;
 
 const OUTPUTS: &str = "outputs";
-const SENSITIVE: &str = "sensitive";
+pub(super) const SENSITIVE: &str = "sensitive";
 
 /// The arguments of Terraform's `output` block, besides `value`.
 const ARGUMENTS: [&str; 6] =
@@ -70,6 +71,7 @@ impl Walk<'_, '_, '_> {
     fn report_argument(&mut self, error: Diagnostic, object: Handle, name: &str, span: Span) {
         if self.session.has_property(object, SENSITIVE) {
             // The secret may be written on the line that is shown.
+            self.hints.secret_inputs.insert(SENSITIVE.into());
             let definitions = self.session.definitions(object);
             self.hints.secret_inputs.extend(definitions.into_iter().map(|definition| definition.name));
         }
@@ -106,6 +108,29 @@ fn output_argument(object: &ObjectView) -> Option<&str> {
         }
     }
     first
+}
+
+/// The string literals in each object that sets `sensitive`, and those that contain that word, such as inline JSON.
+pub(super) fn strings_beside_flags(module: &Module, text: &str) -> Vec<Range<usize>> {
+    let ast = &module.ast;
+    let flagged: Vec<_> = ast.bodies().iter().filter(|body| sets_flag(module, body)).collect();
+    let mut found = Vec::new();
+    for string in ast.exprs().iter().filter(|expr| matches!(expr.kind, ExprKind::String(_))) {
+        let range = string.span.start as usize..string.span.end as usize;
+        if flagged.iter().any(|body| body.span.contains(string.span.start))
+            || text.get(range.clone()).is_some_and(|literal| literal.contains(SENSITIVE))
+        {
+            found.push(range);
+        }
+    }
+    found
+}
+
+/// Whether a body sets `sensitive`, directly or inside a `when`.
+fn sets_flag(module: &Module, body: &Body) -> bool {
+    let mut properties = Vec::new();
+    module.collect_properties(body, &mut properties);
+    properties.iter().any(|property| module.name(property.name) == SENSITIVE)
 }
 
 /// Whether a module names its top-level `outputs` outside of that property's `own` code.
