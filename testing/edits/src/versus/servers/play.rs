@@ -139,9 +139,11 @@ impl Player<'_> {
     }
 
     fn import(&mut self, stack: &Stack) -> Result<(), Error> {
-        let generated = self.project.file("main.pkl");
-        if generated.exists() {
-            fs::remove_file(&generated)?;
+        // Every import runs in the environment `prod`, and refuses to overwrite another stack's values there.
+        for generated in ["main.pkl", "environments/prod.json"].map(|name| self.project.file(name)) {
+            if generated.exists() {
+                fs::remove_file(&generated)?;
+            }
         }
         let module = self.modules[stack.name].directory().display();
         let mirror = Terraform::locate()?.mirror_with(self.provider)?;
