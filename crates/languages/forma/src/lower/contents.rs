@@ -50,10 +50,9 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             hints: Hints::default(),
         };
         let forma = walk.forma().map_err(|stop| walk.explain_stop(stop))?;
-        // After an error, secret inputs may never have been read, so mask them in the sources by name.
+        // After an error, secret inputs may never have been read, so mask them in the sources.
         let secrets = walk.unread_secrets();
-        let files =
-            walk.sources.into_files().into_iter().map(|file| super::hints::masked(file, &secrets)).collect();
+        let files = walk.sources.into_files().into_iter().map(|file| secrets.mask(file)).collect();
         let source_map = SourceMap { files, root: walk.nodes.into_root() };
         Ok((Forma { source_map: Arc::new(source_map), ..forma }, walk.found))
     }

@@ -102,13 +102,10 @@ impl Walk<'_, '_, '_> {
             _ => false,
         };
         if !has_names {
-            let diagnostic = if !is_read && self.has_reference(span) {
+            let error =
                 Diagnostic::error(DiagnosticCode::WrongType, Path::root(), "Each output needs a name")
-            } else {
-                let message = "`outputs` is ignored, because it is not an object of named values";
-                Diagnostic::warning(DiagnosticCode::WrongType, Path::root(), message)
-            };
-            self.push(diagnostic.at(self.place(span)).hint("write `outputs { name = value }`"));
+                    .hint("write `outputs { name = value }`");
+            self.report_output(error, span);
             return Ok(nothing());
         }
         self.value(outputs, ValueLocation::of_outputs(span, is_read)).map(Some)
@@ -123,9 +120,9 @@ fn ignored(error: &Diagnostic) -> Diagnostic {
         None => error.message.clone(),
     };
     let message = "The top-level `outputs` is ignored, because it cannot be stored";
-    let otherwise = "correct it; or, if it is a helper value, mark it `local` or `hidden`";
+    let correction = error.hint.as_deref().unwrap_or("correct it");
     let warning = Diagnostic::warning(DiagnosticCode::WrongType, Path::root(), message)
         .note(problem)
-        .hint(error.hint.as_deref().unwrap_or(otherwise));
+        .hint(format!("{correction}; or, if it is a helper value, mark it `local` or `hidden`"));
     if error.is_refusal() { warning.detail(DiagnosticDetail::RefusedOutputs) } else { warning }
 }

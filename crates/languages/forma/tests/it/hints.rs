@@ -276,6 +276,23 @@ fn a_helper_value_with_a_sensitive_flag_is_not_published() {
 }
 
 #[test]
+fn an_output_without_a_name_is_an_error_unless_it_may_be_a_helper_value() {
+    let (found, _) =
+        diagnosed(&source("extends", r#"|>> new formae.Stack { label = "x"; outputs { "a" } }"#));
+    assert_eq!(found.errors().next().unwrap().message, "Each output needs a name", "{found:?}");
+
+    // A warning's excerpt is not masked, so this one has no place.
+    let (found, _) =
+        diagnosed(&source("extends", r#"outputs { new { value = "x"; sensitive = true } } |>>"#));
+    let warning = found.warnings().next().unwrap();
+    assert!(!found.has_errors() && warning.place.is_none(), "{found:?}");
+    assert_eq!(
+        warning.hint.as_deref(),
+        Some("write `outputs { name = value }`; or, if it is a helper value, mark it `local` or `hidden`")
+    );
+}
+
+#[test]
 fn a_listed_module_instance_is_one_error_without_a_warning() {
     let case = "class C { resources: Listing<formae.Resource> = new { NOTE{} } } NL local c = new C {} |>> c";
     let (found, _) = diagnosed(&source("extends", case));

@@ -1,13 +1,13 @@
 //! Finds the inputs of calls to Terraform modules, to list them in hints and to mask the sensitive ones in excerpts.
 //! They are hidden Pkl properties, which the rest of the walk never sees.
 
-use super::outputs::{SENSITIVE, strings_beside_flags};
 use super::scopes::Module;
 use crate::lower::Walk;
-use formwork_core_model::SourceFile;
+use formwork_core_model::{Place, SourceFile};
 use formwork_forma_model::conceal::blank;
 use pkl_core::{Handle, View};
-use std::collections::HashSet;
+use pkl_parser::ast::ExprKind;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 const CALL: &str = "formae.terraform#Module";
@@ -41,35 +41,58 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    /// The names of the sensitive inputs, if the forma has errors. Otherwise its secrets are masked by their values' places.
-    pub(in crate::lower) fn unread_secrets(&mut self) -> HashSet<Arc<str>> {
+    /// The secrets to mask if the forma has errors. Otherwise they are masked by their values' places.
+    pub(in crate::lower) fn unread_secrets(&mut self) -> UnreadSecrets {
         if !self.found.has_errors() {
-            return HashSet::new();
+            return UnreadSecrets::default();
         }
         for (value, _) in self.hints.listed.clone() {
             self.note_secret_inputs(value);
         }
-        std::mem::take(&mut self.hints.secret_inputs)
+        UnreadSecrets {
+            names: std::mem::take(&mut self.hints.secret_inputs),
+            lines: std::mem::take(&mut self.hints.secret_lines),
+        }
     }
 }
 
-/// Masks the quoted text of each property that has one of these names. If one is `sensitive`, it masks all strings
-/// of that object, whose entries and elements have no names.
-pub(in crate::lower) fn masked(file: SourceFile, names: &HashSet<Arc<str>>) -> SourceFile {
-    if !names.iter().any(|name| file.text.contains(&**name)) {
-        return file;
-    }
-    let module = Module::parse(Arc::clone(&file.text));
-    let mut text = file.text.to_string();
-    for property in
-        module.ast.properties().iter().filter(|property| names.contains(module.name(property.name)))
-    {
-        blank(&mut text, property.name.span.end as usize..property.span.end as usize);
-    }
-    if names.contains(SENSITIVE) {
-        for string in strings_beside_flags(&module, &file.text) {
-            blank(&mut text, string);
+/// The parts of the sources that may hold a secret which was never read as one.
+#[derive(Default)]
+pub(in crate::lower) struct UnreadSecrets {
+    names: HashSet<Arc<str>>,
+    lines: Vec<Place>,
+}
+
+impl UnreadSecrets {
+    /// Masks the quoted text of each property that has one of the names, and each string and number on the lines.
+    pub(in crate::lower) fn mask(&self, file: SourceFile) -> SourceFile {
+        let in_file = self.lines.iter().filter(|place| place.file == file.name);
+        let lines: BTreeSet<u32> = in_file.map(|place| place.line).collect();
+        if lines.is_empty() && !self.names.iter().any(|name| file.text.contains(&**name)) {
+            return file;
         }
+        let module = Module::parse(Arc::clone(&file.text));
+        let mut text = file.text.to_string();
+        for property in module.ast.properties() {
+            if self.names.contains(module.name(property.name)) {
+                blank(&mut text, property.name.span.end as usize..property.span.end as usize);
+            }
+        }
+        let is_shown = |span: pkl_parser::Span| {
+            let first_line = file.line_column(span.start).0;
+            lines.range(first_line..).next().is_some_and(|line| *line <= file.line_column(span.end).0)
+        };
+        for expr in module.ast.exprs() {
+            let range = expr.span.start as usize..expr.span.end as usize;
+            match expr.kind {
+                ExprKind::String(_) if is_shown(expr.span) => blank(&mut text, range),
+                ExprKind::Int(_) | ExprKind::Float(_) if is_shown(expr.span) => {
+                    let stars = "*".repeat(range.len());
+                    text.replace_range(range, &stars);
+                }
+                _ => {}
+            }
+        }
+        SourceFile::new(file.name, text)
     }
-    SourceFile::new(file.name, text)
 }

@@ -26,7 +26,6 @@ mod top_level;
 mod unlisted;
 mod values;
 
-pub(super) use calls::masked;
 pub(super) use causes::{at_cause, is_about_code, place_in};
 pub(super) use details::by_detail;
 pub(super) use empty_lists::DOCUMENT_MARK;
@@ -38,7 +37,7 @@ use super::classes::ClassRole;
 use super::sources::is_foreign;
 use super::{Stop, Walk};
 use crate::Forma;
-use formwork_core_model::Span;
+use formwork_core_model::{Place, Span};
 use pkl_core::{Detail, DetailedError, ErrorCode, Handle, SourcePlace};
 use scopes::Module;
 use std::collections::{HashMap, HashSet};
@@ -59,6 +58,8 @@ pub(super) struct Hints {
     pub(super) missing: HashSet<Arc<str>>,
     /// The names of the sensitive inputs of modules, and of the parts of an output that is meant to be sensitive.
     secret_inputs: HashSet<Arc<str>>,
+    /// The places of the errors whose first line is shown without its literals.
+    secret_lines: Vec<Place>,
     modules: HashMap<Arc<str>, Rc<Module>>,
     /// The explained errors by message and place, since a loop repeats them.
     explained: HashMap<(String, Arc<str>, u32, u32), DetailedError>,

@@ -5,11 +5,10 @@ use crate::lower::values::ValueLocation;
 use crate::lower::{Stop, Walk};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
 use pkl_core::{Handle, Key, Members, ObjectView, View};
-use pkl_parser::ast::{Body, ExprKind};
-use std::ops::Range;
+use pkl_parser::ast::ExprKind;
 
 const OUTPUTS: &str = "outputs";
-pub(super) const SENSITIVE: &str = "sensitive";
+const SENSITIVE: &str = "sensitive";
 
 /// The arguments of Terraform's `output` block, besides `value`.
 const ARGUMENTS: [&str; 6] =
@@ -70,14 +69,20 @@ impl Walk<'_, '_, '_> {
     /// Adds an error at the name of a property, or else at `span`.
     fn report_argument(&mut self, error: Diagnostic, object: Handle, name: &str, span: Span) {
         if self.session.has_property(object, SENSITIVE) {
-            // The secret may be written on the line that is shown.
-            self.hints.secret_inputs.insert(SENSITIVE.into());
+            // Another error may show a line that has the secret.
             let definitions = self.session.definitions(object);
             self.hints.secret_inputs.extend(definitions.into_iter().map(|definition| definition.name));
         }
         let code = self.session.code_of_property(object, name);
         let span = code.and_then(|code| self.sources.own_name(self.session, code)).unwrap_or(span);
-        self.push(error.at(self.place(span)));
+        self.report_output(error, span);
+    }
+
+    /// Adds an error in the form of an output. Its line may have a secret that nothing marks, so no literal is shown.
+    pub(in crate::lower) fn report_output(&mut self, error: Diagnostic, span: Span) {
+        let place = self.place(span);
+        self.hints.secret_lines.extend(place.clone());
+        self.push(error.at(place));
     }
 }
 
@@ -108,29 +113,6 @@ fn output_argument(object: &ObjectView) -> Option<&str> {
         }
     }
     first
-}
-
-/// The string literals in each object that sets `sensitive`, and those that contain that word, such as inline JSON.
-pub(super) fn strings_beside_flags(module: &Module, text: &str) -> Vec<Range<usize>> {
-    let ast = &module.ast;
-    let flagged: Vec<_> = ast.bodies().iter().filter(|body| sets_flag(module, body)).collect();
-    let mut found = Vec::new();
-    for string in ast.exprs().iter().filter(|expr| matches!(expr.kind, ExprKind::String(_))) {
-        let range = string.span.start as usize..string.span.end as usize;
-        if flagged.iter().any(|body| body.span.contains(string.span.start))
-            || text.get(range.clone()).is_some_and(|literal| literal.contains(SENSITIVE))
-        {
-            found.push(range);
-        }
-    }
-    found
-}
-
-/// Whether a body sets `sensitive`, directly or inside a `when`.
-fn sets_flag(module: &Module, body: &Body) -> bool {
-    let mut properties = Vec::new();
-    module.collect_properties(body, &mut properties);
-    properties.iter().any(|property| module.name(property.name) == SENSITIVE)
 }
 
 /// Whether a module names its top-level `outputs` outside of that property's `own` code.

@@ -261,7 +261,7 @@ impl Module {
     }
 
     /// Adds the properties of a body to `found`, including those in the branches of `when`.
-    pub(super) fn collect_properties<'m>(&'m self, body: &Body, found: &mut Vec<&'m Property>) {
+    fn collect_properties<'m>(&'m self, body: &Body, found: &mut Vec<&'m Property>) {
         for member in &self.ast[body.members] {
             match member.kind {
                 ObjectMemberKind::Property(id) => found.push(&self.ast[id]),
