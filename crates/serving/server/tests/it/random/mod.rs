@@ -99,7 +99,8 @@ impl Story {
     /// That the formation is as declared, and that saying so again does nothing.
     async fn settled(&self) {
         let seed = self.seed;
-        assert_eq!(self.planned(&self.template).await, Done::new(), "seed {seed}: a plan after the deploy");
+        let changes = self.world.changes(&self.formation, &self.template.body()).await;
+        assert!(changes.is_empty(), "seed {seed}: a plan after the deploy has {changes:?}");
         let before = self.objects().await;
         let again = self.world.redeploy(&self.formation, &self.template.body()).await;
         assert_eq!(again["status"], "active", "seed {seed}: {again}");
