@@ -4,8 +4,8 @@ use formwork_core_model::{SourceFile, SourceMap};
 use std::ops::Range;
 
 /// Words that indicate a secret on the same line.
-const SECRET_MARKERS: [&str; 6] =
-    ["stringData", ".opaque", "SecretValue", "platform.Secret", "headers", "Authorization"];
+const SECRET_MARKERS: [&str; 7] =
+    ["stringData", ".opaque", "SecretValue", "platform.Secret", "headers", "Authorization", "sensitive"];
 /// The annotation of a secret variable.
 const SENSITIVE: &str = ".Sensitive";
 /// The settings that say which source a declaration is. They are used in the clear, and so cannot be secret.
@@ -17,19 +17,24 @@ const FENCE: &str = "\"\"\"";
 /// secret, and each multi-line string that starts or ends on such a line.
 pub fn concealed(sources: SourceMap) -> SourceMap {
     let conceal = |file: SourceFile| {
-        if !SECRET_MARKERS.iter().chain([&SENSITIVE]).any(|word| file.text.contains(word)) {
+        if !mentions_secret(&file.text) && !file.text.contains(SENSITIVE) {
             return file;
         }
         let mut text = file.text.to_string();
         blank_secret_defaults(&mut text);
         for range in logical_lines(&file.text) {
-            if SECRET_MARKERS.iter().any(|word| file.text[range.clone()].contains(word)) {
+            if mentions_secret(&file.text[range.clone()]) {
                 blank(&mut text, range);
             }
         }
         SourceFile::new(file.name, text)
     };
     SourceMap { files: sources.files.into_iter().map(conceal).collect(), root: sources.root }
+}
+
+/// Whether source text has a word that indicates a secret.
+pub fn mentions_secret(text: &str) -> bool {
+    SECRET_MARKERS.iter().any(|word| text.contains(word))
 }
 
 /// Masks the quoted text in the default of each secret variable.

@@ -7,6 +7,7 @@ use formwork_core_model::{
     Diagnostic, DiagnosticCode, DiagnosticDetail, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Ref,
     RefTarget, Segment, SourceNode, Suggest,
 };
+use formwork_forma_model::{Output, wire};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
@@ -100,6 +101,7 @@ impl Walk<'_, '_, '_> {
                 self.push_at(diagnostic.related("first here", first));
             }
         }
+        self.check_output_names(forma);
         self.check_names(forma);
         self.check_aliases(forma);
         if !self.has_failed_item && !self.has_unexpanded_source {
@@ -107,6 +109,23 @@ impl Walk<'_, '_, '_> {
         }
         self.check_credentials(forma);
         self.check_random_values(forma);
+    }
+
+    /// Rejects two different outputs of a stack that have one name, since only one could be stored.
+    fn check_output_names(&mut self, forma: &Forma) {
+        let mut seen = HashMap::new();
+        for Output { stack, name, value, path } in forma.all_outputs() {
+            let Some((other, other_path)) = seen.insert((stack, name), (value, path.clone())) else {
+                continue;
+            };
+            if wire::write_value(other) != wire::write_value(value) {
+                let message = format!("The output `{name}` is declared more than once");
+                let error = Diagnostic::error(DiagnosticCode::DuplicateKey, path, message)
+                    .refined(ErrorCode::DuplicateDeclaration)
+                    .related("first here", self.place_of_path(&other_path));
+                self.push_at(error.hint("remove or rename one of the two"));
+            }
+        }
     }
 
     /// Warns of random values without `setOnce`, which would change on every apply.
@@ -316,14 +335,15 @@ impl Walk<'_, '_, '_> {
     fn place_of_path(&self, path: &Path) -> Option<formwork_core_model::Place> {
         let mut segments = path.segments().iter();
         let Segment::Key(kind) = segments.next()? else { return None };
-        let Segment::Index(index) = segments.next()? else { return None };
         let list = match &**kind {
+            "Outputs" => return self.place(self.nodes.outputs.child(segments.next()?)?.span),
             "Stacks" => &self.nodes.stacks,
             "Targets" => &self.nodes.targets,
             "Policies" => &self.nodes.policies,
             "Resources" => &self.nodes.resources,
             _ => &self.nodes.resolvables,
         };
+        let Segment::Index(index) = segments.next()? else { return None };
         let mut node: &SourceNode = list.get(*index)?;
         for segment in segments {
             match node.child(segment) {

@@ -105,7 +105,8 @@ impl Walk<'_, '_, '_> {
             let error =
                 Diagnostic::error(DiagnosticCode::WrongType, Path::root(), "Each output needs a name")
                     .hint("write `outputs { name = value }`");
-            self.report_output(error, span);
+            self.hide_literals(span);
+            self.push(error.at(self.place(span)));
             return Ok(nothing());
         }
         self.value(outputs, ValueLocation::of_outputs(span, is_read)).map(Some)

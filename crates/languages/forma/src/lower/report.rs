@@ -1,9 +1,11 @@
 //! Converts evaluation errors to diagnostics, located where the author can fix them.
 
 use super::hints::by_detail;
+use super::sources::is_foreign;
 use super::thrown::Thrown;
 use super::{Stop, Walk};
 use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Path, Place, Span};
+use formwork_forma_model::conceal::{blank, mentions_secret};
 use pkl_core::{Detail, DetailedError, ErrorCode};
 use std::sync::Arc;
 
@@ -114,10 +116,11 @@ pub(super) fn to_diagnostic(error: &DetailedError) -> Diagnostic {
             .hint(format!("pass it with `-p {name}=VALUE`"));
         return Diagnostic { detail, ..diagnostic };
     }
+    let (message, pkl_hint) = without_secrets(error);
     // The first line of Formwork's advice is shown under the source. All of Pkl's hint becomes notes.
-    let mut notes = error.advice.as_ref().or(error.hint.as_ref()).into_iter().flat_map(|hint| hint.lines());
+    let mut notes = error.advice.as_ref().or(pkl_hint.as_ref()).into_iter().flat_map(|hint| hint.lines());
     let hint = if error.advice.is_some() { notes.next().map(str::to_owned) } else { None };
-    let mut lines = error.message.trim_end().lines().chain(notes);
+    let mut lines = message.trim_end().lines().chain(notes);
     let first_line = lines.next().unwrap_or_default();
     let message = match &detail {
         // Pkl words this for the code that reads the property, not for the author who has to set it.
@@ -137,6 +140,21 @@ pub(super) fn to_diagnostic(error: &DetailedError) -> Diagnostic {
         notes.push(crate::package::version_note());
     }
     Diagnostic { hint, notes, detail, ..Diagnostic::error(code, Path::root(), message) }
+}
+
+/// An error's message and Pkl's hint. If it arose on a line that mentions a secret, the message loses its further lines,
+/// which show values, and the code that the hint quotes is masked as that line is.
+fn without_secrets(error: &DetailedError) -> (&str, Option<String>) {
+    let mut hint = error.hint.clone();
+    let mut places = error.trace.iter().map(|frame| &frame.place);
+    if !places.any(|place| !is_foreign(&place.uri) && mentions_secret(&place.text)) {
+        return (&error.message, hint);
+    }
+    if let Some(hint) = &mut hint {
+        let whole = 0..hint.len();
+        blank(hint, whole);
+    }
+    (error.message.lines().next().unwrap_or_default(), hint)
 }
 
 /// Whether an error is about a name that `@formae` lacks. Schemas extend its hint classes, under names of the same form.
@@ -231,7 +249,7 @@ fn is_invalid_code(error: &DetailedError) -> bool {
 
 /// The detail of an address in the author's files that leads to no module. The error itself has only the resolved URI.
 fn unknown_module(error: &DetailedError) -> Option<DiagnosticDetail> {
-    let place = error.place().filter(|place| !super::sources::is_foreign(&place.uri))?;
+    let place = error.place().filter(|place| !is_foreign(&place.uri))?;
     let code: String = place.text.chars().skip((place.column as usize).saturating_sub(1)).collect();
     if !["import", "amends", "extends", "\""].iter().any(|start| code.starts_with(*start)) {
         return None;

@@ -60,14 +60,14 @@ impl Walk<'_, '_, '_> {
 #[derive(Default)]
 pub(in crate::lower) struct UnreadSecrets {
     names: HashSet<Arc<str>>,
-    lines: Vec<Place>,
+    lines: HashSet<Place>,
 }
 
 impl UnreadSecrets {
     /// Masks the quoted text of each property that has one of the names, and each string and number on the lines.
     pub(in crate::lower) fn mask(&self, file: SourceFile) -> SourceFile {
         let in_file = self.lines.iter().filter(|place| place.file == file.name);
-        let lines: BTreeSet<u32> = in_file.map(|place| place.line).collect();
+        let lines: BTreeSet<u32> = in_file.flat_map(|place| place.line..=place.end_line).collect();
         if lines.is_empty() && !self.names.iter().any(|name| file.text.contains(&**name)) {
             return file;
         }
@@ -78,15 +78,15 @@ impl UnreadSecrets {
                 blank(&mut text, property.name.span.end as usize..property.span.end as usize);
             }
         }
-        let is_shown = |span: pkl_parser::Span| {
+        let is_secret = |span: pkl_parser::Span| {
             let first_line = file.line_column(span.start).0;
             lines.range(first_line..).next().is_some_and(|line| *line <= file.line_column(span.end).0)
         };
         for expr in module.ast.exprs() {
             let range = expr.span.start as usize..expr.span.end as usize;
             match expr.kind {
-                ExprKind::String(_) if is_shown(expr.span) => blank(&mut text, range),
-                ExprKind::Int(_) | ExprKind::Float(_) if is_shown(expr.span) => {
+                ExprKind::String(_) if is_secret(expr.span) => blank(&mut text, range),
+                ExprKind::Int(_) | ExprKind::Float(_) if is_secret(expr.span) => {
                     let stars = "*".repeat(range.len());
                     text.replace_range(range, &stars);
                 }

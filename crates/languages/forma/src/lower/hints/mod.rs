@@ -56,10 +56,10 @@ pub(super) struct Hints {
     pub(super) unlisted: HashSet<Arc<str>>,
     /// The labels of the resources that are referred to, but are not listed.
     pub(super) missing: HashSet<Arc<str>>,
-    /// The names of the sensitive inputs of modules, and of the parts of an output that is meant to be sensitive.
+    /// The names of the sensitive inputs of modules.
     secret_inputs: HashSet<Arc<str>>,
-    /// The places of the errors whose first line is shown without its literals.
-    secret_lines: Vec<Place>,
+    /// The places whose lines are shown without their literals.
+    secret_lines: HashSet<Place>,
     modules: HashMap<Arc<str>, Rc<Module>>,
     /// The explained errors by message and place, since a loop repeats them.
     explained: HashMap<(String, Arc<str>, u32, u32), DetailedError>,

@@ -52,8 +52,8 @@ impl Walk<'_, '_, '_> {
         // A class without a `value` has its own meaning for `sensitive`.
         let has_class = object.kind == Members::Properties;
         let may_hold_secret = has_value || (!has_class && object.members.len() > 1);
-        if may_hold_secret && matches!(self.optional(value, SENSITIVE), Ok(View::Bool(true))) {
-            self.report_argument(not_hidden(name, has_class), value, SENSITIVE, at.span);
+        if may_hold_secret && self.is_flagged_sensitive(value) {
+            self.report_argument(not_hidden(name, has_class), value, object, SENSITIVE, at.span);
         } else if has_value
             && at.is_one_output()
             && let Some(argument) = output_argument(object)
@@ -62,27 +62,44 @@ impl Walk<'_, '_, '_> {
             let error = Diagnostic::error(DiagnosticCode::UnknownKey, Path::root(), message)
                 .hint(format!("write `{name} = …`, and describe it in a comment"))
                 .note(format!("if the output is an object with this key, write `[\"{argument}\"] = …`"));
-            self.report_argument(error, value, argument, at.span);
+            self.report_argument(error, value, object, argument, at.span);
+        }
+    }
+
+    fn is_flagged_sensitive(&mut self, object: Handle) -> bool {
+        match self.optional(object, SENSITIVE) {
+            Ok(View::Bool(flag)) => flag,
+            // Terraform converts this string.
+            Ok(View::String(flag)) => &*flag == "true",
+            _ => false,
         }
     }
 
     /// Adds an error at the name of a property, or else at `span`.
-    fn report_argument(&mut self, error: Diagnostic, object: Handle, name: &str, span: Span) {
-        if self.session.has_property(object, SENSITIVE) {
-            // Another error may show a line that has the secret.
-            let definitions = self.session.definitions(object);
-            self.hints.secret_inputs.extend(definitions.into_iter().map(|definition| definition.name));
+    fn report_argument(
+        &mut self,
+        error: Diagnostic,
+        value: Handle,
+        object: &ObjectView,
+        name: &str,
+        span: Span,
+    ) {
+        // Another error may show any line of the object, whose members can be written elsewhere.
+        self.hide_literals(span);
+        for code in object.members.iter().filter_map(|member| member.place) {
+            let member = self.sources.own(self.session, code).unwrap_or_default();
+            self.hide_literals(member);
         }
-        let code = self.session.code_of_property(object, name);
+        let code = self.session.code_of_property(value, name);
         let span = code.and_then(|code| self.sources.own_name(self.session, code)).unwrap_or(span);
-        self.report_output(error, span);
+        self.hide_literals(span);
+        self.push(error.at(self.place(span)));
     }
 
-    /// Adds an error in the form of an output. Its line may have a secret that nothing marks, so no literal is shown.
-    pub(in crate::lower) fn report_output(&mut self, error: Diagnostic, span: Span) {
+    /// Masks the strings and numbers on the lines of a malformed output, which may have a secret that nothing marks.
+    pub(in crate::lower) fn hide_literals(&mut self, span: Span) {
         let place = self.place(span);
-        self.hints.secret_lines.extend(place.clone());
-        self.push(error.at(place));
+        self.hints.secret_lines.extend(place);
     }
 }
 
