@@ -143,11 +143,12 @@ pub(super) fn to_diagnostic(error: &DetailedError) -> Diagnostic {
 }
 
 /// An error's message and Pkl's hint. If it arose on a line that mentions a secret, the message loses its further lines,
-/// which show values, and the code that the hint quotes is masked as that line is.
+/// which show values, and the code that the hint quotes is masked as that line is. A thrown message is its author's text.
 fn without_secrets(error: &DetailedError) -> (&str, Option<String>) {
     let mut hint = error.hint.clone();
     let mut places = error.trace.iter().map(|frame| &frame.place);
-    if !places.any(|place| !is_foreign(&place.uri) && mentions_secret(&place.text)) {
+    let is_near_secret = places.any(|place| !is_foreign(&place.uri) && mentions_secret(&place.text));
+    if !is_near_secret || error.code == ErrorCode::Thrown {
         return (&error.message, hint);
     }
     if let Some(hint) = &mut hint {

@@ -56,7 +56,7 @@ pub(super) struct Hints {
     pub(super) unlisted: HashSet<Arc<str>>,
     /// The labels of the resources that are referred to, but are not listed.
     pub(super) missing: HashSet<Arc<str>>,
-    /// The names of the sensitive inputs of modules.
+    /// The names of the sensitive inputs of modules, and of the parts of a malformed output.
     secret_inputs: HashSet<Arc<str>>,
     /// The places whose lines are shown without their literals.
     secret_lines: HashSet<Place>,

@@ -90,6 +90,9 @@ impl Walk<'_, '_, '_> {
             let member = self.sources.own(self.session, code).unwrap_or_default();
             self.hide_literals(member);
         }
+        // Its locals and the properties that it overrides are no members, so they are masked by name.
+        let definitions = self.session.definitions(value);
+        self.hints.secret_inputs.extend(definitions.into_iter().map(|definition| definition.name));
         let code = self.session.code_of_property(value, name);
         let span = code.and_then(|code| self.sources.own_name(self.session, code)).unwrap_or(span);
         self.hide_literals(span);
