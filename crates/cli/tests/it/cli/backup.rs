@@ -390,16 +390,23 @@ fn the_ledger_grows_with_what_changes_and_pruning_shrinks_it() {
         home.run(&["apply", "main.pkl", "--yes"]).ok().stderr
     };
     let size = || fs::metadata(home.data().join("formwork.db")).expect("a ledger").len();
+    let blobs = || -> u32 {
+        let ledger = rusqlite::Connection::open(home.data().join("formwork.db")).expect("a ledger");
+        ledger.query_row("SELECT count(*) FROM blobs", [], |row| row.get(0)).expect("a count")
+    };
     apply(0);
     // The large file alone would take 3.5 MB if each record had its own copy.
     assert!(size() < 2_500_000, "{} bytes", size());
     assert!(apply(1).contains("1 done · 300 unchanged"));
-    let before = size();
+    let (size_before, blobs_before) = (size(), blobs());
     for changed in [70, 140, 210, 280] {
         apply(changed);
     }
-    // Each would take 300 kB if unchanged resources were stored again.
-    assert!(size() - before < 4 * 40_000, "{} bytes", size() - before);
+    // Each apply adds about 7 chunks, and would add about 25 if it shared none with the earlier ones.
+    assert!(blobs() - blobs_before < 4 * 14, "{} chunks", blobs() - blobs_before);
+    // Chunks are cut by content, which includes random ids, so their sizes vary: an apply takes 25 to 50 kB.
+    // It would take 300 kB if unchanged resources were stored in full.
+    assert!(size() - size_before < 4 * 100_000, "{} bytes", size() - size_before);
 
     let before = size();
     home.run(&["admin", "prune", "--older-than", "soon"]).exits(2);
