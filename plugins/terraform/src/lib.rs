@@ -3,7 +3,7 @@
 //! `bridge` answers Formwork's calls with the provider's (`calls`), which go over the `wire` to a `provider` process.
 //! `value` has the pure rules for values. See `plugins/terraform/ARCHITECTURE.md`.
 //!
-//! **Architecture invariant:** the bridge has no code for a single provider or type, only short tables of them. The
+//! **Architecture invariant:** the bridge has no code for a single provider or type, only the data of `type_facts`. The
 //! provider decides the changes, and its state is stored verbatim.
 //!
 //! # Terms
@@ -18,7 +18,6 @@
 mod bridge;
 mod calls;
 mod confinement;
-mod containers;
 mod declared;
 mod directory;
 pub mod export;
@@ -40,6 +39,7 @@ mod secrets;
 pub mod state_file;
 #[cfg(test)]
 mod tests;
+mod type_facts;
 mod value;
 mod versions;
 mod wire;

@@ -6,7 +6,7 @@
 //! existed.
 
 use super::Bridge;
-use super::existing::{ExistenceProbe, with_takeover};
+use super::existing::with_takeover;
 use super::jobs::Job;
 use super::new_parents::Origin;
 use super::opinion::plan;
@@ -17,6 +17,7 @@ use crate::local_files::{SeenFile, not_deleted};
 use crate::object::{ImportKey, Notes, Object};
 use crate::object_names::{FILENAME, usual_type};
 use crate::receipts::{ChangeOutcome, ChangeStart};
+use crate::type_facts::{ExistenceProbe, FACTS};
 use crate::value::changes::same;
 use crate::value::{Value, omitted, state_json};
 use formwork_model::{Json, NativeId, OperationErrorCode as Code, Secret, TypeName};
@@ -240,7 +241,7 @@ impl Bridge {
             prior = present;
         }
         if job.operation.as_ref().is_some_and(|id| id.as_str().ends_with("_restore")) {
-            spare_contents(&mut prior);
+            spare_contents(&session.kind.name, &mut prior);
         }
         // A delete in the step that created the object is a rollback.
         if job.step.is_some() && job.step == prior.notes.taken_over_in {
@@ -284,19 +285,19 @@ impl Bridge {
     }
 }
 
-/// Whether an object is a secret's version with stages of the user's own. A newer version takes those away, and the provider
-/// fails to remove a stage that only the stored state has.
+/// Whether an object is a secret's version with stages of the user's own.
 fn has_movable_stages(provider_type: &str, object: &Object) -> bool {
-    let is_own = |stage: &Value| matches!(stage, Value::String(name) if name != "AWSCURRENT");
-    provider_type == "aws_secretsmanager_secret_version"
-        && matches!(object.state.get("version_stages"), Value::Set(stages) if stages.iter().any(is_own))
+    let Some(fact) = FACTS.movable_stages.of(provider_type) else { return false };
+    let is_own = |stage: &Value| matches!(stage, Value::String(name) if *name != fact.standard);
+    matches!(object.state.get(&fact.attribute), Value::Set(stages) if stages.iter().any(is_own))
 }
 
 /// Switches off the attributes by which providers let a delete take an object's contents along. A restore keeps a new bucket that has
 /// gained data.
-fn spare_contents(object: &mut Object) {
+fn spare_contents(provider_type: &str, object: &mut Object) {
     let Value::Map(attributes) = &mut object.state else { return };
-    for name in ["force_destroy", "force_delete"] {
+    let Some(forcing) = FACTS.forced_deletes.of(provider_type) else { return };
+    for name in &forcing.attributes {
         if let Some(Value::Bool(forces)) = attributes.get_mut(name) {
             *forces = false;
         }

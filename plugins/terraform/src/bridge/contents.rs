@@ -4,7 +4,7 @@
 //! not listed.
 
 use super::Bridge;
-use crate::containers::{CONTAINER_KINDS, ContainerKind};
+use crate::type_facts::{ContainerKind, Entry, FACTS, Patterns};
 use formwork_model::Json;
 use formwork_plugin::{Contents, Fate, ManagedObject};
 use formwork_rules::without_id_suffix;
@@ -22,27 +22,32 @@ impl Bridge {
 
 /// The remaining objects inside each deleted container. Each object comes with its provider's name for its type.
 fn contents(objects: &[(&str, &ManagedObject)]) -> Vec<Contents> {
-    let with_fate = |fate: Fate, types: &'static [&'static str]| {
+    let with_fate = |fate: Fate, types: &'static Patterns| {
         objects
             .iter()
             .enumerate()
-            .filter(move |(_, (kind, object))| object.fate == fate && is_one_of(kind, types))
+            .filter(move |(_, (kind, object))| object.fate == fate && types.matches(kind))
     };
     let mut all = Vec::new();
-    for container in CONTAINER_KINDS {
+    for Entry { types, reason, fact: container } in FACTS.containers.entries() {
         // The remaining objects with the names of their containers, computed once and only if a container is deleted.
         let mut inside = None;
-        for (index, (_, deleted)) in with_fate(Fate::Deleted, container.types) {
-            let Some(name) = in_native_id(deleted, container.name, |id| Some(id)) else { continue };
+        for (index, (_, deleted)) in with_fate(Fate::Deleted, types) {
+            let Some(name) = in_native_id(deleted, &container.name, |id| Some(id)) else { continue };
             let inside: &Vec<(usize, String)> = inside.get_or_insert_with(|| {
-                with_fate(Fate::Remains, container.contents)
+                with_fate(Fate::Remains, &container.contents)
                     .filter_map(|(at, (kind, object))| Some((at, container.container_of(kind, object)?)))
                     .collect()
             });
             let mut contents = Contents::of(index);
-            let plain = container.plain_name;
-            let held = inside.iter().filter(|(_, holder)| plain(holder) == plain(&name));
+            let name = container.plain_name(&name);
+            let held = inside.iter().filter(|(_, holder)| container.plain_name(holder) == name);
             contents.managed = held.map(|(at, _)| *at).collect();
+            tracing::debug!(
+                target: "formwork::inference",
+                container = deleted.resource_type.as_str(), count = contents.managed.len(), %reason,
+                "the objects that name a deleted container go with it"
+            );
             all.push(contents);
         }
     }
@@ -52,18 +57,11 @@ fn contents(objects: &[(&str, &ManagedObject)]) -> Vec<Contents> {
 impl ContainerKind {
     /// The name of the container that an object is planned to be in, or else is in.
     fn container_of(&self, kind: &str, object: &ManagedObject) -> Option<String> {
-        match object.desired_properties.pointer(self.property).and_then(Json::as_str) {
+        match object.desired_properties.pointer(&self.property).and_then(Json::as_str) {
             Some(planned) => Some(planned.to_owned()),
-            None => in_native_id(object, self.member, |id| (self.in_id)(kind, id)),
+            None => in_native_id(object, &self.member, |id| self.in_id(kind, id)),
         }
     }
-}
-
-/// Whether a type is in a list, in which an entry that ends with `_` is a prefix.
-fn is_one_of(kind: &str, types: &[&str]) -> bool {
-    types
-        .iter()
-        .any(|pattern| if pattern.ends_with('_') { kind.starts_with(pattern) } else { kind == *pattern })
 }
 
 /// A member of an object's identity or, if it has none, a part of its `id`.

@@ -1,92 +1,41 @@
 //! Detects a create that takes over an existing object. Rolling one back must not delete that object.
 //!
 //! The protocol does not say which creates do that. An identity that consists of declared properties is always looked up
-//! (`jobs.rs`). This file lists the other types that are known to, with the way to find their objects.
+//! (`jobs.rs`). `type_facts` lists the other types that are known to, with the way to find their objects.
 
 use super::Bridge;
 use crate::calls::{Planned, ProviderSession};
 use crate::naming::TypeKind;
 use crate::object::{ImportKey, Object};
 use crate::object_names::{FILENAME, usual_type};
+use crate::type_facts::{ExistenceProbe, FACTS};
 use crate::value::Value;
 use formwork_model::{Json, Secret};
 use formwork_plugin::{CallContext, DataRequest, EXISTED};
 use std::io::ErrorKind;
 
-/// The way to find out whether the object of a create exists.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ExistenceProbe {
-    /// It is the file at its `filename`.
-    File,
-    /// A read finds it by its declared attributes. Its id is its `name`, if it has one.
-    Read,
-    /// A read returns the `privileges` that the grantee has.
-    Privileges,
-    /// The data source of the same type finds it, and takes its `name` in this argument.
-    DataSource(&'static str),
-    /// An import finds it by these attributes, joined by the separator.
-    Import(&'static [&'static str], &'static str),
-    /// An import may find it by its [likely id](likely_id). The answer counts only if the create then returns that id.
-    LikelyId,
-}
-
 /// The attribute in which a grant lists its privileges.
 const PRIVILEGES: &str = "privileges";
 
-/// The endings of the types, of any provider, that grant something or set a part of another object. Their creates succeed
-/// whether or not that is there already.
-const IDEMPOTENT_ENDINGS: [&str; 7] =
-    ["_grant", "_grants", "_iam_member", "_iam_binding", "_iam_policy", "_membership", "_policy_attachment"];
-
 impl ExistenceProbe {
     /// The probe for a type whose create is known to take over an object.
-    pub(super) fn of(provider_type: &str) -> Option<Self> {
-        Some(match &*usual_type(provider_type) {
-            "local_file" => Self::File,
-            "postgresql_schema" | "postgresql_extension" | "postgresql_grant_role" => Self::Read,
-            "postgresql_grant" | "postgresql_default_privileges" => Self::Privileges,
-            "aws_sns_topic" | "aws_sqs_queue" => Self::DataSource("name"),
-            "aws_ecs_cluster" => Self::DataSource("cluster_name"),
-            "aws_s3_object" if provider_type == "aws_s3_object_copy" => Self::LikelyId,
-            "aws_s3_object" => Self::Import(&["bucket", "key"], "/"),
-            "aws_s3_bucket_policy"
-            | "aws_s3_bucket_cors_configuration"
-            | "aws_s3_bucket_lifecycle_configuration"
-            | "aws_s3_bucket_website_configuration" => Self::Import(&["bucket"], ""),
-            "aws_iam_role_policy" => Self::Import(&["role", "name"], ":"),
-            "aws_iam_user_policy" => Self::Import(&["user", "name"], ":"),
-            "aws_iam_group_policy" => Self::Import(&["group", "name"], ":"),
-            "aws_iam_role_policy_attachment" => Self::Import(&["role", "policy_arn"], "/"),
-            "aws_iam_user_policy_attachment" => Self::Import(&["user", "policy_arn"], "/"),
-            "aws_iam_group_policy_attachment" => Self::Import(&["group", "policy_arn"], "/"),
-            "aws_ecr_lifecycle_policy" | "aws_ecr_repository_policy" => Self::Import(&["repository"], ""),
-            "aws_cloudwatch_metric_alarm" => Self::Import(&["alarm_name"], ""),
-            "aws_cloudwatch_dashboard" => Self::Import(&["dashboard_name"], ""),
-            // These create an object of their own, or fail.
-            "aws_iam_policy" | "aws_kms_grant" => return None,
-            "google_storage_bucket_object"
-            | "vault_generic_secret"
-            | "vault_kv_secret"
-            | "vault_kv_secret_v2"
-            | "vault_policy"
-            | "consul_keys" => Self::LikelyId,
-            other if IDEMPOTENT_ENDINGS.iter().any(|ending| other.ends_with(ending)) => Self::LikelyId,
-            _ => return None,
-        })
+    pub(super) fn of(provider_type: &str) -> Option<&'static Self> {
+        let takeovers = &FACTS.takeovers;
+        takeovers.of(provider_type).or_else(|| takeovers.of(&usual_type(provider_type)))?.probe.as_ref()
     }
 
     /// The probe for any other create. DNS merges a new record into the set that has its name.
-    pub(super) fn of_declaration(config: &Value) -> Option<Self> {
-        dns_zone(config).map(|_| Self::LikelyId)
+    pub(super) fn of_declaration(config: &Value) -> Option<&'static Self> {
+        dns_zone(config).map(|_| &Self::LikelyId)
     }
 
     /// Whether its answer was about the object that the create has returned.
-    pub(super) fn was_about(self, created: &Object, config: &Value) -> bool {
-        self != Self::LikelyId || likely_id(config).as_deref() == created.state.get("id").as_str()
+    pub(super) fn was_about(&self, created: &Object, config: &Value) -> bool {
+        *self != Self::LikelyId || likely_id(config).as_deref() == created.state.get("id").as_str()
     }
 
     /// Whether the lookup of a declared identity makes this probe unnecessary.
-    pub(super) fn yields_to_identity(self) -> bool {
+    pub(super) fn yields_to_identity(&self) -> bool {
         matches!(self, Self::Import(..) | Self::LikelyId)
     }
 }
@@ -95,7 +44,7 @@ impl Bridge {
     /// Whether the object of a planned create exists; `None` if that cannot be found out.
     pub(super) async fn exists(
         &self,
-        probe: ExistenceProbe,
+        probe: &ExistenceProbe,
         session: &ProviderSession,
         planned: &Planned,
         target_config: &Secret<Json>,
@@ -200,7 +149,7 @@ fn declared_object(planned: &Planned, without: Option<&str>) -> Object {
 }
 
 /// The id by which the object of a planned create is imported; `None` if a part of it is not declared.
-fn import_id(planned: &Planned, attributes: &[&str], separator: &str) -> Option<String> {
+fn import_id(planned: &Planned, attributes: &[String], separator: &str) -> Option<String> {
     let parts: Option<Vec<&str>> = attributes.iter().map(|name| planned.config.get(name).as_str()).collect();
     let id = parts?.join(separator);
     Some(match planned.config.get("region").as_str() {
@@ -251,10 +200,10 @@ mod tests {
 
     #[test]
     fn only_a_type_whose_create_may_take_over_an_object_is_probed() {
-        assert_eq!(ExistenceProbe::of("local_sensitive_file"), Some(ExistenceProbe::File));
+        assert_eq!(ExistenceProbe::of("local_sensitive_file"), Some(&ExistenceProbe::File));
         assert_eq!(ExistenceProbe::of("aws_s3_bucket_object"), ExistenceProbe::of("aws_s3_object"));
         for provider_type in ["mysql_grant", "google_project_iam_member", "aws_iam_policy_attachment"] {
-            assert_eq!(ExistenceProbe::of(provider_type), Some(ExistenceProbe::LikelyId), "{provider_type}");
+            assert_eq!(ExistenceProbe::of(provider_type), Some(&ExistenceProbe::LikelyId), "{provider_type}");
         }
         for provider_type in ["aws_iam_policy", "aws_instance", "random_id"] {
             assert_eq!(ExistenceProbe::of(provider_type), None, "{provider_type}");

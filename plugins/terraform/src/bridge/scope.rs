@@ -7,63 +7,12 @@
 use super::Bridge;
 use crate::failure::Failure;
 use crate::naming::TypeKind;
+use crate::type_facts::{FACTS, ScopeProbe, ScopeRecipe};
 use crate::value::Value;
 use formwork_core_model::TargetAddress;
 use formwork_model::module_call::is_state_only;
 use formwork_model::{Json, Secret};
 use formwork_plugin::{DataRequest, Scope};
-
-/// The data sources that name the place behind a provider's targets.
-struct ScopeRecipe {
-    provider: &'static str,
-    /// The key with which a configuration says that its endpoint has no accounts, as an S3-compatible store does.
-    unless: Option<&'static str>,
-    /// The whole place, and then the parts of it.
-    parts: &'static [ScopeProbe],
-}
-
-/// One value of a data source.
-struct ScopeProbe {
-    data_source: &'static str,
-    /// Its arguments, as JSON.
-    arguments: &'static str,
-    /// JSON pointers to the value, which versions of a provider name differently. The first that is set counts.
-    value: &'static [&'static str],
-    /// The words, in lower case, of errors which say that the target answers but does not disclose the value.
-    undisclosed: &'static [&'static str],
-}
-
-const RECIPES: &[ScopeRecipe] = &[
-    ScopeRecipe {
-        provider: "aws",
-        unless: Some("skip_requesting_account_id"),
-        parts: &[
-            ScopeProbe {
-                data_source: "aws_caller_identity",
-                arguments: "{}",
-                value: &["/account_id"],
-                undisclosed: &[],
-            },
-            // It is read from the provider's own table, which lacks the regions of other vendors.
-            ScopeProbe {
-                data_source: "aws_region",
-                arguments: "{}",
-                value: &["/region", "/name"],
-                undisclosed: &["finding region"],
-            },
-        ],
-    },
-    ScopeRecipe {
-        provider: "kubernetes",
-        unless: None,
-        parts: &[ScopeProbe {
-            data_source: "kubernetes_namespace_v1",
-            arguments: r#"{"metadata": {"name": "kube-system"}}"#,
-            value: &["/metadata/uid"],
-            undisclosed: &["forbidden", "not found", "notfound", "found nothing"],
-        }],
-    },
-];
 
 impl Bridge {
     /// The scope of a target; empty if it cannot be determined.
@@ -77,15 +26,15 @@ impl Bridge {
         {
             return Ok(Scope::only_place(provider));
         }
-        let Some(recipe) = RECIPES.iter().find(|recipe| recipe.provider == provider) else {
+        let Some(recipe) = self.scope_recipe() else {
             return Ok(Scope::default());
         };
         let target = self.target(config)?;
-        if recipe.unless.is_some_and(|key| *target.config.get(key) == Value::Bool(true)) {
+        if recipe.unless.as_deref().is_some_and(|key| *target.config.get(key) == Value::Bool(true)) {
             return Ok(Scope::default());
         }
         let mut scope = Scope::default();
-        for probe in recipe.parts {
+        for probe in &recipe.parts {
             let Some(value) = self.probe(probe, config).await? else { return Ok(Scope::default()) };
             scope =
                 if scope.is_empty() { Scope::new(format!("{provider}:{value}")) } else { scope.part(&value) };
@@ -95,7 +44,11 @@ impl Bridge {
 
     /// Whether the provider can say which account or cluster a target leads to.
     pub(super) fn has_scopes(&self) -> bool {
-        RECIPES.iter().any(|recipe| recipe.provider == self.settings().provider_name())
+        self.scope_recipe().is_some()
+    }
+
+    fn scope_recipe(&self) -> Option<&'static ScopeRecipe> {
+        FACTS.scopes.of(&format!("{}_", self.settings().provider_name()))
     }
 
     /// The address in the provider's own variables. It is empty for a provider whose targets have scopes.
@@ -114,10 +67,10 @@ impl Bridge {
 
     /// Reads a value; `None` if this version of the provider, or the target, does not have it.
     async fn probe(&self, probe: &ScopeProbe, config: &Secret<Json>) -> Result<Option<String>, Failure> {
-        let Some(entry) = self.0.installed.provider_entry(TypeKind::DataSource, probe.data_source) else {
+        let Some(entry) = self.0.installed.provider_entry(TypeKind::DataSource, &probe.data_source) else {
             return Ok(None);
         };
-        let arguments = Secret::new(serde_json::from_str(probe.arguments).unwrap_or_default());
+        let arguments = Secret::new(probe.arguments.clone());
         let request = DataRequest::new(entry.names.type_name.as_str().into(), config.clone(), arguments);
         let result = match self.read_data_source(&request).await {
             Err(failure @ Failure::Rejected(_)) => {
@@ -125,7 +78,7 @@ impl Bridge {
                 if probe.undisclosed.iter().any(|words| message.to_lowercase().contains(words)) {
                     return Ok(None);
                 }
-                let name = probe.data_source;
+                let name = &probe.data_source;
                 return Err(Failure::rejected(format!(
                     "cannot identify the target with `{name}`: {message}"
                 )));

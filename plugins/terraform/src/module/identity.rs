@@ -3,23 +3,11 @@
 //! A provider's schema does not say which attributes identify an object, so their names are the evidence. No I/O.
 
 use super::TYPE;
-use crate::containers::CONTAINER_KINDS;
-use crate::object_names::SYNONYMS;
+use crate::type_facts::{Entry, FACTS, IdentifyingRole, Patterns, matches_pattern};
 use formwork_model::module_call::{RESOURCES, is_state_only, type_in};
 use formwork_model::{Json, TypeName};
 use formwork_plugin::{AttributeRole, IdentifyingAttribute, ObjectIdentity, ResourceProperties};
 
-/// The attributes that name an object, beside those that end with `_name`.
-const NAMES: [&str; 4] = ["name", "bucket", "filename", "identifier"];
-/// The attributes that identify an object that exists.
-const IDS: [&str; 2] = ["id", "arn"];
-/// The attributes that name the parent in which a name is unique, beside those that end with `_id` or `_arn`.
-const PARENTS: [&str; 9] =
-    ["key", "role", "user", "group", "namespace", "region", "database", "type", "set_identifier"];
-/// The attributes with the values of the `random` provider's objects.
-const RANDOM_VALUES: [&str; 4] = ["id", "hex", "dec", "b64_url"];
-/// The endings of the types whose objects only link their parents, and are identified by them.
-const LINKS: [&str; 3] = ["attachment", "association", "membership"];
 /// The key of a provider's target at which its relative paths start.
 const WORKING_DIRECTORY: &str = "workingDirectory";
 
@@ -53,8 +41,8 @@ pub(super) fn identify(resources: &[ResourceProperties]) -> Vec<ObjectIdentity> 
 fn random_values(objects: &Json) -> Vec<&str> {
     let mut values = Vec::new();
     for (address, attributes) in objects.as_object().into_iter().flatten() {
-        if type_in(address).starts_with("random_") {
-            values.extend(RANDOM_VALUES.iter().filter_map(|name| attributes[name].as_str()));
+        if let Some(random) = FACTS.random_values.of(type_in(address)) {
+            values.extend(random.attributes.iter().filter_map(|name| attributes[name].as_str()));
         }
     }
     // The id of a password is `none`.
@@ -88,20 +76,23 @@ impl NormalisedType {
 
     /// Its name, or that of the type whose objects it manages too.
     fn usual_name(&self) -> String {
-        let synonym = SYNONYMS.iter().find(|(synonym, _)| self.is_one_of(&[*synonym]));
-        synonym.map_or_else(|| self.name.clone(), |(_, usual)| Self::of_provider_type(usual).name)
+        let synonym = FACTS.synonyms.entries().find(|entry| self.is_one_of(&entry.types));
+        synonym.map_or_else(|| self.name.clone(), |entry| Self::of_provider_type(&entry.fact.usual).name)
     }
 
     fn is_bucket_object(&self) -> bool {
         self.provider == "aws" && self.usual_name() == "s3object"
     }
 
-    /// Whether it is among some provider types, of which one that ends with `_` is a prefix.
-    fn is_one_of(&self, provider_types: &[&str]) -> bool {
-        provider_types.iter().any(|provider_type| {
-            let listed = Self::of_provider_type(provider_type);
-            let is_prefix = provider_type.ends_with('_') && self.name.starts_with(&listed.name);
-            self.provider == listed.provider && (is_prefix || self.name == listed.name)
+    /// Whether it is among some provider types.
+    fn is_one_of(&self, provider_types: &Patterns) -> bool {
+        provider_types.iter().any(|pattern| {
+            let name = match pattern.split_once('_') {
+                _ if pattern.starts_with('*') => pattern,
+                Some((provider, name)) if provider == self.provider => name,
+                _ => return false,
+            };
+            matches_pattern(&name.replace('_', ""), &self.name)
         })
     }
 }
@@ -123,7 +114,7 @@ impl ProviderObject<'_> {
             }
         }
         identity.global_id = self.text("arn").map(str::to_owned);
-        identity.is_link = LINKS.iter().any(|ending| self.kind.name.ends_with(ending));
+        identity.is_link = FACTS.links.entries().any(|entry| self.kind.is_one_of(&entry.types));
         // A file's id follows its content, and so does the version of a bucket's object.
         identity.is_identified_by_name =
             self.attributes.get("filename").is_some() || self.kind.is_bucket_object();
@@ -132,13 +123,13 @@ impl ProviderObject<'_> {
         if self.text("filename").is_some_and(|path| !path.starts_with('/')) {
             identity.relative_to = Some(WORKING_DIRECTORY.to_owned());
         }
-        for container in CONTAINER_KINDS {
+        for Entry { types, fact: container, .. } in FACTS.containers.entries() {
             let is_data_source = self.kind.name.starts_with("data");
-            if self.kind.is_one_of(container.types) {
-                identity.container_name = self.text_at(container.name_property).map(str::to_owned);
-            } else if self.kind.is_one_of(container.contents) && !is_data_source {
+            if self.kind.is_one_of(types) {
+                identity.container_name = self.text_at(&container.name_property).map(str::to_owned);
+            } else if self.kind.is_one_of(&container.contents) && !is_data_source {
                 identity.container =
-                    self.text_at(container.property).map(container.plain_name).map(str::to_owned);
+                    self.text_at(&container.property).map(|name| container.plain_name(name).to_owned());
             }
         }
         identity
@@ -146,21 +137,20 @@ impl ProviderObject<'_> {
 
     /// The part that an attribute plays in identifying the object, judging by its name; `None` if it plays none.
     fn role_of(&self, attribute: &str) -> Option<AttributeRole> {
-        if NAMES.contains(&attribute) {
-            Some(AttributeRole::OwnName)
-        } else if attribute == "key" && self.kind.is_bucket_object() {
-            Some(AttributeRole::Name)
-        } else if let Some(named) = attribute.strip_suffix("_name") {
+        if let Some(named) = attribute.strip_suffix("_name") {
             // `function_name` names a function, but `key_name` names the key that an instance uses.
             let is_own = self.kind.name.ends_with(&named.replace('_', ""));
-            Some(if is_own { AttributeRole::OwnName } else { AttributeRole::Name })
-        } else if IDS.contains(&attribute) {
-            Some(AttributeRole::Id)
-        } else if PARENTS.contains(&attribute) || attribute.ends_with("_id") || attribute.ends_with("_arn") {
-            Some(AttributeRole::Parent)
-        } else {
-            None
+            return Some(if is_own { AttributeRole::OwnName } else { AttributeRole::Name });
         }
+        let mut entries = FACTS.identifying.entries();
+        let entry = entries
+            .find(|entry| entry.fact.attributes.matches(attribute) && self.kind.is_one_of(&entry.types))?;
+        Some(match entry.fact.role {
+            IdentifyingRole::OwnName => AttributeRole::OwnName,
+            IdentifyingRole::Name => AttributeRole::Name,
+            IdentifyingRole::Id => AttributeRole::Id,
+            IdentifyingRole::Parent => AttributeRole::Parent,
+        })
     }
 
     /// The attributes that name the object itself, with their values.

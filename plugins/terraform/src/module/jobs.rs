@@ -23,6 +23,7 @@ use super::unsaved::{self, Creates};
 use super::workspace::{PLAN, Workspace};
 use crate::failure::Failure;
 use crate::provider::pool::lock;
+use crate::type_facts::FACTS;
 use formwork_model::module_call::{APPROVED, Approved, DECIDED, Decided};
 use formwork_model::{Json, NativeId, OperationErrorCode as Code, Path, Secret};
 use formwork_plugin::{Operation, Private, ProgressResult, WithPrivate};
@@ -245,7 +246,8 @@ impl Runner {
         let call = Call::new(properties, &[], secret);
         let module = self.module(&resolved, &call)?;
         // A read runs a root's earlier code, which may have written its own archive since the plan.
-        let reuses = !(module.manifest.is_root && module.mentions(&["archive_file"]));
+        let reuses =
+            !(module.manifest.is_root && FACTS.writing_reads.types().any(|name| module.mentions(&[name])));
         let planned = self.plan(&resolved, &call, reuses).await?;
         self.discard_plan(&planned);
         let approved =

@@ -3,6 +3,7 @@
 //! It searches the text, comments included. A false alarm only costs a run.
 
 use super::root::{Module, Source};
+use crate::type_facts::FACTS;
 use std::path::Path;
 
 /// The keywords of the blocks that ask a provider in every plan. A `check` block nests the first.
@@ -23,17 +24,8 @@ pub(super) const FILE_FUNCTIONS: [&str; 10] = [
 /// The other functions whose results do not follow from their arguments. A template in a string can call any of them.
 const FUNCTIONS: [&str; 8] =
     ["abspath", "bcrypt", "fileset", "pathexpand", "plantimestamp", "templatestring", "timestamp", "uuid"];
-/// The signs of the machine's paths, of providers' functions, of objects that become due by the clock, and of those whose
-/// provider reads local files while it plans.
-const PHRASES: [&str; 7] = [
-    "path.cwd",
-    "path.root",
-    "provider::",
-    "time_rotating",
-    "early_renewal_hours",
-    "archive_file",
-    "helm_release",
-];
+/// The signs of the machine's paths, of providers' functions, and of certificates that become due by the clock.
+const PHRASES: [&str; 4] = ["path.cwd", "path.root", "provider::", "early_renewal_hours"];
 
 /// Whether a module, with those that it calls, has no data sources and reads neither the clock nor files other than its own.
 pub(super) fn is_self_contained(module: &Module) -> bool {
@@ -64,7 +56,7 @@ fn has_block(source: &Source) -> bool {
 
 /// Whether a text has an expression that looks outside the module. It has no `source` if it is a template.
 fn reads_outside(text: &str, source: Option<&Source>, module: &Module) -> bool {
-    if PHRASES.iter().any(|phrase| text.contains(phrase)) {
+    if PHRASES.into_iter().chain(FACTS.unstable_plans.types()).any(|phrase| text.contains(phrase)) {
         return true;
     }
     text.match_indices('(').any(|(at, _)| {

@@ -5,6 +5,7 @@
 
 use super::read_arguments::Exchange;
 use crate::provider::pool::lock;
+use crate::type_facts::FACTS;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_secret::{hex, random_bytes};
@@ -19,8 +20,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The most bytes of encoded answers. They travel in one message with the module's state.
 const MAX_BYTES: usize = 4 << 20;
-/// The data sources whose answer describes a file that they write. An earlier answer could hide that the file has changed.
-const ALWAYS_FRESH: [&str; 1] = ["archive_file"];
 
 /// The reads of one plan. All of it is secret.
 #[derive(Clone, Serialize, Deserialize)]
@@ -61,7 +60,7 @@ pub(super) fn now() -> String {
 
 /// Whether the answer to an encoded request may be given again.
 pub(super) fn is_repeatable(request: &Bytes) -> bool {
-    ReadRequest::decode(request.clone()).is_ok_and(|read| !ALWAYS_FRESH.contains(&read.type_name.as_str()))
+    ReadRequest::decode(request.clone()).is_ok_and(|read| !FACTS.writing_reads.has(&read.type_name))
 }
 
 /// A text that differs for another directory, and for a fresh checkout at the same path.

@@ -1,0 +1,216 @@
+//! Facts about particular providers' types that the protocol cannot state. All of them are in `facts.json`.
+//!
+//! The file has a [`Section`] for each field of [`TypeFacts`]. Every entry has the `types` that it holds for, and the `reason`
+//! why it holds. Types have their provider's names, and may start or end with `*`.
+
+mod containers;
+
+pub(crate) use containers::ContainerKind;
+use formwork_model::Json;
+use serde::Deserialize;
+use std::sync::LazyLock;
+
+pub(crate) static FACTS: LazyLock<TypeFacts> = LazyLock::new(|| {
+    serde_json::from_str(include_str!("facts.json")).expect("the file is embedded, and a test parses it")
+});
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TypeFacts {
+    /// The types whose objects contain others.
+    pub(crate) containers: Section<ContainerKind>,
+    /// The types that manage the objects of another.
+    pub(crate) synonyms: Section<Synonym>,
+    /// The prefixes that stand for another.
+    pub(crate) renamed_prefixes: Section<Synonym>,
+    /// The types that manage the same objects with and without a version at their end.
+    pub(crate) versioned: Section,
+    /// The attributes that make up an object's name.
+    pub(crate) names: Section<Attributes>,
+    /// The types that manage many links, each of which another type manages singly.
+    pub(crate) link_lists: Section<LinkLists>,
+    /// The types whose objects only link their parents, and are identified by them.
+    pub(crate) links: Section,
+    /// The types whose create takes over an object that exists.
+    pub(crate) takeovers: Section<Takeover>,
+    /// The providers that can name the account or cluster behind a target.
+    pub(crate) scopes: Section<ScopeRecipe>,
+    /// The attributes that identify an object of a module.
+    pub(crate) identifying: Section<Identifying>,
+    /// The attributes that hold random values.
+    pub(crate) random_values: Section<Attributes>,
+    /// The types that must be read before a delete if they have stages other than the standard one.
+    pub(crate) movable_stages: Section<Stages>,
+    /// The attributes that let a delete take an object's contents along.
+    pub(crate) forced_deletes: Section<Attributes>,
+    /// The data sources that write a file.
+    pub(crate) writing_reads: Section,
+    /// The types whose plan can change while their arguments and objects stay the same.
+    pub(crate) unstable_plans: Section,
+}
+
+/// The entries that answer one question, in the order of their precedence.
+#[derive(Deserialize)]
+pub(crate) struct Section<T = ()>(Vec<Entry<T>>);
+
+#[derive(Deserialize)]
+pub(crate) struct Entry<T> {
+    pub(crate) types: Patterns,
+    pub(crate) reason: String,
+    #[serde(flatten)]
+    pub(crate) fact: T,
+}
+
+impl<T> Section<T> {
+    pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry<T>> {
+        self.0.iter()
+    }
+
+    /// The fact of the first entry for a type.
+    pub(crate) fn of(&self, provider_type: &str) -> Option<&T> {
+        self.entries().find(|entry| entry.types.matches(provider_type)).map(|entry| &entry.fact)
+    }
+
+    pub(crate) fn has(&self, provider_type: &str) -> bool {
+        self.of(provider_type).is_some()
+    }
+
+    /// The types of all entries, as they are written.
+    pub(crate) fn types(&self) -> impl Iterator<Item = &str> {
+        self.entries().flat_map(|entry| entry.types.iter())
+    }
+}
+
+/// Names, each of which may start or end with `*`.
+#[derive(Deserialize)]
+pub(crate) struct Patterns(Vec<String>);
+
+impl Patterns {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(String::as_str)
+    }
+
+    pub(crate) fn matches(&self, name: &str) -> bool {
+        self.iter().any(|pattern| matches_pattern(pattern, name))
+    }
+}
+
+/// Whether a name matches one of [`Patterns`].
+pub(crate) fn matches_pattern(pattern: &str, name: &str) -> bool {
+    match (pattern.strip_prefix('*'), pattern.strip_suffix('*')) {
+        (Some(ending), _) => name.ends_with(ending),
+        (None, Some(start)) => name.starts_with(start),
+        (None, None) => name == pattern,
+    }
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Attributes {
+    pub(crate) attributes: Vec<String>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Synonym {
+    pub(crate) usual: String,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct LinkLists {
+    /// The attribute with the end that all links have.
+    pub(crate) shared: String,
+    pub(crate) lists: Vec<LinkList>,
+}
+
+/// Each item of the attribute `list` stands for an object of `link_type` that has the item in its `attribute`.
+#[derive(Deserialize)]
+pub(crate) struct LinkList {
+    pub(crate) list: String,
+    pub(crate) link_type: String,
+    pub(crate) attribute: String,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Takeover {
+    /// `None` makes an exception to a later entry.
+    pub(crate) probe: Option<ExistenceProbe>,
+}
+
+/// The way to find out whether the object of a create exists.
+#[derive(Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ExistenceProbe {
+    /// It is the file at its `filename`.
+    File,
+    /// A read finds it by its declared attributes. Its id is its `name`, if it has one.
+    Read,
+    /// A read returns the `privileges` that the grantee has.
+    Privileges,
+    /// The data source of the same type finds it, and takes its `name` in this argument.
+    DataSource(String),
+    /// An import finds it by these attributes, joined by the separator.
+    Import(Vec<String>, String),
+    /// An import may find it by its path or name. The answer counts only if the create then returns that id.
+    LikelyId,
+}
+
+/// The data sources that name the place behind a provider's targets.
+#[derive(Deserialize)]
+pub(crate) struct ScopeRecipe {
+    /// The key with which a configuration says that its endpoint has no accounts, as an S3-compatible store does.
+    pub(crate) unless: Option<String>,
+    /// The whole place, and then the parts of it.
+    pub(crate) parts: Vec<ScopeProbe>,
+}
+
+/// One value of a data source.
+#[derive(Deserialize)]
+pub(crate) struct ScopeProbe {
+    pub(crate) data_source: String,
+    pub(crate) arguments: Json,
+    /// JSON pointers to the value, which versions of a provider name differently. The first that is set counts.
+    pub(crate) value: Vec<String>,
+    /// The words, in lower case, of errors which say that the target answers but does not disclose the value.
+    pub(crate) undisclosed: Vec<String>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Identifying {
+    pub(crate) attributes: Patterns,
+    pub(crate) role: IdentifyingRole,
+}
+
+/// The file's spelling of an [`AttributeRole`](formwork_plugin::AttributeRole).
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum IdentifyingRole {
+    OwnName,
+    Name,
+    Id,
+    Parent,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Stages {
+    pub(crate) attribute: String,
+    pub(crate) standard: String,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeMap;
+
+    #[test]
+    fn every_entry_has_a_reason_and_well_formed_types() {
+        LazyLock::force(&FACTS);
+        let sections: BTreeMap<String, Section> =
+            serde_json::from_str(include_str!("facts.json")).expect("it has only sections");
+        for (name, section) in sections {
+            assert!(section.entries().all(|entry| entry.reason.ends_with('.')), "{name}");
+            for pattern in section.types() {
+                let rest = pattern.strip_prefix('*').or(pattern.strip_suffix('*')).unwrap_or(pattern);
+                assert!(!rest.contains('*'), "{name}: {pattern}");
+            }
+        }
+    }
+}
