@@ -114,6 +114,7 @@ const SERVERS: &[Server] = &[
             name: BRIDGE,
             inspect: inspect_provider,
             written_by: formwork_plugin_terraform::written_by,
+            add_hints: formwork_plugin_terraform::add_hints,
         },
         formwork_plugin_terraform::serve,
     ),

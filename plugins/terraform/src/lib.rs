@@ -48,4 +48,5 @@ pub use bridge::Bridge;
 pub use options::{Limits, Options};
 pub use package::{open, serve};
 pub use provider::{Launch, ProviderError, fetch_schema};
+pub use type_facts::add_hints;
 pub use versions::written_by;

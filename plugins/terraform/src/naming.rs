@@ -74,6 +74,11 @@ pub fn type_names(namespace: &str, schema: &ProviderSchema) -> Vec<TypeNames> {
     all
 }
 
+/// Formwork's name for a resource type that needs no number.
+pub(crate) fn resource_type_name(namespace: &str, provider_type: &str) -> String {
+    names_of(namespace, TypeKind::Resource, provider_type, None).type_name
+}
+
 /// The names of one type. `number` is appended to tell it from another with the same name.
 fn names_of(namespace: &str, kind: TypeKind, provider_type: &str, number: Option<u32>) -> TypeNames {
     let mut rest = words(provider_type);

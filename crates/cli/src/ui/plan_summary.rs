@@ -290,6 +290,11 @@ impl<'a> Summary<'a> {
                         )
                     }
                     None if is_old => format!("{label} (its old object)"),
+                    None if change.details.conditional
+                        && change.details.properties.as_ref().is_none_or(Vec::is_empty) =>
+                    {
+                        format!("{label} (only if it is lost with an object that it names)")
+                    }
                     None if change.details.conditional => {
                         format!("{label} (only if a value that it refers to changes)")
                     }

@@ -78,6 +78,8 @@ pub enum DiagnosticDetail {
     },
     /// A resource has an import, but its state already has or had an object.
     StaleImport,
+    /// A protected or retained object may be lost with a replaced one that it names.
+    MayBeLost,
     /// A resource differs from the object that it imports, in a way that would replace the object.
     MismatchedImport,
 }

@@ -5,9 +5,9 @@
 //! possible only at run time is a [`Condition`]: a step may become a no-op then, but never another action.
 
 use crate::{
-    DeletionPolicy, Generation, Inputs, Label, Metadata, NativeId, OnFailure, OperationKind, Ownership, Path,
-    PinnedType, Place, PlanHash, Planned, ProjectId, RefPath, RowId, StackId, StackKey, StepId, Stored,
-    TargetRev, TypeName, canonical_bytes, sha256_hex,
+    BoundRef, DeletionPolicy, Generation, InputLeaf, InputPart, Inputs, Label, Metadata, NativeId, OnFailure,
+    OperationKind, Ownership, Path, PinnedType, Place, PlanHash, Planned, ProjectId, RefPath, RowId, StackId,
+    StackKey, StepId, Stored, TargetRev, TypeName, canonical_bytes, sha256_hex,
 };
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
@@ -190,6 +190,10 @@ pub struct Step {
     /// For a step of a restore or a rollback, the values that the state records in place of those that it sends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recorded: Option<Box<crate::RecordedValues>>,
+    /// The rows whose replacement may change or delete its object, which names them. Once one of them has been written,
+    /// the step reads its object again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rereads_after: Vec<RowRef>,
 }
 
 impl Step {
@@ -200,6 +204,41 @@ impl Step {
     /// Whether it changes nothing but the deletion policy in the state. Any other guarded record has inputs.
     pub fn records_only_policy(&self) -> bool {
         self.action == Action::Record && self.guard != Guard::None && !self.has_inputs()
+    }
+
+    /// Whether it creates its object again if that was [lost](Condition::Lost).
+    pub fn recreates_lost(&self) -> bool {
+        self.when == Condition::Lost
+    }
+
+    /// Whether its resource may end with another object than it had, and so without its data.
+    pub fn may_replace(&self) -> bool {
+        self.action == Action::Replace || self.recreates_lost()
+    }
+
+    /// The name of its action for users, to whom the create of a lost object is a replacement.
+    pub fn action_name(&self) -> &'static str {
+        if self.recreates_lost() { Action::Replace.name() } else { self.action.name() }
+    }
+
+    /// The top-level properties that refer to one of [`rereads_after`](Self::rereads_after).
+    pub fn naming_properties(&self) -> Vec<Path> {
+        let mut properties = Vec::new();
+        let Some(inputs) = &self.inputs else { return properties };
+        let names = |bound: &BoundRef| self.rereads_after.contains(&bound.row);
+        inputs.for_each_leaf(&mut |path, leaf| {
+            let is_naming = match leaf {
+                InputLeaf::Ref(bound) => names(bound),
+                InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
+                    parts.iter().any(|part| matches!(part, InputPart::Ref(bound) if names(bound)))
+                }
+                InputLeaf::Secret { .. } | InputLeaf::Kept(_) => false,
+            };
+            if is_naming {
+                properties.push(path.segments().iter().take(1).cloned().collect());
+            }
+        });
+        properties
     }
 
     /// Whether it is the step that deletes an object: the row's current one, or a deposed one.
@@ -301,12 +340,15 @@ pub enum Condition {
     /// Always.
     #[default]
     Always,
-    /// If a reference resolves to something else than what was sent before.
+    /// If a reference resolves to something else than what was sent before. An update also runs if its
+    /// [new read](Step::rereads_after) differs from the declaration.
     RefChanged(Vec<(StepId, RefPath)>),
     /// If that step replaced its object.
     Replaced(StepId),
     /// If that step's replacement failed because the new object already exists.
     Collided(StepId),
+    /// If the object is gone after the replacement of [one that it names](Step::rereads_after).
+    Lost,
 }
 
 /// The state that must still hold just before a step's call; otherwise the step fails as drifted, without
@@ -478,6 +520,34 @@ impl Plan {
     /// The step with this id.
     pub fn step(&self, id: StepId) -> Option<&Step> {
         self.steps.get(id.index())
+    }
+
+    /// Whether a step is an update without planned changes, which only undoes the effects of another replacement.
+    pub fn only_repairs(&self, step: &Step) -> bool {
+        !step.rereads_after.is_empty()
+            && step.action == Action::Update
+            && step.when != Condition::Always
+            && step.patch == Patch::AtRuntime
+            && (self.abilities(&step.type_name).plans || step.after.as_ref().is_some_and(Planned::is_known))
+    }
+
+    /// Whether a later step creates the object of this one again if it was lost.
+    pub fn has_recreation(&self, step: &Step) -> bool {
+        let mut later = self.steps.iter().skip(step.id.index() + 1);
+        !step.rereads_after.is_empty() && later.any(|other| other.row == step.row && other.recreates_lost())
+    }
+
+    /// Whether a step is no change of its own to users and rules, because another replacement of its resource covers it.
+    pub fn is_covered_by_replacement(&self, step: &Step) -> bool {
+        match step.when {
+            Condition::Collided(_) => true,
+            Condition::Lost => {
+                let mut earlier = step.after_steps.iter().filter_map(|id| self.step(*id));
+                earlier.any(|other| other.row == step.row && other.action == Action::Replace)
+            }
+            Condition::RefChanged(_) => self.only_repairs(step) && self.has_recreation(step),
+            Condition::Always | Condition::Replaced(_) => false,
+        }
     }
 
     /// The fields that the declaration of a step owns.

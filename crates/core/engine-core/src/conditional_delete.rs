@@ -13,8 +13,8 @@ impl Operation {
     pub(crate) fn precedes_idle_replacement(&self, step: &Step) -> bool {
         let Action::Delete { replacing: true } = &step.action else { return false };
         let Condition::RefChanged(listed) = &step.when else { return false };
-        // An object may lie inside a referenced object. Replacing that container destroys it, even if the container's
-        // name stays the same.
+        // The object lies inside the replaced one, or holds a value that was computed for it. Either belongs to the old
+        // object, even if the new one has the same.
         if listed.iter().any(|(on, _)| self.has_run_replacement(*on)) {
             return false;
         }

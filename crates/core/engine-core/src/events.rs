@@ -63,7 +63,7 @@ impl Operation {
         let Some(step) = self.plan.step(key.step) else { return };
         let is_no_op = matches!(outcome, Outcome::NoOp);
         let silent = match step.action {
-            _ if matches!(step.when, Condition::Collided(_)) => is_no_op,
+            _ if matches!(step.when, Condition::Collided(_) | Condition::Lost) => is_no_op,
             Action::Cleanup { .. } | Action::Delete { .. } => is_no_op,
             Action::Read => outcome.is_success(),
             Action::Record | Action::Forget if self.abilities(&step.type_name).data_source => {

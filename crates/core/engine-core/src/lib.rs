@@ -57,6 +57,7 @@ mod operation;
 mod outputs;
 mod provider;
 mod reading;
+mod reread;
 mod restored;
 mod retry;
 mod rollback;

@@ -225,6 +225,14 @@ impl Operation {
                     object: self.row_for(&step.row).and_then(|row| recorded(step, row, &prepared)),
                 }
             }
+            // The plan could not show what the replacement of another object would take from this one.
+            AskAnswer::Opinion { replaces: false, .. }
+                if step.action == Action::Update
+                    && self.must_reread(step)
+                    && !plan.is_group(&step.type_name) =>
+            {
+                return self.request_permit(now, key, PendingCall::Send(*prepared));
+            }
             AskAnswer::Opinion { changes, replaces } => match unapproved(step, &changes, replaces) {
                 Some(why) => Outcome::Failed { failure: drifted(step, &why) },
                 None => return self.request_permit(now, key, PendingCall::Send(*prepared)),

@@ -45,7 +45,7 @@ impl Operation {
                 let object = self.row_for(&step.row).and_then(|row| row.current.as_ref());
                 let sent = object.map(|object| &object.sent);
                 let reread = Reread { seen: &properties, mark: &mark, sent, sending: Some(&prepared.sent) };
-                let moved = reread.has_drifted(&plan, step);
+                let moved = self.has_drifted(step, reread);
                 self.on_object_present(now, &plan, step, *prepared, properties, moved);
             }
             ReadAnswer::Gone | ReadAnswer::Failed { code: Some(Code::NotFound), .. } => {
@@ -74,6 +74,7 @@ impl Operation {
     ) {
         let key = TrackKey::forward(step.id);
         match &step.action {
+            Action::Create if step.recreates_lost() => self.settle(now, key, Outcome::NoOp),
             Action::Create => {
                 let failure = drifted(step, "it was missing at the last read, but exists again");
                 self.settle(now, key, Outcome::Failed { failure });
@@ -122,7 +123,7 @@ impl Operation {
         if self.is_idle(step, &prepared) {
             return self.settle(now, TrackKey::forward(step.id), Outcome::NoOp);
         }
-        if step.action == Action::Replace && self.has_overwritten_beside(step) {
+        if step.action == Action::Replace && (self.must_reread(step) || self.has_overwritten_beside(step)) {
             return self.request_call(now, plan, step, prepared);
         }
         let outcome = match (&step.action, self.object_to_delete(step)) {
@@ -135,6 +136,7 @@ impl Operation {
                     format!("`{}` does not exist.", step.label),
                 ),
             },
+            _ if self.must_reread(step) => self.outcome_of_loss(step),
             _ => Outcome::Failed { failure: drifted(step, "it was deleted outside Formwork") },
         };
         self.settle(now, TrackKey::forward(step.id), outcome);

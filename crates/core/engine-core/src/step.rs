@@ -174,6 +174,7 @@ impl Operation {
             Condition::Replaced(on) => self.was_replaced(on),
             Condition::Collided(on) => self.has_collided(on),
             Condition::RefChanged(_) => !self.precedes_idle_replacement(step),
+            Condition::Lost => self.may_be_lost(step),
             Condition::Always => true,
         };
         if !holds {
@@ -210,6 +211,7 @@ impl Operation {
         let reads = reads || object.as_ref().is_some_and(|object| self.confirms_before_delete(step, object));
         // In a restored operation, an object that has changed since the plan may show the step's own effect.
         let reads = reads && capabilities.read && !(self.restored && step.action.has_effect());
+        let reads = reads || self.must_reread(step);
         Ok((prepared, if reads { object } else { None }))
     }
 
@@ -296,6 +298,9 @@ impl Operation {
     /// Whether a step that runs only if a reference changes has to run. Any other step always has to.
     fn references_differ(&self, step: &Step, row: &Row, prepared: &ResolvedProperties) -> bool {
         let Condition::RefChanged(listed) = &step.when else { return true };
+        if step.action == Action::Update && self.must_reread(step) {
+            return true;
+        }
         let Some(inputs) = &step.inputs else { return true };
         let Some(object) = &row.current else { return true };
         // A replacement has the declared values at ignored paths, but they are no reason for it.

@@ -175,8 +175,10 @@ impl<'p> Checker<'p> {
     fn new(plan: &'p Plan) -> Self {
         // A create counts as a replacement too: it follows the delete of an object that an earlier,
         // unresolved create may have left.
-        let replaces =
-            plan.steps.iter().filter(|step| matches!(step.action, Action::Replace | Action::Create));
+        let replaces = plan
+            .steps
+            .iter()
+            .filter(|step| matches!(step.action, Action::Replace | Action::Create) && !step.recreates_lost());
         let cleanups = plan.steps.iter().filter(|step| matches!(step.action, Action::Cleanup { .. }));
         Self {
             plan,
@@ -248,6 +250,10 @@ impl<'p> Checker<'p> {
     fn can_hold(&self, step: &Step) -> bool {
         match &step.when {
             Condition::Always => true,
+            Condition::Lost => {
+                step.action == Action::Create
+                    && step.rereads_after.iter().any(|row| self.visited_rows.contains(row))
+            }
             Condition::RefChanged(on) => {
                 !on.is_empty() && on.iter().all(|(on, _)| self.before(step, *on).is_some())
             }
@@ -335,7 +341,9 @@ impl<'p> Checker<'p> {
         let rolls_back =
             self.stacks.get(&step.stack).is_some_and(|stack| stack.on_failure == OnFailure::RollBack);
         match step.undo {
-            Undo::Nothing => !(step.action == Action::Create || adopts) || !rolls_back,
+            Undo::Nothing => {
+                !(step.action == Action::Create || adopts) || !rolls_back || step.recreates_lost()
+            }
             Undo::Release => rolls_back && adopts,
             Undo::DeleteCreated => {
                 rolls_back && step.action == Action::Create && step.deletion_policy == DeletionPolicy::Delete

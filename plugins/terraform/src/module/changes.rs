@@ -420,13 +420,18 @@ pub(super) fn unapproved(
     for entry in approved {
         by_address.entry(inner_path(&entry.path).map_or("", |(address, _)| address)).or_default().push(entry);
     }
+    let creates = changes.iter().filter(|change| is_action(&change.path) && change.after == "create");
+    let created: BTreeSet<&str> = creates.filter_map(|change| Some(inner_path(&change.path)?.0)).collect();
     changes.iter().find_map(|change| {
         let (address, [Segment::Key(name), ..]) = inner_path(&change.path)? else { return None };
         let is_allowed = if adopted.contains_key(address) {
             by_address.contains_key(address) && (&**name != ACTION || change.after == "update")
         } else {
             [FORCED_BY, EXISTING].contains(&&**name)
-                || by_address.get(address).is_some_and(|all| is_approved(change, all))
+                || by_address.get(address).is_some_and(|all| {
+                    is_approved(change, all)
+                        || created.contains(address) && completes_replacement(change, all)
+                })
         };
         if is_allowed {
             None
@@ -457,6 +462,18 @@ fn is_approved(change: &Change, approved: &[&Approved]) -> bool {
     };
     approved.iter().any(allows)
         || !change.parts.is_empty() && change.parts.iter().all(|part| is_approved(part, approved))
+}
+
+/// Whether a part of a create agrees with the approved replacement of its object, which is gone already. That has shown
+/// only the values that change.
+fn completes_replacement(change: &Change, approved: &[&Approved]) -> bool {
+    let agrees = |approval: &&Approved| {
+        let Some(below) = approval.path.segments().strip_prefix(change.path.segments()) else { return true };
+        let value = below.iter().cloned().collect::<Path>().get(&change.after).cloned().unwrap_or_default();
+        approval.is_open || is_action(&approval.path) || same(&approval.after, &value)
+    };
+    approved.iter().any(|approval| is_action(&approval.path) && approval.after == "replace")
+        && approved.iter().all(agrees)
 }
 
 /// Whether a list that was partly known still has the scalar elements that were shown, and has not grown.
@@ -508,6 +525,24 @@ mod tests {
         ] {
             assert_eq!(refusal(actions, after).as_deref(), Some(expected));
         }
+    }
+
+    #[test]
+    fn an_approved_replacement_covers_the_create_of_a_lost_object() {
+        let before = json!({ "size": 1, "zone": "a", "in": "outer" });
+        let is_allowed = |actions: &[&str], size: u8| {
+            let first = planned(actions, &before, &json!({ "size": 2, "zone": "a" }), &json!({ "in": true }));
+            let later = planned(
+                &["create"],
+                &Json::Null,
+                &json!({ "size": size, "zone": "a", "in": "outer" }),
+                &json!({}),
+            );
+            unapproved(&later, &approval(&first), &BTreeMap::new()).is_none()
+        };
+        assert!(is_allowed(&["delete", "create"], 2));
+        assert!(!is_allowed(&["delete", "create"], 3));
+        assert!(!is_allowed(&["update"], 2));
     }
 
     #[test]

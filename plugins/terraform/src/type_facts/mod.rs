@@ -4,9 +4,11 @@
 //! why it holds. Types have their provider's names, and may start or end with `*`.
 
 mod containers;
+mod hints;
 
 pub(crate) use containers::ContainerKind;
 use formwork_model::Json;
+pub use hints::add_hints;
 use serde::Deserialize;
 use std::sync::LazyLock;
 
@@ -19,6 +21,14 @@ pub(crate) static FACTS: LazyLock<TypeFacts> = LazyLock::new(|| {
 pub(crate) struct TypeFacts {
     /// The types whose objects contain others.
     pub(crate) containers: Section<ContainerKind>,
+    /// The types whose objects cannot be deleted while others are attached to them.
+    attachments: Section<hints::Attached>,
+    /// The types whose objects are outlived by those that name them.
+    survivors: Section<hints::Survivors>,
+    /// The types that hold only a secret, so that a rotation may replace them.
+    secret_holders: Section<hints::SecretHolder>,
+    /// The types whose objects have nothing but their arguments.
+    fully_described: Section,
     /// The types that manage the objects of another.
     pub(crate) synonyms: Section<Synonym>,
     /// The prefixes that stand for another.

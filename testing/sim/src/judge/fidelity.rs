@@ -183,6 +183,8 @@ fn made(journal: &[JournalEntry], step: StepId) -> bool {
 fn held(when: &Condition, run: &Run, journal: &[JournalEntry]) -> bool {
     match when {
         Condition::Always => true,
+        // The simulated provider deletes no object along with another.
+        Condition::Lost => false,
         Condition::RefChanged(refs) => refs.iter().any(|(named, _)| {
             // The step's own effect, or that of an earlier operation which turned out to have been.
             let row = run.plan.step(*named).map(|step| &step.row);

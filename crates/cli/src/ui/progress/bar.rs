@@ -75,7 +75,9 @@ fn parts_of_other_steps(steps: &[PlannedStep]) -> HashSet<u32> {
             }
             parts.extend(match (earlier.action.as_str(), step.action.as_str()) {
                 ("delete", "replace") => Some(earlier.id),
-                ("replace", "replace") | ("adopt", "update" | "record") => Some(step.id),
+                ("replace", "replace" | "create") | ("update", "create") | ("adopt", "update" | "record") => {
+                    Some(step.id)
+                }
                 _ => None,
             });
         }

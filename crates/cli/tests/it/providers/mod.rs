@@ -21,6 +21,7 @@ mod provider_validation;
 mod provider_versions;
 #[cfg(feature = "terraform")]
 mod real_servers;
+mod same_name;
 #[cfg(feature = "terraform")]
 mod shared_places;
 #[cfg(feature = "terraform")]

@@ -10,7 +10,7 @@ use formwork_control::{
     HostAccess, HostPaths, HostVariables, InstalledPlugin, PluginTypes, Provider, ProviderVersion,
     VersionChoice,
 };
-use formwork_core_model::TypeRules as _;
+use formwork_core_model::{PluginHints, TypeRules as _};
 use formwork_forma::extract::PklWriter;
 use formwork_plugin_host::{
     ChosenVersions, HostOptions, IndexedVersion, InstalledSchema, Overhear, Plugin, PluginOptions, Plugins,
@@ -224,13 +224,26 @@ pub(super) fn types(plugins: &Arc<Plugins>) -> PluginTypes {
     PluginTypes {
         installed: plugins.all().iter().map(installed).collect(),
         catalog: Some(plugins.clone()),
-        hints: Arc::new(plugins.hints()),
+        hints: Arc::new(hints(plugins)),
         served: plugins.registrations(),
         namespaces: plugins.namespace_registrations(),
         providers: plugins.all().iter().filter_map(provider).collect(),
         schemas: Some(schemas.clone()),
         writer: Some(Arc::new(PklWriter::new(move |names| schemas.evaluator(names)))),
     }
+}
+
+/// The hints that plugins declare, and the bridge's facts about the installed providers.
+fn hints(plugins: &Plugins) -> PluginHints {
+    let mut hints = plugins.hints();
+    for plugin in plugins.all() {
+        if let Some(version) = plugin.indexed_versions().first()
+            && let Some(provenance) = Provenance::of(version.index)
+        {
+            (version.add_hints)(&mut hints, &provenance.provider.source, &plugin.namespace);
+        }
+    }
+    hints
 }
 
 /// The versions of a provider's plugin; `None` for any other plugin.

@@ -10,11 +10,13 @@
 mod conflict;
 mod content;
 mod coverage;
+mod dependents;
 mod host;
 
 pub use conflict::ConflictHint;
 pub use content::{ContentHint, ContentNames};
 pub use coverage::CoverageHint;
+pub use dependents::{DependentFate, DependentHint};
 pub use host::{HostCase, HostSetting, HostSettingKind, HostUse};
 
 use crate::{ReplaceOrder, TypeName};
@@ -33,7 +35,7 @@ pub struct PluginHints {
     nesting: BTreeSet<String>,
     complete_reads: BTreeSet<String>,
     clone_settings: BTreeMap<String, String>,
-    attachments: BTreeMap<TypeName, Vec<TypeName>>,
+    dependents: Vec<DependentHint>,
     loss_consents: BTreeMap<TypeName, String>,
     secret_holders: BTreeMap<String, Option<ReplaceOrder>>,
     fully_described: BTreeSet<TypeName>,
@@ -58,14 +60,14 @@ impl PluginHints {
         self.coverage.entry(type_name).or_default().push(coverage);
     }
 
-    /// Lists all types whose objects can be lost with an object of this one. Without such a list, any can.
-    pub fn add_attachments(&mut self, type_name: TypeName, attached: impl IntoIterator<Item = TypeName>) {
-        self.attachments.entry(type_name).or_default().extend(attached);
+    /// Records the fate of the objects that name a deleted one.
+    pub fn add_dependents(&mut self, hint: DependentHint) {
+        self.dependents.push(hint);
     }
 
-    /// Whether an object that names another may [be lost with it](Self::add_attachments).
-    pub fn may_be_attached(&self, referrer: &TypeName, named: &TypeName) -> bool {
-        self.attachments.get(named).is_none_or(|attached| attached.contains(referrer))
+    /// The [stated fates](Self::add_dependents) of an object that names a deleted one.
+    pub fn fates(&self, dependent: &TypeName, named: &TypeName) -> impl Iterator<Item = &DependentFate> {
+        self.dependents.iter().filter(|hint| hint.applies_to(dependent, named)).map(|hint| &hint.fate)
     }
 
     /// Records that the objects of some types can be in one another's way.

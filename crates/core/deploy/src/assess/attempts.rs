@@ -12,7 +12,7 @@ use formwork_core_model::{
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many of a project's latest operations are searched.
-const MAX_OPERATIONS: usize = 200;
+pub(super) const MAX_OPERATIONS: usize = 200;
 
 /// By unready row, the declarations that were sent for it.
 pub(super) type Attempts = BTreeMap<RowId, Vec<Planned>>;

@@ -8,6 +8,7 @@ pub(crate) mod attempts;
 pub mod decisions;
 mod hooks;
 mod lossy;
+mod lost;
 pub mod overwrite;
 pub mod prepared;
 pub(crate) mod relabelled;

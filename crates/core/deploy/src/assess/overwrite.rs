@@ -82,6 +82,9 @@ impl Assessor {
                 found.push(overwrite);
             }
         }
+        let drift = found.iter().map(|overwrite| &overwrite.drift).collect();
+        let own = self.awaiting_repair(&prepared.plan.project, &prepared.rows, drift).await?;
+        found.retain(|overwrite| !own.contains(&overwrite.drift.row));
         Ok(found)
     }
 
@@ -228,6 +231,7 @@ fn final_patch(step: &Step) -> Option<&[PatchOp]> {
 /// Whether a step overwrites the object of its row.
 fn writes(step: &Step) -> bool {
     matches!(step.action, Action::Create | Action::Update | Action::Replace | Action::Delete { .. })
+        && !step.recreates_lost()
 }
 
 /// Whether an interrupted operation was deleting the object, or it is the remains of a failed create.

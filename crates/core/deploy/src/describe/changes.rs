@@ -181,8 +181,7 @@ impl Describer {
                 targets.entry(&row.stack).or_default().insert(object.target.name.as_str());
             }
         }
-        // A fallback step for a name collision is part of the change of the step that collided.
-        for step in basis.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
+        for step in basis.plan.steps.iter().filter(|step| !basis.plan.is_covered_by_replacement(step)) {
             let row = step.row.existing().and_then(|id| rows.get(id).copied());
             if let Some(adoption) = changes.last_mut().filter(|last| follows_adoption(basis.plan, step, last))
             {
@@ -393,6 +392,7 @@ fn desired(step: &Step, row: Option<&Row>) -> Json {
 /// The action that the API shows for a step. A step that is part of another change has none.
 pub(crate) fn wire_action(plan: &Plan, step: &Step) -> Option<&'static str> {
     match &step.action {
+        _ if step.recreates_lost() => Some("replace"),
         Action::Create => Some("create"),
         // The two ends of a move are shown as one change, where the objects arrive.
         Action::Edit { role } => (!matches!(role, EditRole::Gives | EditRole::Leaves)).then_some("update"),

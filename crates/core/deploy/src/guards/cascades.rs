@@ -49,6 +49,7 @@ impl GuardContext<'_> {
         let Some(scope) = &self.prepared.scope else { return Vec::new() };
         let is_change = |step: &&Step| {
             !matches!(step.action, Action::NoOp | Action::Read | Action::Delete { replacing: true })
+                && !self.plan.is_covered_by_replacement(step)
         };
         let outside = self.plan.steps.iter().filter(is_change).filter(|step| !scope.has(step));
         outside.map(|step| CascadedChange { stack: stack_name(self.plan, &step.stack), step }).collect()
@@ -71,13 +72,13 @@ impl RequestScope {
 
 impl CascadedChange<'_> {
     fn describe(&self) -> String {
-        let Step { action, type_name, label, .. } = self.step;
-        format!("{} `{}/{type_name}/{label}`", action.name(), self.stack)
+        let Step { type_name, label, .. } = self.step;
+        format!("{} `{}/{type_name}/{label}`", self.step.action_name(), self.stack)
     }
 
     fn to_json(&self) -> Json {
-        let Step { action, type_name, label, .. } = self.step;
-        serde_json::json!({ "stack": self.stack, "type": type_name, "label": label, "action": action.name() })
+        let Step { type_name, label, .. } = self.step;
+        serde_json::json!({ "stack": self.stack, "type": type_name, "label": label, "action": self.step.action_name() })
     }
 }
 
@@ -112,7 +113,7 @@ fn warning(cascaded: &[CascadedChange<'_>]) -> Diagnostic {
 /// How many of the changes lose an object.
 fn count_destructive(cascaded: &[CascadedChange<'_>]) -> usize {
     let loses_object = |change: &&CascadedChange<'_>| {
-        matches!(change.step.action, Action::Delete { replacing: false } | Action::Replace)
+        change.step.action == (Action::Delete { replacing: false }) || change.step.may_replace()
     };
     cascaded.iter().filter(loses_object).count()
 }

@@ -2,12 +2,14 @@
 //! step.
 //!
 //! It applies to dry runs, and to the run of a review, which would otherwise use up its approval on a part of its plan.
+//! Any run checks the objects that a replacement may affect, since the engine cannot tell that effect from drift.
 
 use crate::assess::GuardContext;
-use crate::assess::assessment::{Assessment, RefusalKind};
+use crate::assess::assessment::{Assessment, Intent, RefusalKind};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    Action, Condition, Guard, Object, Observation, Plan, Planned, Row, RowId, Step, Stored, WireCode, same,
+    Action, Condition, Guard, Object, Observation, Path, Plan, Planned, Row, RowId, Step, Stored, WireCode,
+    same,
 };
 use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
@@ -25,18 +27,26 @@ pub(super) async fn check(
     // The holder of a lock may be changing the objects. A review reads them anyway: the lock may be gone when it
     // starts.
     let is_wanted = is_review || options.dry_run && !assessment.facts.is_locked;
-    if !is_wanted || options.saved_at.is_none() {
+    if options.saved_at.is_none() {
         return Ok(());
     }
     let mut first_steps: BTreeMap<&RowId, &Step> = BTreeMap::new();
     for step in plan.steps.iter().filter(|step| compares_object(step)) {
-        // A step with a condition may not run. For a review, that chance is not taken.
-        if step.when != Condition::Always && (!is_review || step.action == Action::Create) {
+        let is_checked = if step.rereads_after.is_empty() {
+            // A step with a condition may not run. For a review, that chance is not taken.
+            is_wanted && (step.when == Condition::Always || is_review && step.action != Action::Create)
+        } else {
+            !step.recreates_lost() && (is_wanted || context.intent == Intent::Run)
+        };
+        if !is_checked {
             continue;
         }
         if let Some(row) = step.row.existing() {
             first_steps.entry(row).or_insert(step);
         }
+    }
+    if first_steps.is_empty() {
+        return Ok(());
     }
     if is_review {
         // `reviewed_objects` compares these with a read at the same address.
@@ -64,7 +74,7 @@ pub(super) async fn check(
     for row in &rows {
         let (Some(object), Some(seen)) = (&row.current, observed.get(&row.id)) else { continue };
         if let Some(failure) = failure(plan, first_steps[&row.id], object, seen) {
-            let kind = if is_review { RefusalKind::Rejected } else { RefusalKind::Foreseen };
+            let kind = if is_review || !is_wanted { RefusalKind::Rejected } else { RefusalKind::Foreseen };
             assessment.refuse(kind, failure.about(first_steps[&row.id]));
         }
     }
@@ -135,6 +145,20 @@ pub(super) fn redirected_rows<'a>(plan: &Plan, rows: &'a [Row]) -> BTreeSet<&'a 
 /// Whether the live properties still satisfy the step's precondition.
 fn is_as_planned(plan: &Plan, step: &Step, object: &Object, seen: &Stored) -> bool {
     let ignored = IgnoredChanges::of_guard(&step.guard);
+    // A provider's guard leaves out references, which earlier steps may change. None has run yet.
+    if let Some(before) = &step.before
+        && plan.abilities(&step.type_name).plans
+    {
+        let heeded = ignored.as_ref().map(|ignored| ignored.as_answered(None, seen, before));
+        let value = |state: &Stored, path: &Path| state.at(path).unwrap_or_default().comparable();
+        let naming = step.naming_properties();
+        if naming
+            .iter()
+            .any(|path| !same(&value(before, path), &value(heeded.as_ref().unwrap_or(seen), path)))
+        {
+            return false;
+        }
+    }
     let mark = baseline(plan.abilities(&step.type_name).plans, ignored.as_ref(), seen, &object.sent);
     let sending = step.after.as_ref().and_then(Planned::comparable).map(Stored::Plain);
     !Reread { seen, mark: &mark, sent: Some(&object.sent), sending: sending.as_ref() }.has_drifted(plan, step)

@@ -161,7 +161,7 @@ impl<'p> Creates<'p> {
             let mut steps = StepsByName::new();
             let creates =
                 plan.steps.iter().filter(|step| matches!(step.action, Action::Create | Action::Replace));
-            for create in creates.filter(|step| step.type_name == *type_name) {
+            for create in creates.filter(|step| step.type_name == *type_name && !step.recreates_lost()) {
                 let value = |path: &Path| {
                     create.after.as_ref()?.at(path).map_or(Some(Json::Null), |value| value.comparable())
                 };

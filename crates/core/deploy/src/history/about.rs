@@ -4,7 +4,7 @@ use crate::approval::ReviewRecord;
 use crate::assess::prepared::PreparedPlan;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{GroupChanges, InnerAction, destroyed_objects};
-use formwork_core_model::{Action, Condition, EditRole, Json, OperationId, OperationKind, is_target_stack};
+use formwork_core_model::{Action, EditRole, Json, OperationId, OperationKind, is_target_stack};
 use formwork_identity::{ClientReport, Principal};
 use formwork_store_core::Reader;
 use serde::{Deserialize, Serialize};
@@ -104,7 +104,7 @@ impl Provenance {
         let mut counts = BTreeMap::new();
         for step in &plan.steps {
             // These steps are part of another change, or change no object.
-            let is_part = matches!(step.when, Condition::Collided(_))
+            let is_part = plan.is_covered_by_replacement(step)
                 || matches!(
                     step.action,
                     Action::Delete { replacing: true }
@@ -120,7 +120,7 @@ impl Provenance {
                 let name = match step.action {
                     Action::Edit { .. } if plan.kind == OperationKind::Delete => "forget",
                     Action::Edit { .. } => "rename",
-                    _ => step.action.name(),
+                    _ => step.action_name(),
                 };
                 *counts.entry(name).or_insert(0) += 1;
             }

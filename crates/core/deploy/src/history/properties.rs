@@ -135,7 +135,7 @@ pub(super) fn add_entries(
     let lines_of = |step: &Step| prepared.notes.lines.get(&step.id);
     let declaring = row.steps.iter().rev().find(|step| step.after.is_some());
     let creates = |step: &&&Step| {
-        matches!(step.action, Action::Create | Action::Adopt { .. })
+        matches!(step.action, Action::Create | Action::Adopt { .. }) && !step.recreates_lost()
             || step.action == Action::Replace && (is_recreated || sent.is_none())
     };
     if let Some(step) = row.steps.iter().find(creates) {

@@ -199,8 +199,9 @@ impl Script {
     fn runs(&self, step: &Step) -> Runs {
         match &step.when {
             Condition::Always => Runs::Yes,
-            // The platform reports a taken unique value as an invalid request, never as a collision.
-            Condition::Collided(_) => Runs::No,
+            // The platform reports a taken unique value as an invalid request, never as a collision. Its objects refer to
+            // each other by generated ids, so none is lost under a name that stays.
+            Condition::Collided(_) | Condition::Lost => Runs::No,
             Condition::Replaced(on) => self.makes_new_object(*on),
             Condition::RefChanged(listed) => {
                 let changes = |(on, path): &(StepId, RefPath)| match path {

@@ -84,7 +84,7 @@ impl<'a> Sides<'a> {
     /// The object that a provider plans.
     fn planned_object(&self, step: &Step, declared: &Planned, before: &Properties) -> Option<Planned> {
         let values = self.prepared.map_or(&[][..], |prepared| &prepared.provider_values);
-        if step.action == Action::Create {
+        if step.action == Action::Create && !step.recreates_lost() {
             return with_provider_values(declared, step, values);
         }
         let is_declared =

@@ -16,8 +16,8 @@ use formwork_core_model::group::{
     Declaration, GroupChanges, InnerAction, RESOURCES, data_type_in, destroyed_objects, type_in,
 };
 use formwork_core_model::{
-    Action, Condition, EditRole, Hook, Json, Path, Plan, Planned, PluginHints, Segment, Step, Stored,
-    TARGET_TYPE, Tree, mask,
+    Action, EditRole, Hook, Json, Path, Plan, Planned, PluginHints, Segment, Step, Stored, TARGET_TYPE, Tree,
+    mask,
 };
 use formwork_rules::Wildcards;
 use std::collections::HashMap;
@@ -112,8 +112,7 @@ pub(super) fn subjects<'a>(
     let names: HashMap<_, _> = named.map(|stack| (&stack.id, &*stack.key.name)).collect();
     let sides = Sides::new(plan, prepared, known.catalog());
     let mut all = Vec::new();
-    // A fallback step for a name collision is part of the change of the step that collided.
-    for step in plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
+    for step in plan.steps.iter().filter(|step| !plan.is_covered_by_replacement(step)) {
         let Some(action) = action_of(plan, step) else { continue };
         let before = match action {
             "create" => Properties::nothing(),

@@ -400,6 +400,9 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         if let Some(opinion) = self.consultation.opinions.answers.get(&key) {
             return QuestionState::Answered(opinion);
         }
+        if self.consultation.questions.last().is_some_and(|question| question.key == key) {
+            return QuestionState::Open;
+        }
         // A dependency is a new group whose outputs the next round will know, so this question would be asked again.
         if self.links.nodes.of(case.index as usize).iter().any(|on| self.consultation.awaited.contains(on)) {
             return QuestionState::Open;
@@ -608,7 +611,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
 
     /// Resolves a declaration once more, for the sources of its secrets or with other values. Its errors were reported
     /// the first time.
-    fn resolve_quietly(
+    pub(super) fn resolve_quietly(
         &self,
         index: u32,
         previous: Option<&'a Stored>,

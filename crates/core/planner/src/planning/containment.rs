@@ -1,40 +1,115 @@
-//! Resources inside a parent that is deleted and created again under the same name.
+//! The resources that a schema or a hint places inside another, and the values by which one may name another.
 //!
-//! Their reference to the parent does not change, so the change rule sees no difference, but they are lost with it.
+//! Only the former are deleted with a replaced object. The latter is a guess, which leads to a new read (`reread.rs`).
 
 use super::case::DeclaredResource;
 use super::draft::PlanDraft;
 use super::edges::dotted;
-use super::request_index::Referent;
-use formwork_core_model::{Expr, ExprLeaf, Label, LookupRule, TypeCapabilities};
+use super::request_index::{Referent, RequestIndex};
+use super::resolve::property;
+use formwork_core_model::{
+    DependentFate, Expr, ExprLeaf, Json, Label, LookupRule, Parent, Part, Path, Ref, ResourceDesired,
+    Segment, TypeCapabilities, TypeName,
+};
+use formwork_rules::{is_in_id, without_id_suffix};
+
+/// The properties that name an object even if its id is generated, as that of a database instance is.
+const NAME_KEYS: [&str; 2] = ["identifier", "name"];
+
+/// The most ancestors that are followed, since a type may be its own parent.
+const MAX_ANCESTORS: usize = 8;
 
 /// Whether a type's objects are identified by declared values, so that a replacement can have the old one's identity.
 pub(super) fn has_natural_key(capabilities: &TypeCapabilities) -> bool {
     matches!(capabilities.lookup, LookupRule::ByNativeId(_) | LookupRule::ByUnique(_))
 }
 
+impl RequestIndex<'_> {
+    /// Whether a schema or a hint states that a resource's object cannot outlast that of `container`.
+    pub(super) fn lies_inside(&self, stack: usize, resource: &ResourceDesired, container: u32) -> bool {
+        let container_type = &self.node(container).resource.type_name;
+        let mut paths = self.parent_links(&resource.type_name, container_type);
+        for fate in self.request.hints.fates(&resource.type_name, container_type) {
+            if let DependentFate::GoesFirst(path) = fate {
+                paths.push(path.clone());
+            }
+        }
+        // Whoever copies the place of an object lies beside it.
+        let places = self.parent_of(container_type).map_or_else(Vec::new, |parent| links_of(&parent));
+        paths.iter().filter_map(|path| leading_reference(resource.properties.at(path)?)).any(|reference| {
+            self.find(stack, &reference.to) == Referent::Node(container)
+                && property(&reference).is_none_or(|asked| !places.contains(&asked))
+        })
+    }
+
+    /// The properties with which a type names its parent, if `ancestor` is that or lies above it.
+    fn parent_links(&self, type_name: &TypeName, ancestor: &TypeName) -> Vec<Path> {
+        let Some(parent) = self.parent_of(type_name) else { return Vec::new() };
+        let links = links_of(&parent);
+        let mut ancestors =
+            std::iter::successors(Some(parent), |inner| self.parent_of(&inner.type_name)).take(MAX_ANCESTORS);
+        if ancestors.any(|outer| outer.type_name == *ancestor) { links } else { Vec::new() }
+    }
+
+    fn parent_of(&self, type_name: &TypeName) -> Option<Parent> {
+        self.request.catalog.get(type_name)?.parent().cloned()
+    }
+
+    /// Whether other objects may address a resource's old object by this value of a property.
+    pub(super) fn may_be_name(&self, node: u32, path: &Path, value: &Json) -> bool {
+        let id = self.object_of(node).map_or("", |(object, _)| object.native_id.as_str());
+        if value.as_str().is_some_and(|text| is_in_id(text, without_id_suffix(id).unwrap_or(id))) {
+            return true;
+        }
+        let named = self.node(node);
+        match path.segments() {
+            [Segment::Key(key)] if NAME_KEYS.contains(&&**key) => true,
+            _ if named.abilities.plans => false,
+            // A plugin's names follow no convention, so only a top-level value that an update can change is surely none.
+            [Segment::Key(key)] if !value.is_object() => self
+                .kind(named.kind)
+                .schema()
+                .is_some_and(|schema| crate::change::hint(schema, key).create_only),
+            _ => true,
+        }
+    }
+}
+
+fn links_of(parent: &Parent) -> Vec<Path> {
+    parent.list_parameters.iter().map(|mapping| dotted(&mapping.parameter)).collect()
+}
+
+/// The reference that a value consists of, or whose path it continues.
+fn leading_reference(value: Expr) -> Option<Ref> {
+    match value {
+        Expr::Leaf(ExprLeaf::Ref(reference)) => Some(Ref::clone(&reference)),
+        Expr::Leaf(ExprLeaf::Template(parts)) => match &parts[..] {
+            [Part::Ref(reference)] => Some(Ref::clone(reference)),
+            [Part::Ref(reference), Part::Text(rest), ..] if rest.starts_with('/') => {
+                Some(Ref::clone(reference))
+            }
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
 impl PlanDraft<'_, '_> {
-    /// The label of a resource's parent, if the plan deletes that parent and then creates it again.
+    /// The label of a resource's container, if the plan deletes that and then creates it again. The reference to it may
+    /// not change, and the change rule would then see no difference.
     pub(super) fn recreated_parent(&self, case: &DeclaredResource<'_, '_>) -> Option<Label> {
         let world = self.world;
-        // No replacement in the plan deletes first.
         if !self.any_goes_first {
             return None;
         }
-        let parent = world.kind(case.node.kind).rules.as_deref()?.parent()?;
-        // The parent is the resource that one of the type's linking properties refers to.
-        parent.list_parameters.iter().find_map(|mapping| {
-            let Expr::Leaf(ExprLeaf::Ref(reference)) =
-                case.resource().properties.at(&dotted(&mapping.parameter))?
-            else {
-                return None;
-            };
-            let Referent::Node(index) = world.find(case.node.stack, &reference.to) else { return None };
-            let node = world.node(index);
-            let outcome = self.planned_outcomes[index as usize]?;
-            let is_recreated = outcome.replaced && outcome.goes_first;
-            (is_recreated && world.kind(node.kind).capabilities().is_some_and(has_natural_key))
-                .then(|| node.resource.label.clone())
-        })
+        let is_recreated = |index: u32| {
+            self.planned_outcomes[index as usize]
+                .is_some_and(|outcome| outcome.replaced && outcome.goes_first)
+                && world.kind(world.node(index).kind).capabilities().is_some_and(has_natural_key)
+        };
+        let mut dependencies = self.links.nodes.of(case.index as usize).iter().copied();
+        let parent = dependencies
+            .find(|on| is_recreated(*on) && world.lies_inside(case.node.stack, case.resource(), *on))?;
+        Some(world.node(parent).resource.label.clone())
     }
 }

@@ -42,38 +42,46 @@ impl<'a> PlanDraft<'_, 'a> {
             self.reject_ignoring(&case);
             return self.read_data(&case);
         }
-        if self.plan_import(&case) {
-            return;
+        let first = self.next_id();
+        if !self.plan_import(&case) {
+            self.plan_object(&case);
         }
-        match (row, case.object()) {
-            (Some(row), Some(object)) => match seen {
+        self.plan_for_loss(&case, first);
+    }
+
+    /// Adds the steps for the object of a resource that imports none.
+    fn plan_object(&mut self, case: &DeclaredResource<'_, 'a>) {
+        let world = self.world;
+        let node = case.node;
+        match (case.row, case.object()) {
+            (Some(row), Some(object)) => match case.seen {
                 ReadResult::Gone => {
-                    self.create(&case, CauseKind::Drift, "was deleted outside", Some(&object.sent));
+                    self.create(case, CauseKind::Drift, "was deleted outside", Some(&object.sent));
                 }
                 // The new target reaches the same object, so it is not replaced.
                 _ if node.row.is_some_and(|at| world.new_target(at).is_some()) => {
-                    self.compare(&case, row, object);
+                    self.compare(case, row, object);
                 }
-                _ if changes_type_or_target(&case, object)
+                _ if changes_type_or_target(case, object)
                     || world.is_target_replaced(node.stack, &object.target.name) =>
                 {
-                    self.replace_moved(&case, row, object);
+                    self.replace_moved(case, row, object);
                 }
                 _ if super::requested::is_requested(&case.resource().handling) => {
-                    self.replace_regardless(&case, row, object, "is replaced on request");
+                    self.replace_regardless(case, row, object, "is replaced on request");
                 }
-                _ => match self.recreated_parent(&case) {
+                _ => match self.recreated_parent(case) {
                     Some(parent) => {
                         let why = format!("is inside `{parent}`, which is replaced");
-                        self.replace_regardless(&case, row, object, &why);
+                        self.replace_regardless(case, row, object, &why);
                     }
-                    None => self.compare(&case, row, object),
+                    None => self.compare(case, row, object),
                 },
             },
             (Some(row), None) if is_tombstone(row) => {
-                self.create(&case, CauseKind::Other, "is declared again", None);
+                self.create(case, CauseKind::Other, "is declared again", None);
             }
-            _ => self.create(&case, CauseKind::New, "is new", None),
+            _ => self.create(case, CauseKind::New, "is new", None),
         }
     }
 
@@ -198,6 +206,7 @@ impl<'a> PlanDraft<'_, 'a> {
         }
         self.warn_taken_as_given(case, &subject, &bag, &verdict);
         let verdict = self.note_dropped_defaults(case, &subject, &bag, verdict);
+        let verdict = self.with_repair(case, verdict);
         let amendments = if case.adopts { Vec::new() } else { self.amendments(case, row, object) };
         if verdict == ChangeDecision::NoOp && amendments.is_empty() && !case.adopts {
             // A rename waits for the resource's dependencies, as this step would. A move does not.
@@ -575,8 +584,14 @@ impl<'a> PlanDraft<'_, 'a> {
     ) -> StepId {
         let replaced = step.action == Action::Replace && step.when == Condition::Always;
         let id = self.push(step, case.node.row);
-        self.planned_outcomes[case.index as usize] =
-            Some(PlannedOutcome { step: id, identity, settled, replaced, goes_first: false });
+        self.planned_outcomes[case.index as usize] = Some(PlannedOutcome {
+            step: id,
+            identity,
+            settled,
+            replaced,
+            goes_first: false,
+            keeps_id: false,
+        });
         id
     }
 }

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 
 /// The planned outcome of a declared resource, as needed to plan the resources that refer to it.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts, not states")]
 pub(crate) struct PlannedOutcome {
     /// The resource's last step.
     pub(crate) step: StepId,
@@ -25,6 +26,8 @@ pub(crate) struct PlannedOutcome {
     pub(crate) replaced: bool,
     /// Whether its object is deleted before the replacement is created.
     pub(crate) goes_first: bool,
+    /// Whether its replacement is declared with the id of the old object.
+    pub(crate) keeps_id: bool,
 }
 
 /// The effect of the plan on a resource's native id.
@@ -228,6 +231,7 @@ pub(crate) fn blank_step(
         hooks: None,
         unchanged: Vec::new(),
         recorded: None,
+        rereads_after: Vec::new(),
         position: 0,
         cause: Cause::default(),
         place: None,

@@ -362,7 +362,7 @@ pub(super) fn awaited(step: &Step) -> impl Iterator<Item = usize> {
 /// The steps that a condition names.
 fn condition(when: &Condition) -> impl Iterator<Item = &StepId> {
     let (listed, one) = match when {
-        Condition::Always => (None, None),
+        Condition::Always | Condition::Lost => (None, None),
         Condition::RefChanged(listed) => (Some(listed), None),
         Condition::Replaced(on) | Condition::Collided(on) => (None, Some(on)),
     };
@@ -384,7 +384,7 @@ pub(super) fn renumbered(mut steps: Vec<Step>, order: &[usize], bases: &mut [Bas
         step.after_steps.iter_mut().for_each(new);
         step.after_steps.sort_unstable();
         match &mut step.when {
-            Condition::Always => {}
+            Condition::Always | Condition::Lost => {}
             Condition::RefChanged(listed) => listed.iter_mut().for_each(|(on, _)| new(on)),
             Condition::Replaced(on) | Condition::Collided(on) => new(on),
         }

@@ -48,6 +48,7 @@ mod renamed;
 mod replace;
 mod request_index;
 mod requested;
+mod reread;
 mod resolve;
 mod row_edit;
 mod row_move;

@@ -23,7 +23,7 @@ impl PlanDraft<'_, '_> {
         if going.is_empty() {
             return;
         }
-        let made = self.steps.iter().filter(|step| step.action == Action::Create);
+        let made = self.steps.iter().filter(|step| step.action == Action::Create && !step.recreates_lost());
         let renamed: Vec<(StepId, StepId)> = made
             .filter_map(|step| {
                 let after = step.after.as_ref()?;

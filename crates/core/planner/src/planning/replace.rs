@@ -134,6 +134,7 @@ impl<'a> PlanDraft<'_, 'a> {
             patch = self.consult_create(case, &change.bag, Some(&object.sent));
         }
         step.patch = settled_patch(case, patch);
+        let keeps_id = self.declares_old_id(case, &change) || chooses_old_id(case, &change);
         change.fill(case, &mut step);
         let fallback = has_fallback.then(|| step.clone());
         let identity = if conditional { NativeIdEffect::MayChange } else { NativeIdEffect::Changes };
@@ -143,6 +144,7 @@ impl<'a> PlanDraft<'_, 'a> {
         }
         if let Some(planned_outcome) = self.planned_outcomes[case.index as usize].as_mut() {
             planned_outcome.goes_first = deleted.is_some();
+            planned_outcome.keeps_id = keeps_id;
             self.any_goes_first |= planned_outcome.goes_first;
         }
         if deleted.is_none() {
@@ -166,12 +168,20 @@ impl<'a> PlanDraft<'_, 'a> {
     fn needs_old_id(&self, case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
         let resource = case.resource();
         let object = change.object;
-        let Some(rules) = self.world.kind(case.node.kind).rules.as_deref() else { return false };
-        let stays = object.type_name == resource.type_name
-            && resource.target.as_ref() == Some(&object.target.name)
+        let stays = resource.target.as_ref() == Some(&object.target.name)
             && !self.world.is_target_replaced(case.node.stack, &object.target.name);
         // An import has a refusal of its own.
-        if !stays || resource.import.is_some() || self.may_have_expired(case) {
+        stays
+            && resource.import.is_none()
+            && !self.may_have_expired(case)
+            && self.declares_old_id(case, change)
+    }
+
+    /// Whether a declaration's values make up the id of its old object.
+    fn declares_old_id(&self, case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
+        let object = change.object;
+        let Some(rules) = self.world.kind(case.node.kind).rules.as_deref() else { return false };
+        if object.type_name != case.resource().type_name {
             return false;
         }
         let declared = change.bag.to_planned();
@@ -491,6 +501,12 @@ impl<'a> PlanDraft<'_, 'a> {
         }
         !seen.is_disjoint(&blocked)
     }
+}
+
+/// Whether the declaration chooses the id, and keeps it.
+fn chooses_old_id(case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
+    let LookupRule::ByNativeId(path) = &case.capabilities.lookup else { return false };
+    text_at(&change.bag.to_planned(), path).is_some_and(|id| id == change.object.native_id.as_str())
 }
 
 /// Whether the declaration chooses the id, and changes it. A collision is then with an unrelated object, so

@@ -17,11 +17,13 @@ pub(crate) struct Dialect {
 }
 
 /// The statements that lead from each format to the next. One that was released never changes.
-const MIGRATIONS: [&[&str]; 10] =
-    [FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10];
+const MIGRATIONS: [&[&str]; 11] = [
+    FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10,
+    FORMAT_11,
+];
 
 /// The newest format this program knows.
-pub(crate) const KNOWN_FORMAT: u32 = 10;
+pub(crate) const KNOWN_FORMAT: u32 = 11;
 
 const META: &str = "CREATE TABLE IF NOT EXISTS meta (key {text} PRIMARY KEY, value {text} NOT NULL)";
 
@@ -113,6 +115,10 @@ const FORMAT_9: &[&str] = &[];
 /// The tables stay as they are. An older program would resume a restore without checking its result, and would drop a
 /// target's `place` and a resource's newer options.
 const FORMAT_10: &[&str] = &[];
+
+/// The tables stay as they are. An older program could not decode a plan that creates a lost object again, and would resume
+/// others without reading the objects that name a replaced one.
+const FORMAT_11: &[&str] = &[];
 
 /// The statements that make the empty tables of a format.
 pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = String> {

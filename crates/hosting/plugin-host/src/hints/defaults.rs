@@ -7,8 +7,8 @@
 //! be in the state.
 
 use formwork_core_model::{
-    ConflictHint, ContentHint, ContentNames, CoverageHint, HostCase, HostSetting, HostSettingKind, HostUse,
-    PluginHints, ReplaceOrder,
+    ConflictHint, ContentHint, ContentNames, CoverageHint, DependentFate, DependentHint, HostCase,
+    HostSetting, HostSettingKind, HostUse, PluginHints, Segment,
 };
 
 const LOCAL: &str = "LOCAL";
@@ -16,12 +16,11 @@ const K8S: &str = "K8S";
 const POSTGRES: &str = "POSTGRES";
 
 /// The types whose objects have nothing but their properties.
-const FULLY_DESCRIBED: [&str; 5] = [
+const FULLY_DESCRIBED: [&str; 4] = [
     "LOCAL::FS::Symlink",
     "POSTGRES::Database::Grant",
     "POSTGRES::Database::GrantOnAll",
     "POSTGRES::Database::DefaultPrivileges",
-    "TFLOCAL::File::File",
 ];
 
 /// The names that Terraform providers use, as in `local_file` and `aws_s3_object`.
@@ -31,29 +30,33 @@ const USUAL_NAMES: ContentNames = ContentNames {
     derived: &["size", "etag"],
 };
 
-/// The providers' types that hold only a secret: Formwork's name, the name inside a module, and the order of a replacement.
-/// A new file has the path of the old one, so it cannot come first.
-const SECRET_HOLDERS: [(&str, &str, ReplaceOrder); 5] = [
-    ("TFAWS::Secretsmanager::SecretVersion", "aws_secretsmanager_secret_version", ReplaceOrder::CreateFirst),
-    (
-        "TFGOOGLE::Secret::ManagerSecretVersion",
-        "google_secret_manager_secret_version",
-        ReplaceOrder::CreateFirst,
-    ),
-    (
-        "TFGOOGLE::Secret::ManagerRegionalSecretVersion",
-        "google_secret_manager_regional_secret_version",
-        ReplaceOrder::CreateFirst,
-    ),
-    ("TFLOCAL::Sensitive::File", "local_sensitive_file", ReplaceOrder::DeleteFirst),
-    ("TFLOCAL::File::File", "local_file", ReplaceOrder::DeleteFirst),
+/// A type, and the types and property by which others are lost with its objects or block their delete. A schema can state
+/// only one parent.
+const ATTACHMENTS: [(&str, &[&str], &str); 11] = [
+    ("K8S::Core::Namespace", &["K8S::*"], "metadata.namespace"),
+    ("K8S::Core::Service", &["K8S::Core::Endpoints"], "metadata.name"),
+    ("LOCAL::FS::Directory", &["LOCAL::FS::*"], "directory"),
+    ("LOCAL::FS::Directory", &["LOCAL::FS::*"], "path"),
+    ("POSTGRES::Server::Role", GRANTS, "role"),
+    ("POSTGRES::Server::Role", GRANTS, "owner"),
+    ("POSTGRES::Server::Database", GRANTS, "object"),
+    ("POSTGRES::Database::Schema", GRANTS, "schema"),
+    ("POSTGRES::Database::Schema", GRANTS, "object"),
+    ("POSTGRES::Database::Table", GRANTS, "object"),
+    ("POSTGRES::Database::Function", GRANTS, "object"),
 ];
 
-/// The types whose users find them by name at each use, and so outlive a replacement, each with the exceptions.
-const ATTACHMENTS: [(&str, &[&str]); 3] = [
-    ("K8S::Core::ConfigMap", &[]),
-    ("K8S::Core::Secret", &[]),
-    ("K8S::Core::Service", &["K8S::Core::Endpoints"]),
+const GRANTS: &[&str] = &["POSTGRES::Database::Grant*", "POSTGRES::Database::DefaultPrivileges"];
+
+/// A type, and the others that outlive its objects. Kubernetes finds an object by its name at each use, and its plugin reports
+/// those that an owner takes along. PostgreSQL drops nothing that has data with a role or a neighbour.
+const SURVIVORS: [(&str, &[&str]); 3] = [
+    ("K8S::*", &["K8S::*"]),
+    ("*", &["LOCAL::*"]),
+    (
+        "POSTGRES::*",
+        &["POSTGRES::Server::Database", "POSTGRES::Database::Schema", "POSTGRES::Database::Table"],
+    ),
 ];
 
 /// Adds the defaults, apart from those of the namespaces whose plugin `is_built_in`, and so declares its own.
@@ -77,12 +80,22 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
     if !is_built_in(POSTGRES) {
         hints.add_clone_setting(POSTGRES, "cloneName");
     }
-    for (type_name, attached) in ATTACHMENTS {
-        hints.add_attachments(type_name.into(), attached.iter().copied().map(Into::into));
+    for (named, dependents, property) in ATTACHMENTS {
+        let fate =
+            DependentFate::GoesFirst(property.split('.').map(|key| Segment::Key(key.into())).collect());
+        hints.add_dependents(DependentHint {
+            named: strings(&[named]),
+            dependents: strings(dependents),
+            fate,
+        });
     }
-    for (type_name, in_module, order) in SECRET_HOLDERS {
-        hints.add_secret_holder(type_name, Some(order));
-        hints.add_secret_holder(in_module, None);
+    for (named, dependents) in SURVIVORS {
+        let fate = DependentFate::Survives;
+        hints.add_dependents(DependentHint {
+            named: strings(&[named]),
+            dependents: strings(dependents),
+            fate,
+        });
     }
     // No schema can declare these, so they hold for every build.
     hints.add_conflict(ConflictHint {

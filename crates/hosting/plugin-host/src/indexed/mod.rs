@@ -33,6 +33,8 @@ pub struct IndexedServer {
     /// Finds the provider version that wrote an object's private bytes (its opaque state), given the provider's
     /// address.
     pub written_by: fn(&[u8], &str) -> Option<String>,
+    /// Adds the facts that it knows about a provider's types, given the provider's address and the plugin's namespace.
+    pub add_hints: fn(&mut formwork_core_model::PluginHints, &str, &str),
 }
 
 type Inspection = Result<Box<dyn ResourcePlugin>, String>;

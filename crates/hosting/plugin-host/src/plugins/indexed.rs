@@ -31,6 +31,8 @@ pub struct IndexedVersion<'a> {
     pub plugin: Arc<dyn ResourcePlugin>,
     /// See [`IndexedServer::written_by`](crate::IndexedServer::written_by).
     pub written_by: fn(&[u8], &str) -> Option<String>,
+    /// See [`IndexedServer::add_hints`](crate::IndexedServer::add_hints).
+    pub add_hints: fn(&mut formwork_core_model::PluginHints, &str, &str),
 }
 
 /// Loads a plugin with its other versions. A broken version affects only itself.
@@ -167,6 +169,7 @@ impl Plugin {
                     index: &indexed.index,
                     plugin,
                     written_by: indexed.server.written_by,
+                    add_hints: indexed.server.add_hints,
                 });
             }
         }

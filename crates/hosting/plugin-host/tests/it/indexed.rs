@@ -103,6 +103,7 @@ async fn load(plugins: &TempDir) -> Arc<Plugins> {
         name: "terraform",
         inspect,
         written_by: formwork_plugin_terraform::written_by,
+        add_hints: formwork_plugin_terraform::add_hints,
     });
     Plugins::load(options).await
 }

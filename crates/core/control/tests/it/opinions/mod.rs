@@ -4,6 +4,7 @@ mod export;
 mod lookups;
 mod provider;
 mod refresh;
+mod rereads;
 mod reviews;
 mod rotations;
 mod secrets;
@@ -216,7 +217,7 @@ async fn a_copy_of_an_unchanged_argument_outlives_its_source() {
     };
     let scene = Scene::with(&declared("north")).await;
     assert_eq!(scene.apply(&declared("south")).await, None);
-    assert_eq!(scene.writes(), ["delete by-name", "delete a", "create a", "create by-name"]);
+    assert_eq!(scene.writes(), ["delete a", "create a"]);
 
     scene.provider.cloud().objects.retain(|_, object| object["name"] != "parent");
     assert_eq!(scene.changes(&declared("south")).await, ["create a"]);

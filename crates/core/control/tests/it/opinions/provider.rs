@@ -52,7 +52,24 @@ pub(super) struct Cloud {
     pub(super) changes_its_mind: bool,
     /// The `key` that somebody sets by hand once an operation runs.
     pub(super) key_during_apply: Option<&'static str>,
+    /// Whether a delete affects the objects that name the deleted one.
+    pub(super) cascades: bool,
     made: u32,
+}
+
+impl Cloud {
+    /// Deletes the objects that have a name as their `zone`, and clears it where it is the `value`.
+    fn cascade(&mut self, name: &Json) {
+        for object in self.objects.values_mut().filter(|object| object["value"] == *name) {
+            object["value"] = json!("");
+        }
+        let inside: Vec<Json> =
+            self.objects.values().filter(|object| object["zone"] == *name).cloned().collect();
+        self.objects.retain(|_, object| object["zone"] != *name);
+        for object in inside {
+            self.cascade(&object["name"]);
+        }
+    }
 }
 
 #[derive(Default)]
@@ -246,7 +263,11 @@ impl ResourcePlugin for Provider {
         if request.resource_type.as_str() == THING {
             state(&cloud, &request.native_id, private);
         }
-        cloud.objects.remove(&request.native_id);
+        if let Some(deleted) = cloud.objects.remove(&request.native_id)
+            && cloud.cascades
+        {
+            cloud.cascade(&deleted["name"]);
+        }
         Ok(ProgressResult::deleted(request.native_id).into())
     }
 

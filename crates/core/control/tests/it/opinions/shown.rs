@@ -62,19 +62,6 @@ async fn a_declared_value_that_stays_causes_no_other_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_an_object_that_names_a_replaced_one_is_replaced_with_it() {
-    let declared = |zone: &str| {
-        json!({
-            "t": { "name": "db", "value": "copied", "zone": zone },
-            "by-name": { "zone": to("t", "name") },
-            "by-value": { "zone": to("t", "value") },
-        })
-    };
-    let scene = Scene::with(&declared("north")).await;
-    assert_eq!(scene.changes(&declared("south")).await, ["replace t", "replace by-name"]);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_reference_to_a_new_object_shows_its_declared_value_or_an_unambiguous_name() {
     let scene = Scene::with(&json!({ "other": {} })).await;
     let mut declared =

@@ -41,6 +41,7 @@ impl ShownAction {
     /// The action of the change that begins with `step`. The details must be complete.
     pub(crate) fn of(plan: &Plan, step: &Step, details: &ChangeDetails) -> Self {
         match step.action {
+            _ if step.recreates_lost() => Self::Replace,
             Action::Create => Self::Create,
             Action::Adopt { .. } if details.properties.as_ref().is_some_and(Vec::is_empty) => Self::Adopt,
             Action::Adopt { .. } => Self::Overwrite,

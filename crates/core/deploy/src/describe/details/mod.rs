@@ -59,7 +59,7 @@ pub struct ChangeDetails {
     pub inner_changes: Vec<InnerChange>,
     /// Whether it overwrites drift that the plan of a forma reports.
     pub overwrites_drift: bool,
-    /// Whether it is made only if an unknown value turns out to differ.
+    /// Whether it is made only if an unknown value turns out to differ, or another replacement affects its object.
     pub is_conditional: bool,
     /// The resources whose ids the property `depends_on` has.
     pub depends_on: Vec<String>,
@@ -105,7 +105,7 @@ impl ChangeDetails {
             warnings: inner::warning(plan, step).into_iter().chain(skipped_hooks).collect(),
             inner_changes: inner::changes(plan, step, row, observed),
             overwrites_drift: false,
-            is_conditional: matches!(step.when, Condition::RefChanged(_)),
+            is_conditional: matches!(step.when, Condition::RefChanged(_) | Condition::Lost),
             depends_on: Vec::new(),
             also_deletes: Vec::new(),
             also_deletes_more: None,
@@ -115,6 +115,7 @@ impl ChangeDetails {
     /// Adds the provider's outputs, if the step is a create that does not set them itself.
     pub(crate) fn with_outputs(mut self, step: &Step, catalog: &dyn Catalog) -> Self {
         if step.action == Action::Create
+            && !step.recreates_lost()
             && let Some(rules) = catalog.get(&step.type_name)
         {
             let declared = |name: &Arc<str>| step.after.as_ref()?.child(&Segment::Key(Arc::clone(name)));

@@ -48,6 +48,7 @@ pub(super) fn changes(
     observed: Option<&Observation>,
 ) -> Option<Vec<PropertyChange>> {
     match step.action {
+        _ if step.recreates_lost() || plan.only_repairs(step) => Some(Vec::new()),
         Action::Create => {
             // A create lists its properties here only if one of them is secret or unknown.
             let members = step.after.as_ref().filter(|after| after.as_plain().is_none())?.members()?;

@@ -1,20 +1,22 @@
 //! Resolves a reference to a declared value that the creation of a new object repeats.
 //!
 //! A provider returns the values that it was given, unless it normalises them. So a resource that only
-//! copies such a value need not follow its source, and must not be replaced with it.
+//! copies such a value, even a name, need not follow its source, and must not be replaced with it.
 
 use super::foreseen::property;
 use super::{Resolver, descend};
 use crate::change::View;
-use formwork_core_model::{Action, Json, Path, Ref, RefPath, Segment, digest_of};
-use formwork_rules::{is_in_id, without_id_suffix};
-
-/// The properties that name an object even if its id is generated, as that of a database instance is.
-const NAME_KEYS: [&str; 2] = ["identifier", "name"];
+use formwork_core_model::{Action, Json, Ref, RefPath, ResourceKind, digest_of};
+use formwork_rules::is_in_id;
 
 impl Resolver<'_, '_> {
     /// The referenced value of a resource's new object, if it is declared and the provider has returned it before.
     pub(super) fn repeated_value(&self, node: u32, reference: &Ref) -> Option<Json> {
+        if reference.path == RefPath::NativeId {
+            let (object, _) = self.world.object_of(node)?;
+            let is_known = self.planned_outcomes[node as usize]?.keeps_id && !self.must_follow(node);
+            return is_known.then(|| object.native_id.as_str().into());
+        }
         let value = self.declared_value(node, reference)?;
         let plans = self.world.node(node).abilities.plans;
         (self.was_returned(node, reference, &value) || plans && self.was_copied(&value)).then_some(value)
@@ -36,42 +38,26 @@ impl Resolver<'_, '_> {
         is_concealed || occurs_in(value, &previous.comparable())
     }
 
-    /// The referenced value as its resource's step sends it. `None` for the name of a replaced object, since an object
-    /// that names it may lie inside it.
+    /// The referenced value as its resource's step sends it.
     fn declared_value(&self, node: u32, reference: &Ref) -> Option<Json> {
         let step = self.steps.get(self.planned_outcomes[node as usize]?.step.index())?;
         let path = property(reference)?;
         let value = step.after.as_ref()?.at(&path)?.into_plain()?;
-        match step.action {
-            Action::Create if self.world.node(node).abilities.plans => Some(value),
-            Action::Replace if !self.may_attach_by(node, &path, &value) => Some(value),
-            _ => None,
-        }
+        let is_known = if step.may_replace() {
+            !(self.world.may_be_name(node, &path, &value) && self.must_follow(node))
+        } else {
+            step.action == Action::Create && self.world.node(node).abilities.plans
+        };
+        is_known.then_some(value)
     }
 
-    /// Whether the referring object may lie in a resource's old object, or be attached to it, by this value.
-    fn may_attach_by(&self, node: u32, path: &Path, value: &Json) -> bool {
-        let named = self.world.node(node);
-        if !self.world.request.hints.may_be_attached(&self.resource.type_name, &named.resource.type_name) {
-            return false;
-        }
-        if self.is_name(node, path, value) {
-            return true;
-        }
-        if named.abilities.plans {
-            return false;
-        }
-        // A plugin's names follow no convention, so only a top-level value that an update can change is surely none.
-        let asked = RefPath::Property(path.clone());
-        path.segments().len() > 1 || value.is_object() || self.is_fixed(node, &asked)
-    }
-
-    /// Whether other objects may address a resource's old object by this value of a property.
-    fn is_name(&self, node: u32, path: &Path, value: &Json) -> bool {
-        let id = self.world.object_of(node).map_or("", |(object, _)| object.native_id.as_str());
-        let id = without_id_suffix(id).unwrap_or(id);
-        matches!(path.segments(), [Segment::Key(key)] if NAME_KEYS.contains(&&**key))
-            || value.as_str().is_some_and(|text| is_in_id(text, id))
+    /// Whether the referring resource must follow a replaced object even under the same name, which therefore counts as
+    /// unknown. A target that names an object may lead into it. A group thereby shows the objects that may be lost, and its run gets
+    /// the real name.
+    fn must_follow(&self, node: u32) -> bool {
+        let kind = self.world.request.catalog.kind_of(&self.resource.type_name);
+        matches!(kind, ResourceKind::Target | ResourceKind::Group)
+            || self.world.lies_inside(self.stack, self.resource, node)
     }
 }
 

@@ -122,8 +122,8 @@ impl Model<'_> {
         match &step.when {
             Condition::Always => true,
             Condition::Replaced(on) => self.replaced.contains(on),
-            // In this model a new object never collides with an old one.
-            Condition::Collided(_) => false,
+            // In this model a new object never collides with an old one, and none is lost with another.
+            Condition::Collided(_) | Condition::Lost => false,
             Condition::RefChanged(_) => {
                 let replacing = self.plan.steps[step.id.index()..].iter();
                 let sending = replacing.clone().find(|later| later.row == step.row && later.inputs.is_some());

@@ -48,6 +48,7 @@ fn render_step(step: &Step, out: &mut String) {
     let _ = write!(out, "{} {name} {} ({})", step.id, step.label, step.type_name);
     match &step.when {
         Condition::Always => {}
+        Condition::Lost => out.push_str(" when lost"),
         Condition::Replaced(on) => {
             let _ = write!(out, " when {on} replaced");
         }

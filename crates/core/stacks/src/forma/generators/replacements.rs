@@ -60,7 +60,7 @@ pub(super) fn check_no_replacement(
 
 /// The names of the objects other than holders that a step replaces, or deletes in its group, for whatever reason.
 pub(in crate::forma) fn lost_objects(plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Vec<String> {
-    if step.action == Action::Replace && !is_holder(&step.type_name, &step.metadata, catalog) {
+    if step.may_replace() && !is_holder(&step.type_name, &step.metadata, catalog) {
         return vec![step.label.to_string()];
     }
     let Some(changes) = GroupChanges::of(plan, step) else { return Vec::new() };

@@ -148,7 +148,7 @@ impl FormaPlanner {
             let RowRef::Existing(row) = &step.row else { continue };
             planned.push(row);
             let is_deleted = match step.action {
-                Action::Replace => false,
+                _ if step.may_replace() => false,
                 Action::Update if formwork_planner::renames_object(plan, step) => false,
                 Action::Delete { replacing: false } => true,
                 _ => continue,

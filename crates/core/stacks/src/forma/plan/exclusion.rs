@@ -57,6 +57,7 @@ impl Exclusion {
         for step in &plan.steps {
             let verb = match step.action {
                 Action::Replace => "replaces",
+                _ if step.recreates_lost() => "may replace",
                 Action::Delete { replacing: false } => "deletes",
                 _ => continue,
             };

@@ -127,7 +127,9 @@ impl FormaPlanner {
         let remains =
             observer.remains(p, &input.desired, &input.relocations, &input.rows, &input.observed).await?;
         let before = kept.hidden.len();
-        for (row, drift) in found {
+        let differences = found.values().collect();
+        let own = self.pipeline.assessor.awaiting_repair(project, &rows, differences).await?;
+        for (row, drift) in found.into_iter().filter(|(row, _)| !own.contains(row)) {
             let live = match input.observed.get(&row) {
                 Some(Observation::Present { properties, .. }) => Some(properties),
                 _ => remains.get(&row),

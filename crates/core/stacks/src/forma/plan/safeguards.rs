@@ -179,7 +179,7 @@ pub(in crate::forma) fn add_pending(
 pub(in crate::forma) fn unplannable(found: &Diagnostics) -> ControlError {
     let reworded = |diagnostic: &Diagnostic| {
         let hint = match (diagnostic.code, &diagnostic.detail) {
-            (DiagnosticCode::ProtectedResource, _) => {
+            (DiagnosticCode::ProtectedResource, None) => {
                 Some("apply it with `protect = false` first, or keep the object and run `formwork state rm`")
             }
             (_, Some(DiagnosticDetail::StaleImport)) => Some("remove `importId`"),

@@ -53,6 +53,7 @@ pub(super) fn warnings(
         }
         let action = match step.action {
             Action::Replace | Action::Delete { replacing: true } | Action::Cleanup { .. } => "replacement",
+            _ if step.recreates_lost() => "replacement",
             Action::Forget => "removal",
             Action::Record => "update",
             _ => step.action.name(),
@@ -87,6 +88,7 @@ fn limit(plan: &Plan, step: &Step, earlier: Option<&Object>, is_adopted: bool) -
             "a restore leaves a replaced target and its resources as they are"
         }
         _ if step.is_target() => return None,
+        _ if step.recreates_lost() => "if its object is lost, a restore creates it again, without its data",
         (Action::Delete { replacing: true }, _) if matches!(step.when, Condition::Collided(_)) => {
             "if the new object cannot exist beside the old one, that is deleted first, with its data"
         }

@@ -45,8 +45,11 @@ pub(super) fn intended_report(
         // A failed update that has left nothing to undo has dropped nothing either.
         let losses =
             if change.has_failed && !is_written && !change.is_staying() { &[][..] } else { &change.losses };
+        // An object that went with a replaced one is still in its row, and only the restore's read has found it gone.
+        let is_lost = change.has_lost_object()
+            || steps.iter().any(|step| step.action == Action::Create && !step.recreates_lost());
         let Intended { outcome, mut reasons, proof } =
-            intended(survey, change, declared.get(id).copied(), losses, catalog);
+            intended(survey, change, declared.get(id).copied(), losses, is_lost, catalog);
         let notes = notes(change, losses);
         reasons.extend(notes.iter().cloned());
         let unreached = survey.unreached.get(id).into_iter().flatten();
@@ -138,6 +141,7 @@ fn intended(
     change: &ChangedResource,
     declaration: Option<&Declaration>,
     losses: &[String],
+    is_lost: bool,
     catalog: &TypeCatalog,
 ) -> Intended {
     use RestoreOutcome::{Deleted, Kept, NotRestored, Recreated, Released, Restored};
@@ -170,7 +174,7 @@ fn intended(
             Intended { reasons, ..bare(NotRestored) }
         }
         RestoreAction::Return if change.stays_put => with(NotRestored, "its move is not undone"),
-        RestoreAction::Return if change.has_lost_object() => {
+        RestoreAction::Return if is_lost => {
             if catalog.hints().is_fully_described(&change.now.type_name) || change.is_holder(catalog) {
                 Intended { proof: Proof::Read, ..with(Recreated, "the apply had deleted its object") }
             } else {

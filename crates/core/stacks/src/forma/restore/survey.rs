@@ -183,8 +183,14 @@ impl Restorer {
         }
         // An object that is created again may get another id, and a secret another mark. Their users must follow.
         let is_followed = |change: &ChangedResource| change.has_lost_object() || change.has_lost_marks();
+        let rereads: HashMap<&RowId, &Vec<RowRef>> = (plan.steps.iter())
+            .filter(|step| !step.rereads_after.is_empty())
+            .filter_map(|step| Some((step.row.existing()?, &step.rereads_after)))
+            .collect();
         let (following, untouched): (BTreeMap<_, _>, _) = untouched.into_iter().partition(|(_, change)| {
-            change.now.references.iter().any(|id| changes.get(id).is_some_and(is_followed))
+            let named =
+                rereads.get(&change.now.id).copied().into_iter().flatten().filter_map(RowRef::existing);
+            change.now.references.iter().chain(named).any(|id| changes.get(id).is_some_and(is_followed))
         });
         changes.extend(following);
         [changes, untouched]
@@ -400,8 +406,7 @@ impl ApplyProgress {
                         progress.effective.insert(step.id);
                     }
                     if let Outcome::Present { object, .. } | Outcome::Partial { object, .. } = outcome
-                        && (step.action == Action::Replace
-                            || matches!(outcome, Outcome::Present { deposes: true, .. }))
+                        && (step.may_replace() || matches!(outcome, Outcome::Present { deposes: true, .. }))
                     {
                         let replacements = progress.replacements.entry(row.clone()).or_default();
                         replacements.push(Reinstatement::of(row, object));

@@ -341,7 +341,7 @@ fn cannot_roll_back(refusals: Vec<Diagnostic>) -> ControlError {
 
 /// Fails if a plan replaces an excluded resource.
 fn check_not_replaced(plan: &Plan, excluded: &BTreeSet<RowId>) -> Result<(), ControlError> {
-    let mut replacements = plan.steps.iter().filter(|step| step.action == Action::Replace);
+    let mut replacements = plan.steps.iter().filter(|step| step.may_replace());
     match replacements.find(|step| step.row.existing().is_some_and(|row| excluded.contains(row))) {
         None => Ok(()),
         Some(step) => Err(ControlError::validation(format!(

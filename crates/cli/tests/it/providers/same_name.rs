@@ -1,0 +1,90 @@
+//! An object is replaced under the same name, and a real server decides what is lost with it.
+
+use formwork_rig::{Cluster, Project, Vault, or_skip};
+use std::path::Path;
+
+fn formwork() -> &'static Path {
+    Path::new(env!("CARGO_BIN_EXE_formwork"))
+}
+
+fn run(project: &Project, line: &str) -> String {
+    project.run(line).unwrap_or_else(|error| panic!("{error}"))
+}
+
+const ACCESS: &str = r#"extends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@tfvault/tfvault.pkl"
+import "@tfvault/auth/backend.pkl" as auth
+import "@tfvault/approle/auth_backend_role.pkl" as role
+local method = new auth.Backend { label = "method"; type_ = "approle"; path = "machines" }
+forma {
+  new formae.Stack { label = "access" }
+  new formae.Target { label = "vault"; config = new tfvault.Config {} }
+  method
+  new role.AuthBackendRole { label = "shop"; backend = method.res.path; roleName = "shop" }
+}"#;
+
+const KEEP_ROLES: &str = r#"amends "@formae/rule.pkl"
+description = "Roles are kept."
+level = "warn"
+types { "TFVAULT::Approle::AuthBackendRole" }
+actions { "replace" }
+check = (change) -> "its id would change"
+"#;
+
+#[test]
+fn a_role_that_is_lost_with_its_auth_method_is_created_again() {
+    let Some(vault) = or_skip(Vault::start()) else { return };
+    let Some(project) = or_skip(Project::new(formwork(), &["vault"], &vault.variables())) else { return };
+    project.declare(ACCESS).unwrap();
+    run(&project, "apply --yes");
+    std::fs::create_dir(project.directory().join("rules")).unwrap();
+    std::fs::write(project.directory().join("rules/keep-roles.pkl"), KEEP_ROLES).unwrap();
+
+    let plan = run(&project, "plan --replace method");
+    let about_role: Vec<&str> = plan.lines().filter(|line| line.contains("shop")).map(str::trim).collect();
+    insta::assert_snapshot!("conditional_replacement", about_role.join("\n"));
+    run(&project, "apply --yes --replace method");
+
+    assert_eq!(vault.list("auth/machines/role").unwrap(), ["shop"]);
+    run(&project, "plan --detailed-exitcode");
+}
+
+#[test]
+fn a_protected_claim_outlasts_its_storage_class() {
+    let Some(cluster) = Cluster::shared(34) else { return };
+    let variables = [("KUBE_CONFIG_PATH", cluster.kubeconfig().display().to_string())];
+    let Some(project) = or_skip(Project::new(formwork(), &["kubernetes"], &variables)) else { return };
+    cluster.kubectl(&["create", "namespace", "same-name"]).unwrap();
+    let claim_after_applying = |disk: &str| {
+        let forma = format!(
+            r#"extends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@tfkubernetes/tfkubernetes.pkl"
+import "@tfkubernetes/storage/class_v1.pkl" as storage
+import "@tfkubernetes/persistent/volume_claim_v1.pkl" as claim
+local fast = new storage.ClassV1 {{
+  label = "fast"; metadata {{ name = "same-name" }}; storageProvisioner = "disks.shop.test"; parameters {{ ["type"] = "{disk}" }}
+}}
+forma {{
+  new formae.Stack {{ label = "disks" }}
+  new formae.Target {{ label = "cluster"; config = new tfkubernetes.Config {{}} }}
+  fast
+  new claim.VolumeClaimV1 {{
+    label = "data"; waitUntilBound = false; formwork {{ protect = true }}
+    metadata {{ name = "data"; namespace = "same-name" }}
+    spec {{
+      accessModes {{ "ReadWriteOnce" }}; resources {{ requests {{ ["storage"] = "1Gi" }} }}
+      storageClassName = fast.res.metadata.at("name")
+    }}
+  }}
+}}"#
+        );
+        project.declare(&forma).unwrap();
+        run(&project, "apply --yes");
+        let class = cluster.get("same-name", "storageclass/same-name").unwrap();
+        assert_eq!(class["parameters"]["type"], disk);
+        cluster.get("same-name", "pvc/data").unwrap()["metadata"]["uid"].as_str().unwrap().to_owned()
+    };
+    assert_eq!(claim_after_applying("gp2"), claim_after_applying("gp3"));
+}

@@ -1,0 +1,53 @@
+//! The steps of an object that names a replaced one, and may have been changed or lost with it.
+
+use crate::operation::Operation;
+use crate::step::drifted;
+use formwork_core_model::{Action, Outcome, RowRef, Step, with_value};
+use formwork_planner::{IgnoredChanges, Reread, baseline};
+
+impl Operation {
+    /// Whether this operation may have changed a step's object, by replacing [one that it names](Step::rereads_after).
+    pub(crate) fn must_reread(&self, step: &Step) -> bool {
+        step.rereads_after.iter().any(|row| self.has_written(row))
+    }
+
+    /// Whether a step's object may be lost. One that this operation has written since the replacement is not.
+    pub(crate) fn may_be_lost(&self, step: &Step) -> bool {
+        self.must_reread(step) && !self.has_written(&step.row)
+    }
+
+    /// Whether a new read differs from the plan's in a way that no replacement of this operation explains. An object
+    /// that may lie in the replaced one can lose any value, and another only the name.
+    pub(crate) fn has_drifted(&self, step: &Step, reread: Reread<'_>) -> bool {
+        let differs = reread.has_drifted(&self.plan, step);
+        if !differs || !self.must_reread(step) {
+            return differs;
+        }
+        if step.action != Action::Update
+            || self.plan.has_recreation(step)
+            || self.plan.is_group(&step.type_name)
+        {
+            return false;
+        }
+        let Some((planned, sent)) = step.before.as_ref().zip(reread.sent) else { return true };
+        let mut seen = reread.seen.clone();
+        for path in step.naming_properties() {
+            seen = with_value(&seen, &path, planned.at(&path));
+        }
+        let ignored = IgnoredChanges::of_guard(&step.guard);
+        let mark = baseline(self.abilities(&step.type_name).plans, ignored.as_ref(), &seen, sent);
+        Reread { seen: &seen, mark: &mark, ..reread }.has_drifted(&self.plan, step)
+    }
+
+    /// The outcome of an update whose object was lost with a replaced one.
+    pub(crate) fn outcome_of_loss(&self, step: &Step) -> Outcome {
+        if self.plan.has_recreation(step) {
+            return Outcome::NoOp;
+        }
+        Outcome::Failed { failure: drifted(step, "it is gone since an object that it names was replaced") }
+    }
+
+    fn has_written(&self, row: &RowRef) -> bool {
+        self.facts.own.get(&self.row_id(row)).is_some_and(|own| own.rises > 0)
+    }
+}

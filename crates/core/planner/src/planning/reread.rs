@@ -1,0 +1,320 @@
+//! Resources that name an object which is replaced under the same name, where nothing states their fate.
+//!
+//! A claim outlasts its storage class, a role goes with its auth method, and a member loses its group. So the plan deletes
+//! none of them. After the replacement each is read again, updated if it differs, and created if it is gone.
+
+use super::case::DeclaredResource;
+use super::cause::{cause_about, declaration_place};
+use super::consult::{QuestionState, ReferenceValues};
+use super::draft::{NativeIdEffect, PlanDraft};
+use super::links::for_each_ref;
+use super::request_index::{ReadResult, Referent};
+use super::resolve::{property, unavailable};
+use crate::change::ChangeDecision;
+use crate::opinion::overlap;
+use formwork_core_model::{
+    Action, Condition, DeletionPolicy, DependentFate, Diagnostic, DiagnosticCode, DiagnosticDetail,
+    ErrorCode, Expr, Guard, Label, Object, Patch, Path, Planned, PlannedLeaf, Ref, ResourceKind, RowRef,
+    Schema, Segment, Step, StepId, TypeName, stricter, with_value,
+};
+
+/// The property in which the types of providers have the references that only order them.
+const DEPENDS_ON: &str = "depends_on";
+
+/// A reference by which a resource names an object that may get a successor.
+struct Naming {
+    /// The property that has it.
+    path: Path,
+    reference: Ref,
+    /// The named resource.
+    node: u32,
+    /// Whether no update can change the property. An object that can be pointed elsewhere does not lie in the named one.
+    is_fixed: bool,
+}
+
+impl<'a> PlanDraft<'_, 'a> {
+    /// Turns the verdict on an unchanged object into a conditional update, if a replacement may affect it.
+    pub(super) fn with_repair(
+        &mut self,
+        case: &DeclaredResource<'_, 'a>,
+        verdict: ChangeDecision,
+    ) -> ChangeDecision {
+        if case.adopts
+            || case.is_group()
+            || !case.capabilities.read
+            || !matches!(verdict, ChangeDecision::NoOp | ChangeDecision::Record)
+        {
+            return verdict;
+        }
+        let waits_for: Vec<Ref> = self.namings(case).into_iter().map(|naming| naming.reference).collect();
+        if waits_for.is_empty() {
+            return verdict;
+        }
+        ChangeDecision::Undetermined { patch: Vec::new(), waits_for, may_replace: false }
+    }
+
+    /// Makes a resource's steps, which begin at `first`, allow for the replacement of the objects that it names.
+    pub(super) fn plan_for_loss(&mut self, case: &DeclaredResource<'_, 'a>, first: StepId) {
+        let Some(outcome) = self.planned_outcomes[case.index as usize] else { return };
+        let Some((object, _)) = self.world.object_of(case.index) else { return };
+        let is_adopted =
+            self.steps[first.index()..].iter().any(|step| matches!(step.action, Action::Adopt { .. }));
+        if outcome.replaced && outcome.goes_first || matches!(case.seen, ReadResult::Gone) && !is_adopted {
+            return;
+        }
+        let namings = self.namings(case);
+        let Some(naming) = namings.iter().find(|naming| naming.is_fixed).or(namings.first()) else { return };
+        let named = &self.world.node(naming.node).resource.label;
+        tracing::debug!(
+            target: "formwork::inference",
+            resource = %case.resource().label,
+            property = %naming.path,
+            replaced = %named,
+            is_create_only = naming.is_fixed,
+            "a resource names a replaced object, and may be affected"
+        );
+        if naming.is_fixed && (is_adopted || case.replacement_policy(object) != DeletionPolicy::Delete) {
+            return self.reject_possible_loss(case, object, naming);
+        }
+        if !case.capabilities.read {
+            return self.warn_cannot_reread(case, named);
+        }
+        let rows = self.affecting_rows(&namings);
+        let only_repairs = !case.is_group() && self.describe_repair(case, outcome.step, named);
+        for step in self.steps[first.index()..].iter_mut().filter(|step| step.action.has_effect()) {
+            step.rereads_after.clone_from(&rows);
+        }
+        if naming.is_fixed
+            && !outcome.replaced
+            && outcome.identity != NativeIdEffect::Renamed
+            && !case.is_resolving()
+        {
+            self.recreate_if_lost(case, outcome.step, named);
+        } else if only_repairs && let Some(outcome) = &mut self.planned_outcomes[case.index as usize] {
+            outcome.settled = outcome.identity == NativeIdEffect::Stays;
+        }
+    }
+
+    /// The references through which a replacement may affect a resource's existing object.
+    fn namings(&mut self, case: &DeclaredResource<'_, 'a>) -> Vec<Naming> {
+        let world = self.world;
+        let resource = case.resource();
+        let mut namings = Vec::new();
+        if self.links.nodes.of(case.index as usize).iter().all(|on| self.replacement_of(*on).is_none())
+            || matches!(
+                ResourceKind::of(&resource.type_name, case.node.abilities),
+                ResourceKind::Target | ResourceKind::Generator
+            )
+        {
+            return namings;
+        }
+        resource.properties.for_each_leaf(&mut |path, leaf| {
+            for_each_ref(&Expr::Leaf(leaf.clone()), &mut |reference| {
+                if let Referent::Node(node) = world.find(case.node.stack, &reference.to)
+                    && !Path::of([DEPENDS_ON]).contains(path)
+                    && self.keeps_name(node, reference)
+                    && !self.has_stated_fate(case, node)
+                {
+                    let is_fixed = !case.is_group() && is_create_only(case.schema, path);
+                    namings.push(Naming { path: path.clone(), reference: reference.clone(), node, is_fixed });
+                }
+            });
+        });
+        if case.is_group() || namings.is_empty() {
+            return namings;
+        }
+        if case.node.abilities.plans {
+            self.ask_which_are_fixed(case, &mut namings);
+        }
+        // Only the plugin of a deleted object removes its name from others.
+        namings.retain(|naming| {
+            naming.is_fixed
+                || is_same_plugin(&resource.type_name, &world.node(naming.node).resource.type_name)
+        });
+        namings
+    }
+
+    /// The step that gives a resource a new object, if its old one may be deleted.
+    fn replacement_of(&self, node: u32) -> Option<&Step> {
+        let step = self.steps.get(self.planned_outcomes[node as usize]?.step.index())?;
+        if !step.may_replace() {
+            return None;
+        }
+        let (object, _) = self.world.object_of(node)?;
+        (stricter(object.deletion_policy, step.deletion_policy) == DeletionPolicy::Delete).then_some(step)
+    }
+
+    /// Whether a reference is to a name of a replaced object that its successor has too. The successor of a lost object
+    /// has the same declaration, so it may repeat any value.
+    fn keeps_name(&self, node: u32, reference: &Ref) -> bool {
+        let Some(step) = self.replacement_of(node) else { return false };
+        let Some(path) = property(reference) else {
+            return step.recreates_lost()
+                || self.planned_outcomes[node as usize].is_some_and(|outcome| outcome.keeps_id);
+        };
+        let old = self
+            .world
+            .object_of(node)
+            .and_then(|(object, live)| live.at(&path).or_else(|| object.sent.at(&path)));
+        let Some(old) = old.map(|old| old.comparable()) else { return false };
+        let new = step.after.as_ref().and_then(|after| after.at(&path)?.into_plain());
+        new.map_or(step.recreates_lost(), |new| new == old && self.world.may_be_name(node, &path, &old))
+    }
+
+    /// Whether a resource is known to survive the replacement of another, or follows it already.
+    fn has_stated_fate(&self, case: &DeclaredResource<'_, '_>, node: u32) -> bool {
+        let world = self.world;
+        if world.lies_inside(case.node.stack, case.resource(), node) {
+            return !self.replacement_of(node).is_some_and(Step::recreates_lost);
+        }
+        let mut fates =
+            world.request.hints.fates(&case.resource().type_name, &world.node(node).resource.type_name);
+        fates.any(|fate| *fate == DependentFate::Survives)
+    }
+
+    /// Asks a provider which of the names it could not change in place. Without an answer, all count as fixed.
+    fn ask_which_are_fixed(&mut self, case: &DeclaredResource<'_, 'a>, namings: &mut [Naming]) {
+        let Some((object, live)) = self.world.object_of(case.index) else { return };
+        let previous = case.object().map(|object| &object.sent);
+        let mut planned = self.resolve_quietly(case.index, previous, ReferenceValues::Planned).0.to_planned();
+        for naming in namings.iter() {
+            let unknown = PlannedLeaf::Unknown { from: vec![naming.reference.clone()], secret: false };
+            planned = with_value(&planned, &naming.path, Some(Planned::Leaf(unknown)));
+        }
+        let asked =
+            self.ask(case, planned, Some((&object.native_id, live)), previous, ReferenceValues::Planned);
+        for naming in namings {
+            naming.is_fixed = match asked {
+                QuestionState::Open => false,
+                QuestionState::Answered(opinion)
+                    if opinion.failure.is_none() && opinion.problems.is_empty() =>
+                {
+                    // The provider may have another order for the elements of a set.
+                    let keys = naming
+                        .path
+                        .segments()
+                        .iter()
+                        .take_while(|segment| matches!(segment, Segment::Key(_)));
+                    let path: Path = keys.cloned().collect();
+                    opinion.replace_paths.iter().any(|fixed| overlap(fixed, &path))
+                }
+                QuestionState::Answered(_) | QuestionState::Impossible => true,
+            };
+        }
+    }
+
+    /// The named rows, and those with which they may be lost in turn.
+    fn affecting_rows(&self, namings: &[Naming]) -> Vec<RowRef> {
+        let mut rows = Vec::new();
+        for step in namings.iter().filter_map(|naming| self.replacement_of(naming.node)) {
+            rows.push(step.row.clone());
+            rows.extend(step.rereads_after.iter().cloned());
+        }
+        rows.sort();
+        rows.dedup();
+        rows
+    }
+
+    /// Completes the update that [`with_repair`](Self::with_repair) asked for. Returns whether the step is one.
+    fn describe_repair(&mut self, case: &DeclaredResource<'_, '_>, id: StepId, named: &Label) -> bool {
+        let step = &mut self.steps[id.index()];
+        let has_no_changes = match &step.patch {
+            Patch::Final(changes) => changes.is_empty(),
+            Patch::None | Patch::AtRuntime => case.node.abilities.plans,
+        };
+        if step.action != Action::Update || step.when == Condition::Always || !has_no_changes {
+            return false;
+        }
+        step.patch = Patch::AtRuntime;
+        let why = format!("names `{named}`, and is updated only if it differs afterwards");
+        step.cause = cause_about(self.world, case.resource(), &why);
+        true
+    }
+
+    /// Adds the create that runs if the object of the step `last` is gone. Like a replacement, it has no undo.
+    fn recreate_if_lost(&mut self, case: &DeclaredResource<'_, 'a>, last: StepId, named: &Label) {
+        let Some(row) = case.row else { return };
+        self.reject_incomplete(case);
+        let mut step = self.step(case, Action::Create);
+        let last = &self.steps[last.index()];
+        step.when = Condition::Lost;
+        step.guard = Guard::Absent { generation: row.generation };
+        step.before.clone_from(&last.before);
+        // A new object gets the declared values at ignored paths.
+        step.after = match (&case.node.ignored, case.object()) {
+            (Some(_), Some(object)) => Some(
+                self.resolve_quietly(case.index, Some(&object.sent), ReferenceValues::Planned).0.to_planned(),
+            ),
+            _ => last.after.clone(),
+        };
+        step.inputs.clone_from(&last.inputs);
+        step.rereads_after.clone_from(&last.rereads_after);
+        let why =
+            format!("names `{named}`; it is not deleted, and is created again only if it is lost with that");
+        step.cause = cause_about(self.world, case.resource(), &why);
+        if let Some(after) = &step.after {
+            // Only the provider has a kept secret's plaintext, so it could not be sent for a new object.
+            after.for_each_leaf(&mut |path, leaf| {
+                if matches!(leaf, PlannedLeaf::Kept(_)) {
+                    self.found.push(unavailable(self.world, case.resource(), path));
+                }
+            });
+        }
+        self.push_with_outcome(case, step, NativeIdEffect::MayChange, false);
+    }
+
+    /// Reports a protected, retained or newly imported object that may be lost.
+    fn reject_possible_loss(&mut self, case: &DeclaredResource<'_, '_>, object: &Object, naming: &Naming) {
+        let resource = case.resource();
+        let label = &resource.label;
+        let named = &self.world.node(naming.node).resource.label;
+        let (state, remedy) = match case.policy_for(object) {
+            DeletionPolicy::Protect => ("protected", "lift `protect`"),
+            DeletionPolicy::Retain => ("retained", "lift `retain`"),
+            DeletionPolicy::Delete => ("being imported", "import it"),
+        };
+        let text = format!("`{label}` is {state}, and may be lost when `{named}` is replaced");
+        let hint = format!(
+            "if you know that it survives, write the name in `{}` as text, and let it depend on `{named}`; otherwise \
+             first {remedy} in an apply of its own",
+            naming.path
+        );
+        let error = Diagnostic::error(DiagnosticCode::ProtectedResource, resource.path.clone(), text)
+            .at(declaration_place(self.world, resource))
+            .hint(hint);
+        self.found.push(error.detail(DiagnosticDetail::MayBeLost));
+    }
+
+    fn warn_cannot_reread(&mut self, case: &DeclaredResource<'_, '_>, named: &Label) {
+        let resource = case.resource();
+        let label = &resource.label;
+        let text = format!(
+            "`{label}` may be lost when `{named}` is replaced, and its type cannot be read to find out"
+        );
+        let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, resource.path.clone(), text)
+            .refined(ErrorCode::ContentsUnknown)
+            .at(declaration_place(self.world, resource));
+        self.found.push(warning.hint(format!("if it lies inside `{named}`, pass `--replace {label}`")));
+    }
+}
+
+/// Whether a schema makes a path, or a key that contains it, create-only.
+fn is_create_only(schema: &Schema, path: &Path) -> bool {
+    let mut keys = path.segments().iter().filter_map(|segment| match segment {
+        Segment::Key(name) => Some(&**name),
+        Segment::Index(_) => None,
+    });
+    let Some(property) = keys.next().and_then(|name| schema.property(name)) else { return false };
+    let mut is_fixed = property.hint.create_only;
+    let Some(mut within) = property.within.as_deref() else { return is_fixed };
+    for name in keys {
+        let key = within.key(name);
+        is_fixed |= key.hint.create_only;
+        within = &key.within;
+    }
+    is_fixed
+}
+
+fn is_same_plugin(left: &TypeName, right: &TypeName) -> bool {
+    left.as_str().split("::").next() == right.as_str().split("::").next()
+}

@@ -1,0 +1,93 @@
+//! Passes the facts that the planner needs to the host, under Formwork's names for the types.
+
+use super::{FACTS, Patterns};
+use crate::naming::resource_type_name;
+use formwork_core_model::{DependentFate, DependentHint, PluginHints, ReplaceOrder, Segment};
+use serde::Deserialize;
+
+#[derive(Deserialize)]
+pub(super) struct Attached {
+    dependents: Patterns,
+    /// A JSON pointer to the property in which they name the object.
+    property: String,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Survivors {
+    dependents: Patterns,
+}
+
+#[derive(Deserialize)]
+pub(super) struct SecretHolder {
+    creates_first: bool,
+}
+
+/// Adds the facts about the provider at an address, such as `hashicorp/aws`, whose plugin has this namespace.
+pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
+    let prefix = format!("{}_", address.rsplit('/').next().unwrap_or_default());
+    let own = |patterns: &Patterns| -> Vec<String> {
+        patterns.iter().filter_map(|pattern| own_pattern(pattern, &prefix, namespace)).collect()
+    };
+    let mut add = |named: &Patterns, dependents: &Patterns, fate: DependentFate| {
+        let hint = DependentHint { named: own(named), dependents: own(dependents), fate };
+        if !hint.named.is_empty() && !hint.dependents.is_empty() {
+            hints.add_dependents(hint);
+        }
+    };
+    let goes_first = |pointer: &str| {
+        DependentFate::GoesFirst(pointer.split('/').skip(1).map(|key| Segment::Key(key.into())).collect())
+    };
+    for entry in FACTS.containers.entries() {
+        add(&entry.types, &entry.fact.contents, goes_first(&entry.fact.property));
+    }
+    for entry in FACTS.attachments.entries() {
+        add(&entry.types, &entry.fact.dependents, goes_first(&entry.fact.property));
+    }
+    for entry in FACTS.survivors.entries() {
+        add(&entry.types, &entry.fact.dependents, DependentFate::Survives);
+    }
+    for entry in FACTS.secret_holders.entries() {
+        let order =
+            if entry.fact.creates_first { ReplaceOrder::CreateFirst } else { ReplaceOrder::DeleteFirst };
+        for type_name in own(&entry.types) {
+            hints.add_secret_holder(&type_name, Some(order));
+        }
+        for in_module in entry.types.iter() {
+            hints.add_secret_holder(in_module, None);
+        }
+    }
+    for type_name in FACTS.fully_described.entries().flat_map(|entry| own(&entry.types)) {
+        hints.add_fully_described(type_name.as_str().into());
+    }
+}
+
+/// Formwork's spelling of a pattern of types; `None` if they are another provider's.
+fn own_pattern(pattern: &str, prefix: &str, namespace: &str) -> Option<String> {
+    if pattern == "*" {
+        return Some(pattern.to_owned());
+    }
+    Some(match pattern.strip_prefix(prefix)? {
+        "*" => format!("{namespace}::*"),
+        rest if rest.ends_with('*') => format!("{}?*", resource_type_name(namespace, pattern)),
+        _ => resource_type_name(namespace, pattern),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_core_model::Path;
+
+    #[test]
+    fn the_facts_of_a_provider_hold_in_any_namespace_and_for_no_other_provider() {
+        let mut hints = PluginHints::default();
+        add_hints(&mut hints, "registry.terraform.io/hashicorp/aws", "CLOUD");
+        let fates = |dependent: &str, named: &str| -> Vec<DependentFate> {
+            hints.fates(&dependent.into(), &named.into()).cloned().collect()
+        };
+        let by_bucket = DependentFate::GoesFirst(Path::of(["bucket"]));
+        assert_eq!(fates("CLOUD::S3::BucketPolicy", "CLOUD::S3::Bucket"), [by_bucket]);
+        assert_eq!(fates("CLOUD::S3::Bucket", "CLOUD::S3::Bucket"), []);
+        assert_eq!(fates("CLOUD::Schema::Schema", "CLOUD::Database::Database"), []);
+    }
+}
