@@ -3,6 +3,7 @@
 //! From another one the files would seem to be gone, and a destroy would forget them, or delete others.
 
 use crate::failure::Failure;
+use formwork_core_model::setting_names::WRITTEN_PATHS;
 use formwork_model::Json;
 use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
@@ -13,8 +14,6 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-/// The attributes with the path of a file that an object writes.
-const PATHS: [&str; 2] = ["filename", "output_path"];
 const PROJECT_FILE: &str = "formwork.json";
 const MAX_PROJECT_BYTES: u64 = 1 << 20;
 /// Follows the project's directory in a path from `paths.inCheckout`.
@@ -118,8 +117,10 @@ impl Directory {
         let old = self.counterpart(before);
         let new = Path::new(&self.path);
         for (address, attributes) in objects {
-            for path in
-                PATHS.iter().filter_map(|name| attributes[name].as_str()).filter(|path| !path.is_empty())
+            for path in WRITTEN_PATHS
+                .iter()
+                .filter_map(|name| attributes[name].as_str())
+                .filter(|path| !path.is_empty())
             {
                 let old_file = fs::canonicalize(old.join(path)).ok();
                 let new_file = fs::canonicalize(new.join(path)).ok();

@@ -2,6 +2,7 @@
 
 use crate::schema::{Attribute, Block};
 use crate::value::{Value, for_each_attribute};
+use formwork_core_model::setting_names::mentions_credential;
 use formwork_model::{Json, Path};
 use formwork_secret::{Redactor, Secret, for_each_text};
 use std::ffi::OsString;
@@ -16,7 +17,7 @@ pub(crate) struct Secrets(Vec<Secret<String>>);
 impl Secrets {
     /// The values of the variables whose names suggest a credential.
     pub(crate) fn of_environment(environment: &[(OsString, OsString)]) -> Self {
-        let secret = environment.iter().filter(|(name, _)| names_a_secret(&name.to_string_lossy()));
+        let secret = environment.iter().filter(|(name, _)| mentions_credential(&name.to_string_lossy()));
         Self(secret.map(|(_, value)| Secret::new(value.to_string_lossy().into_owned())).collect())
     }
 
@@ -35,7 +36,7 @@ impl Secrets {
     /// Adds the strings under keys that suggest a credential. Providers do not mark all of their own as sensitive.
     pub(crate) fn add_credentials(&mut self, value: &Value) {
         for (name, member) in value.members() {
-            if names_a_secret(name) {
+            if mentions_credential(name) {
                 self.add_value(member);
             }
         }
@@ -72,11 +73,4 @@ impl Secrets {
         }
         redactor.redact(text).into_owned()
     }
-}
-
-/// Whether the name of a variable or a setting suggests a credential.
-pub(crate) fn names_a_secret(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    name.ends_with("_pass")
-        || ["secret", "token", "password", "key", "credentials"].iter().any(|word| name.contains(word))
 }

@@ -2,36 +2,12 @@
 //! server might echo on their own.
 
 use crate::Record;
+use formwork_core_model::setting_names::has_credential_word;
 use formwork_model::{Json, Path, Secret};
 use formwork_secret::{Redactor, for_each_text};
 
 /// Headers that are stored encrypted like all others, but whose values are ordinary words in an answer.
 const PLAIN_HEADERS: &str = "accept accept-charset accept-encoding accept-language cache-control content-language content-type prefer user-agent";
-/// Words that name a credential.
-const WORDS: &str =
-    "auth authn authz authorization authorisation authentication bearer jwt key oauth pass passwd";
-/// Words that name one also at the end of a longer word (`accesstoken`).
-const ENDINGS: &str = "accesskey apikey authcode authkey basicauth cookie credential licensekey passkey passphrase \
-                       password privatekey secret secretkey sessionkey token";
-
-/// Whether the name of a header or of a context key suggests a credential: `api_key` does, and `author` does not.
-pub(crate) fn is_credential(name: &str) -> bool {
-    let mut spaced = String::new();
-    let letters = name.as_bytes();
-    for (at, letter) in letters.iter().enumerate() {
-        let before = at.checked_sub(1).map(|at| &letters[at]);
-        let after = letters.get(at + 1);
-        // `apiKey` and `APIKey` are two words each.
-        if letter.is_ascii_uppercase() && before.into_iter().chain(after).any(u8::is_ascii_lowercase) {
-            spaced.push(' ');
-        }
-        spaced.push(if letter.is_ascii_alphabetic() { letter.to_ascii_lowercase().into() } else { ' ' });
-    }
-    let is_one = |word: &str| {
-        WORDS.split(' ').any(|known| word == known) || ENDINGS.split(' ').any(|known| word.ends_with(known))
-    };
-    spaced.split(' ').any(|word| is_one(word) || word.strip_suffix('s').is_some_and(is_one))
-}
 
 /// Adds a header's value to the secrets, and also what follows its scheme (`Bearer`) and its other parts.
 pub(crate) fn add_credential(secrets: &mut Redactor, value: &str) {
@@ -100,7 +76,7 @@ fn add_pair(secrets: &mut Redactor, pair: &str) {
         add_decoded(secrets, pair);
     }
     // A value that looks like a word still counts if its name suggests a credential, or is as short as `k` or `sig`.
-    if !is_ordinary(value) || (name != pair && (is_credential(name) || name.len() <= 3)) {
+    if !is_ordinary(value) || (name != pair && (has_credential_word(name) || name.len() <= 3)) {
         add_decoded(secrets, value);
     }
 }
@@ -160,7 +136,7 @@ mod tests {
         let ordinary = "author AUTHORITY keyword monkey secretary tokenizer passenger turkey_id sessionId";
         for (names, expected) in [(named, true), (ordinary, false)] {
             for name in names.split(' ') {
-                assert_eq!(super::is_credential(name), expected, "{name}");
+                assert_eq!(super::has_credential_word(name), expected, "{name}");
             }
         }
     }

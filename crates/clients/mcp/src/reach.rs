@@ -6,6 +6,7 @@
 //! A *namespace* is the first part of a type's name, and stands for its plugin.
 
 use formwork_api::FormaTarget;
+use formwork_core_model::setting_names::FILE_WORDS;
 use serde_json::{Map, Value};
 use std::path::{Path, PathBuf};
 
@@ -20,22 +21,6 @@ const LOCAL_ACCESS_NAMESPACES: [&str; 9] = [
     "TFLOCAL",
     "TFSHELL",
     "TFTEMPLATE",
-];
-
-/// The words in the name of a target's setting that mark it as a file or a program.
-const FILE_WORDS: [&str; 12] = [
-    "bundle",
-    "command",
-    "dir",
-    "directory",
-    "exec",
-    "file",
-    "filename",
-    "files",
-    "kubeconfig",
-    "path",
-    "paths",
-    "root",
 ];
 
 /// The parts of this machine that an assistant's source may reach.

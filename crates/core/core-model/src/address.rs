@@ -3,55 +3,18 @@
 //! It is the evidence about a place where a plugin reports no scope. No schema marks these settings, so they are
 //! recognised by their whole names. One that is missed leaves a doubt, which the source can settle.
 
+use crate::setting_names::{AddressPart, OTHER_BLOCKS};
 use crate::sha256_hex;
 use crate::{Json, is_digest};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The words that may precede the name of a part, as in `base_url` and `CONSUL_HTTP_ADDR`.
-const QUALIFIERS: [&str; 6] = ["api", "base", "config", "http", "server", "update"];
-/// The words in the names of blocks whose hosts are not the target's own.
-const OTHER_BLOCKS: [&str; 8] = ["auth", "env", "header", "label", "proxy", "registr", "ssh", "tag"];
 /// The length of a value's digest.
 const DIGITS: usize = 16;
 
-/// A part of an address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Part {
-    Host,
-    Port,
-    /// The name under which a file has the rest.
-    Context,
-    Account,
-    Namespace,
-    Region,
-    /// The databases of a server share some objects, such as its roles.
-    Database,
-}
-
-impl Part {
-    /// The part that a setting or variable of this name holds.
-    fn named(name: &str) -> Option<Self> {
-        let name = name.to_ascii_lowercase().replace('_', "");
-        let unqualified = QUALIFIERS.iter().filter_map(|qualifier| name.strip_prefix(qualifier));
-        std::iter::once(&*name).chain(unqualified).find_map(|name| match name {
-            "addr" | "address" | "endpoint" | "endpoints" | "host" | "hostname" | "hosts" | "server"
-            | "servers" | "uri" | "url" => Some(Self::Host),
-            "port" => Some(Self::Port),
-            "context" => Some(Self::Context),
-            "organization" | "owner" | "project" | "projectid" | "subscriptionid" => Some(Self::Account),
-            "namespace" => Some(Self::Namespace),
-            "region" => Some(Self::Region),
-            "database" | "datacenter" => Some(Self::Database),
-            _ => None,
-        })
-    }
-}
-
 /// The digests of the values of each part, since a URL may contain a credential. A part that is secret has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TargetAddress(BTreeMap<Part, BTreeSet<String>>);
+pub struct TargetAddress(BTreeMap<AddressPart, BTreeSet<String>>);
 
 impl TargetAddress {
     /// The output in which a plugin reports the address in its variables, with each object that it writes or reads.
@@ -61,7 +24,7 @@ impl TargetAddress {
     pub fn of_config(config: &Json) -> Self {
         let mut address = Self::default();
         for (name, value) in config.as_object().into_iter().flatten() {
-            match Part::named(name) {
+            match AddressPart::named(name) {
                 Some(part) => address.add(part, value),
                 None if OTHER_BLOCKS.iter().any(|word| name.to_ascii_lowercase().contains(word)) => {}
                 None => address.add_blocks(value),
@@ -73,7 +36,7 @@ impl TargetAddress {
     /// The address in environment variables, whose names are given without their provider's prefix.
     pub fn of_variables<'a>(variables: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
         let mut address = Self::default();
-        for (part, value) in variables.filter_map(|(name, value)| Some((Part::named(name)?, value))) {
+        for (part, value) in variables.filter_map(|(name, value)| Some((AddressPart::named(name)?, value))) {
             address.add_text(part, value);
         }
         address
@@ -99,13 +62,14 @@ impl TargetAddress {
     /// Whether both name the same server or account, and all other parts are equal too.
     pub fn is_same_as(&self, other: &Self) -> bool {
         self == other
-            && [Part::Host, Part::Account].iter().any(|part| self.0.contains_key(part))
+            && [AddressPart::Host, AddressPart::Account].iter().any(|part| self.0.contains_key(part))
             && self.0.values().all(|values| !values.is_empty())
     }
 
     /// Whether both have a part, with different values. An unset part has a default, which may be any value.
     pub fn is_apart_from(&self, other: &Self) -> bool {
-        let mut known = self.0.iter().filter(|(part, own)| **part != Part::Database && !own.is_empty());
+        let mut known =
+            self.0.iter().filter(|(part, own)| **part != AddressPart::Database && !own.is_empty());
         known.any(|(part, own)| {
             other.0.get(part).is_some_and(|theirs| !theirs.is_empty() && own.is_disjoint(theirs))
         })
@@ -115,7 +79,10 @@ impl TargetAddress {
     fn add_blocks(&mut self, value: &Json) {
         for block in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
             let nested = Self::of_config(block).0;
-            if [Part::Host, Part::Port, Part::Context].iter().any(|part| nested.contains_key(part)) {
+            if [AddressPart::Host, AddressPart::Port, AddressPart::Context]
+                .iter()
+                .any(|part| nested.contains_key(part))
+            {
                 for (part, values) in nested {
                     self.0.entry(part).or_default().extend(values);
                 }
@@ -123,7 +90,7 @@ impl TargetAddress {
         }
     }
 
-    fn add(&mut self, part: Part, value: &Json) {
+    fn add(&mut self, part: AddressPart, value: &Json) {
         match value {
             Json::Null | Json::Bool(_) => {}
             Json::String(text) => self.add_text(part, text),
@@ -132,20 +99,20 @@ impl TargetAddress {
             _ if is_digest(value) => {
                 self.0.entry(part).or_default();
             }
-            Json::Object(members) if members.keys().any(|key| Part::named(key).is_some()) => {
+            Json::Object(members) if members.keys().any(|key| AddressPart::named(key).is_some()) => {
                 self.add_blocks(value);
             }
             Json::Object(members) => members.values().for_each(|member| self.add(part, member)),
         }
     }
 
-    fn add_text(&mut self, part: Part, text: &str) {
+    fn add_text(&mut self, part: AddressPart, text: &str) {
         let mut text = usual_spelling(text);
-        if part == Part::Host {
+        if part == AddressPart::Host {
             let (authority, path) = text.split_at(text.find('/').unwrap_or(text.len()));
             let host = match authority.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()) {
                 Some((host, port)) => {
-                    self.add_text(Part::Port, port);
+                    self.add_text(AddressPart::Port, port);
                     host
                 }
                 None => authority,

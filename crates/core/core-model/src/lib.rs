@@ -41,6 +41,7 @@ mod resource_kind;
 pub mod restore;
 mod row;
 mod safeguards;
+pub mod setting_names;
 mod setting_role;
 mod step_inputs;
 mod subject;

@@ -1,16 +1,7 @@
 //! Tells the settings of a target that change with each login from those that say where it leads, or as whom.
 
+use crate::setting_names::{CREDENTIALS, KEYS, PLACES};
 use crate::{Path, Segment};
-
-/// The parts of a key's name that say where a target leads, or which server it trusts.
-#[rustfmt::skip]
-const PLACES: [&str; 19] = [
-    "address", "authority", "ca_cert", "cacert", "connection", "context", "dir", "dsn", "endpoint", "file", "host",
-    "kubeconfig", "path", "project", "region", "root", "server", "subscription", "url",
-];
-/// The parts of a credential's name, and the ends of a key's: `keyspace` and `key_vault_id` name no credential.
-const CREDENTIALS: [&str; 7] = ["authorization", "cert", "credential", "jwt", "passw", "secret", "token"];
-const KEYS: [&str; 5] = ["key", "key_id", "keyid", "key_data", "key_pem"];
 
 /// The purpose of a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,17 +10,6 @@ use formwork_core_model::{
 };
 use std::borrow::Cow;
 
-/// Substrings that mark a configuration key as a credential.
-const CREDENTIALS: [&str; 7] =
-    ["password", "passwd", "secret", "token", "credential", "privatekey", "apikey"];
-
-/// Whether a key of a target's configuration looks like a credential, ignoring case and punctuation.
-pub fn is_credential(name: &str) -> bool {
-    let letters = name.chars().filter(char::is_ascii_alphanumeric);
-    let name: String = letters.map(|letter| letter.to_ascii_lowercase()).collect();
-    CREDENTIALS.iter().any(|part| name.contains(part))
-}
-
 /// Marks a value, and everything in it, as secret.
 pub fn secret(value: Expr) -> Expr {
     match value {

@@ -44,7 +44,7 @@ pub use desire::{DesireRequest, desired, is_forma_stack, properties_path, stack_
 pub use forma::{
     Adoption, Description, Forma, Named, Output, Policy, Resource, Selection, Stack, Target, TypeSchema,
 };
-pub use implied::{is_credential, secret};
+pub use implied::secret;
 pub use inputs::SourceInputs;
 pub use lookup::{Lookup, LookupKind};
 pub use safeguards::Safeguards;

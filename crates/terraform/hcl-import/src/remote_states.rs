@@ -15,6 +15,7 @@ use crate::stored::{is_within, sensitive_pointers};
 use crate::term::{Gap, Term, Translated};
 use crate::translator::{Section, Translator, site, warning};
 use crate::{Cause, Source};
+use formwork_core_model::setting_names::SECRET_ENDINGS;
 use formwork_forma_model::extract::frames::HOLE;
 use formwork_hcl::hcl::edit::expr::TraversalOperator;
 use formwork_hcl::hcl::edit::visit::{Visit, visit_traversal_operator};
@@ -27,12 +28,6 @@ use std::collections::{BTreeMap, BTreeSet};
 const SHORTEST_ID: usize = 8;
 /// The attributes that hold outputs. The later ones have more of them.
 const OUTPUT_ATTRIBUTES: [&str; 3] = ["nonsensitive_values", "values", "outputs"];
-/// The endings of the names of outputs that count as secret. Terraform drops the marks of another state's outputs.
-#[rustfmt::skip]
-const SECRET_ENDINGS: &[&str] = &[
-    "access_key", "api_key", "auth", "connection_string", "credentials", "dsn", "key_pem", "kubeconfig", "master_key", "pass",
-    "passphrase", "passwd", "password", "private_key", "pw", "pwd", "secret", "secret_key", "secret_string", "token",
-];
 
 /// Whether a type of data source reads the outputs of another state.
 pub fn is_remote_state(provider_type: &str) -> bool {

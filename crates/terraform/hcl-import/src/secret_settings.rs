@@ -11,32 +11,9 @@ use crate::shape::{Field, Setter};
 use crate::term::{Gap, Translated};
 use crate::translator::Translator;
 use crate::{Cause, provider_of};
+use formwork_core_model::setting_names::ADDRESS_WORDS;
 use formwork_hcl::{Configuration, TopLevelBlock};
 use std::ops::Range;
-
-/// The words in the names of settings that say where a provider connects.
-const ADDRESS_WORDS: [&str; 20] = [
-    "addr",
-    "address",
-    "addresses",
-    "connection",
-    "database",
-    "dsn",
-    "endpoint",
-    "endpoints",
-    "host",
-    "hostname",
-    "hosts",
-    "kubeconfig",
-    "port",
-    "proxy",
-    "region",
-    "server",
-    "servers",
-    "uri",
-    "url",
-    "urls",
-];
 
 /// The name of the variable that replaces a secret which is written into a `provider` block.
 pub(crate) fn setting_property(configuration: &Configuration, provider: &TopLevelBlock, key: &str) -> String {

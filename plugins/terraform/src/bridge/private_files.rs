@@ -3,13 +3,9 @@
 //! This catches mistakes early, and also without a server. It confines nothing; [a server does](crate::confinement).
 
 use crate::failure::Failure;
+use formwork_core_model::setting_names::holds_local_path;
 use formwork_model::{Json, Path};
 use formwork_plugin::{HostPaths, PropertyProblem};
-
-/// The attributes in which providers take paths on their own machine. `path` is not one: it is mostly a remote path.
-const NAMES: [&str; 7] =
-    ["filename", "source", "source_dir", "output_path", "config_path", "config_paths", "working_dir"];
-const ENDINGS: [&str; 3] = ["_file", "_files", "_filename"];
 
 /// Checks a resource's properties or a target's configuration. Relative paths start from `directory`.
 pub(crate) fn check(host: &HostPaths, directory: &std::path::Path, declared: &Json) -> Result<(), Failure> {
@@ -18,7 +14,7 @@ pub(crate) fn check(host: &HostPaths, directory: &std::path::Path, declared: &Js
     while let Some((path, is_path, value)) = pending.pop() {
         match value {
             Json::Object(members) => pending.extend(
-                members.iter().map(|(key, member)| (path.key(key.as_str()), holds_a_path(key), member)),
+                members.iter().map(|(key, member)| (path.key(key.as_str()), holds_local_path(key), member)),
             ),
             Json::Array(items) => {
                 pending.extend(items.iter().enumerate().map(|(at, item)| (path.index(at), is_path, item)));
@@ -32,11 +28,6 @@ pub(crate) fn check(host: &HostPaths, directory: &std::path::Path, declared: &Js
         }
     }
     if problems.is_empty() { Ok(()) } else { Err(Failure::Rejected(problems)) }
-}
-
-/// Whether an attribute of this name holds a path on the provider's machine.
-pub(crate) fn holds_a_path(name: &str) -> bool {
-    NAMES.contains(&name) || ENDINGS.iter().any(|ending| name.ends_with(ending))
 }
 
 #[cfg(test)]

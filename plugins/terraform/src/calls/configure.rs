@@ -9,13 +9,14 @@ use crate::naming::WORKING_DIRECTORY_KEY;
 use crate::provider::pool::Key;
 use crate::provider::{Launch, Process, printable};
 use crate::schema::{Block, Capabilities, Nesting};
-use crate::secrets::{Secrets, names_a_secret};
+use crate::secrets::Secrets;
 use crate::value::Value;
 use crate::value::config::from_declaration;
 use crate::wire::Method;
 use crate::wire::messages::{
     ConfigureRequest, DiagnosticsResponse, Empty, Encoded, ValidateProviderRequest, ValidateProviderResponse,
 };
+use formwork_core_model::setting_names::mentions_credential;
 use formwork_model::{Json, Path};
 use sha2::{Digest, Sha256};
 use std::path::PathBuf;
@@ -202,7 +203,7 @@ fn missed_variables(provider: &str, withheld: &[String], reason: &str) -> String
         withheld.iter().filter(|name| name.len() > 1 && words.contains(&name.as_str())).collect();
     if missed.is_empty() {
         let own = provider.to_ascii_uppercase().replace('-', "_");
-        missed.extend(withheld.iter().filter(|name| name.contains(&own) || names_a_secret(name)));
+        missed.extend(withheld.iter().filter(|name| name.contains(&own) || mentions_credential(name)));
     }
     let names: Vec<String> = missed.iter().take(MAX_NAMED).map(|name| format!("`{name}`")).collect();
     printable(&names.join(", "))

@@ -6,7 +6,7 @@
 use super::calls::Call;
 use super::values::EnclosingBlock;
 use super::writer::Writer;
-use crate::bridge::private_files::holds_a_path;
+use formwork_core_model::setting_names::holds_path;
 use formwork_forma_model::export::{FileCopy, SnapshotResource};
 use formwork_model::{Json, Segment};
 
@@ -14,8 +14,6 @@ use formwork_model::{Json, Segment};
 const READ_BY_PLANS: [&str; 3] = ["filename", "source_dir", "source_file"];
 /// The attributes whose files go into an archive.
 const ARCHIVED: [&str; 2] = ["source_dir", "source_file"];
-/// The further attributes that may hold a local path.
-const MAY_HOLD_PATHS: [&str; 3] = ["program", "chart", "path"];
 /// The longest string that is taken for a path, in bytes.
 const LONGEST_PATH: usize = 1024;
 
@@ -27,7 +25,7 @@ impl Writer<'_> {
             let mut keys = path.segments().iter().filter(|segment| matches!(segment, Segment::Key(_)));
             let is_top_level = keys.clone().count() == 1;
             let Some(Segment::Key(name)) = keys.next_back() else { continue };
-            if is_path_attribute(name) {
+            if holds_path(name) {
                 let is_needed = is_top_level && READ_BY_PLANS.contains(&&**name);
                 self.copy(
                     directory.as_deref(),
@@ -60,7 +58,7 @@ impl Writer<'_> {
                     .any(|mark| mark[0]["value"].as_str().is_some_and(|name| !attributes[name].is_null()));
                 for (name, value) in attributes.as_object().into_iter().flatten() {
                     let Some(from) = value.as_str() else { continue };
-                    if !is_path_attribute(name) {
+                    if !holds_path(name) {
                         continue;
                     }
                     let mut to = value.clone();
@@ -144,11 +142,6 @@ struct CopyFlags {
     is_secret: bool,
     is_needed: bool,
     is_archived: bool,
-}
-
-/// Whether an attribute of this name may hold a local path.
-fn is_path_attribute(name: &str) -> bool {
-    holds_a_path(name) || name.ends_with("_path") || MAY_HOLD_PATHS.contains(&name)
 }
 
 /// The literal paths in a module's code that start at the root module: `file("a")` or `"${path.root}/a"`.

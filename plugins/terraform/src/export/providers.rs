@@ -8,6 +8,7 @@ use super::writer::Writer;
 use crate::module::providers::HOSTS;
 use crate::naming::WORKING_DIRECTORY_KEY;
 use crate::schema::Block;
+use formwork_core_model::setting_names::IN_EXPORTS;
 use formwork_forma_model::export::{Declaration, DeclaredLeaf, StackSnapshot};
 use formwork_model::{Json, Path, Tree, canonical};
 use serde_json::json;
@@ -223,11 +224,10 @@ fn without_prefix<'l>(label: &'l str, prefix: &str) -> &'l str {
 /// A copy of a provider's schema in which the strings that are named like credentials are sensitive. Providers leave
 /// many credentials unmarked, and a forma in JSON need not mark them either.
 fn with_credentials_marked(block: &Block) -> Block {
-    const ENDINGS: [&str; 6] = ["secret", "token", "password", "passphrase", "credentials", "key"];
     let mut block = block.clone();
     for (name, attribute) in &mut block.attributes {
         let is_text = attribute.value_type() == crate::schema::Type::String;
-        attribute.sensitive |= is_text && ENDINGS.iter().any(|ending| name.ends_with(ending));
+        attribute.sensitive |= is_text && IN_EXPORTS.iter().any(|ending| name.ends_with(ending));
     }
     for nested in block.blocks.values_mut() {
         nested.block = with_credentials_marked(&nested.block);

@@ -16,7 +16,7 @@ mod syntax;
 #[cfg(test)]
 mod tests;
 
-pub use model::{Level, names_a_secret_setting, names_in_pkl};
+pub use model::{Level, names_in_pkl};
 pub(crate) use syntax::camel_case;
 
 use crate::installed::Settings;

@@ -3,6 +3,7 @@
 use super::syntax::{camel_case, description, pascal_case};
 use crate::naming::{DEPENDS_ON_KEY, LIFECYCLE_KEY, TypeKind, TypeNames, WORKING_DIRECTORY_KEY};
 use crate::schema::{Attribute, AttributeKind, Block, NestedBlock, Nesting, Type};
+use formwork_core_model::setting_names::is_secret_in_schemas;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// The properties of `formae.Resource` and `formae.Resolvable`, and those that every type gets.
@@ -16,8 +17,6 @@ pub(super) const NESTED_PROPERTIES: &[&str] = &["keepStored"];
 /// The classes of Pkl's base module that generated modules name.
 pub(super) const BASE_CLASSES: &[&str] =
     &["Any", "Boolean", "Deprecated", "Listing", "Mapping", "Number", "String"];
-/// Words that make a string in a provider's configuration a secret. Providers often do not mark these.
-const SECRET_WORDS: &[&str] = &["credentials", "key", "passphrase", "password", "secret", "token"];
 /// The most dotted paths of a type that lists them all.
 const MAX_PATHS: usize = 1_000;
 
@@ -249,7 +248,7 @@ impl Classes {
             AttributeKind::Plain(value_type) => self.shape(value_type, key, owner),
             AttributeKind::Nested(nested) => self.nested_shape(nested, key, owner),
         };
-        let looks_secret = self.is_config && shape == Shape::String && names_a_secret_setting(key);
+        let looks_secret = self.is_config && shape == Shape::String && is_secret_in_schemas(key);
         Member {
             deprecation: attribute.deprecated.then(|| description(&attribute.deprecation_message)),
             presence: match (attribute.required, attribute.computed) {
@@ -337,11 +336,6 @@ impl Classes {
         self.by_members.insert(members, self.nested.len() - 1);
         Shape::Object(self.nested.len() - 1)
     }
-}
-
-/// Whether a string with this key in a provider's configuration is taken for a secret.
-pub fn names_a_secret_setting(key: &str) -> bool {
-    key.split('_').any(|word| SECRET_WORDS.iter().any(|secret| word.ends_with(secret)))
 }
 
 /// The kind of class that has a property.

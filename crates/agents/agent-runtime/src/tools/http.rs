@@ -5,8 +5,9 @@ use super::template::{self, Values};
 use super::{Arguments, Scope, context, multipart};
 use crate::cloud_auth::Auth;
 use crate::egress::{self, Outbound};
-use crate::redaction::{add_credential, is_credential};
+use crate::redaction::add_credential;
 use crate::{Code, Error, Result};
+use formwork_core_model::setting_names::has_credential_word;
 use formwork_http::{Method, Url};
 use formwork_model::{Json, Secret};
 use formwork_secret::{Redactor, for_each_text, hex, random_bytes};
@@ -53,7 +54,7 @@ pub(super) async fn request(
     let mut request = Outbound { timeout: scope.time_limit(), ..Outbound::new(Method::POST, url) };
     for (key, value) in &sent_context {
         request = request.header(&format!("x-soat-context-{key}"), value)?;
-        if is_credential(key) {
+        if has_credential_word(key) {
             secrets.add(&Secret::new(value.clone()));
         }
     }
@@ -63,7 +64,7 @@ pub(super) async fn request(
     for (name, value) in headers {
         let value = values.fill(value)?;
         request = request.header(name, value.expose())?;
-        if is_credential(name) {
+        if has_credential_word(name) {
             add_credential(secrets, value.expose());
         }
     }

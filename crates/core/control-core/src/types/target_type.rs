@@ -5,6 +5,7 @@
 //! no provider. The engine passes a plugin the `config` of each object's target.
 
 use async_trait::async_trait;
+use formwork_core_model::setting_names::is_sealed_in_targets;
 use formwork_core_model::target::{
     CONFIG, DISCOVERABLE, PLACE, PLUGIN_NAMESPACE, REAPING, TargetView, config_path,
 };
@@ -13,7 +14,6 @@ use formwork_core_model::{
     Path, PropertySchema, REAPED, Ref, RetryRule, Schema, Secret, Segment, TARGET_TYPE, TypeCapabilities,
     TypeName, TypeRules, Visibility, sha256_hex,
 };
-use formwork_forma_model::is_credential;
 use formwork_plugin::{
     CallContext, CallLimits, CreateRequest, DeleteRequest, Operation, PluginError, ProgressResult,
     ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,
@@ -129,7 +129,7 @@ fn collect_credentials(value: &Expr, path: &Path, found: &mut Vec<Path>) {
     for (name, member) in value.members().into_iter().flatten() {
         let path = path.key(name.clone());
         match member.as_plain() {
-            Some(Json::String(_) | Json::Number(_)) if is_credential(&name) => found.push(path),
+            Some(Json::String(_) | Json::Number(_)) if is_sealed_in_targets(&name) => found.push(path),
             _ => collect_credentials(&member, &path, found),
         }
     }

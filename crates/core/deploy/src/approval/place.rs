@@ -5,14 +5,12 @@
 use crate::locate::roots::Root;
 use formwork_control_core::host::host_config::{Config, Opaque};
 use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_core_model::setting_names::COMMON_KEYS;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{Catalog as _, Digest, Json, PluginHints, Segment, Tree, as_text};
 use formwork_plugin::Scope;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The keys of an address that many unrelated places have in common.
-const COMMON_KEYS: [&str; 2] = ["region", "port"];
 
 /// The description of a place. It has no secret, so it can be stored.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

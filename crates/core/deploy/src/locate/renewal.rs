@@ -2,10 +2,8 @@
 //!
 //! Whoever may plan may connect with it, since it sends the caller's own values to the stored address.
 
+use formwork_core_model::setting_names::RENEWABLE;
 use formwork_core_model::{Json, Row, Stored, StoredLeaf, same};
-
-/// The endings of the names of credentials. Another secret, such as a URL, may hold an address or a command.
-const CREDENTIALS: [&str; 4] = ["password", "token", "secret", "key"];
 
 /// Whether a declared target differs from the stored one in nothing but the values of its credentials.
 pub(crate) fn only_renews_credentials(stored: &Row, declared: &Row) -> bool {
@@ -22,7 +20,7 @@ fn only_renews(name: &str, before: &Stored, after: &Stored) -> bool {
             });
     }
     let name = name.to_ascii_lowercase();
-    let is_renewed = CREDENTIALS.iter().any(|ending| name.ends_with(ending))
+    let is_renewed = RENEWABLE.iter().any(|ending| name.ends_with(ending))
         && matches!(before, Stored::Leaf(StoredLeaf::Sealed { .. }))
         && matches!(after, Stored::Leaf(StoredLeaf::Sealed { .. }) | Stored::Plain(Json::String(_)));
     is_renewed || same(&before.comparable(), &after.comparable())

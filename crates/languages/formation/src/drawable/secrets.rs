@@ -4,6 +4,7 @@
 use super::hidden::Hidden;
 use crate::expression::Form;
 use crate::item::Item;
+use formwork_core_model::setting_names::may_be_credential;
 use formwork_core_model::{
     Catalog, Expr, FieldHint, Json, NestedHints, Path, Segment, Suggest, TARGET_TYPE, TypeRules,
 };
@@ -16,9 +17,6 @@ const PUBLIC_OF_RESOURCE: [&str; 7] =
 /// Those of a secret parameter.
 const PUBLIC_OF_PARAMETER: [&str; 7] =
     ["type", "description", "no_echo", "use_previous_value", "pattern", "min_length", "max_length"];
-/// Parts of names that suggest a secret, where no schema says.
-const SECRET_WORDS: [&str; 9] =
-    ["pass", "pw", "secret", "token", "credential", "key", "auth", "private", "phrase"];
 
 /// Hides every value of a template that may be secret.
 pub(super) fn hide(root: Item<'_>, catalog: &dyn Catalog, hidden: &mut Hidden<'_>) {
@@ -55,7 +53,7 @@ impl Search<'_, '_> {
     fn misplaced(&mut self, name: &str, item: Item<'_>) {
         if item.value.is_object()
             || item.value.is_array()
-            || looks_secret(name)
+            || may_be_credential(name)
             || name == "value"
             || name == "default"
         {
@@ -185,7 +183,7 @@ impl Search<'_, '_> {
         for (name, member) in members(Some(config)) {
             let known = keys().find(|key| *key == name.as_str());
             match known.or_else(|| self.suggest.nearest(name.as_str(), keys())) {
-                Some(meant) if !looks_secret(name.as_str()) => self.by_name(meant, member),
+                Some(meant) if !may_be_credential(name.as_str()) => self.by_name(meant, member),
                 _ => self.hidden.literals(member),
             }
         }
@@ -194,7 +192,7 @@ impl Search<'_, '_> {
     /// Hides the values whose names suggest a secret, at any depth, and the URLs that may have a password.
     fn by_name(&mut self, name: &str, item: Item<'_>) {
         let is_login = item.value.as_str().is_some_and(|text| text.contains("://") && text.contains('@'));
-        if is_login || looks_secret(name) {
+        if is_login || may_be_credential(name) {
             return self.hidden.literals(item);
         }
         for (index, element) in item.value.as_array().into_iter().flatten().enumerate() {
@@ -227,11 +225,6 @@ fn has_secrets(rules: &dyn TypeRules) -> bool {
             is_private(&property.hint)
                 || property.within.as_ref().is_some_and(|within| within.has(&is_private))
         })
-}
-
-fn looks_secret(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    SECRET_WORDS.iter().any(|word| name.contains(word))
 }
 
 /// The item at a path below `item`.

@@ -6,10 +6,10 @@ use crate::failure::Failure;
 use crate::installed::Settings;
 use crate::module::runner::LONGEST_CALL;
 use crate::provider::{Launch, Process};
-use crate::secrets::names_a_secret;
 use crate::wire::messages::Diagnostic;
 use crate::wire::schema::IdentitySchemasResponse;
 use crate::wire::{Method, Protocol};
+use formwork_core_model::setting_names::mentions_credential;
 use formwork_files::{Flush, Mode};
 use formwork_secret::hex;
 use prost::Message;
@@ -149,7 +149,7 @@ fn origin(settings: &Settings, launch: &Launch) -> Vec<u8> {
         if USUAL_VARIABLES.contains(&&*text) {
             continue;
         }
-        let is_credential = (names_a_secret(&text) || text.contains("EXPIRATION")) && !value.is_empty();
+        let is_credential = (mentions_credential(&text) || text.contains("EXPIRATION")) && !value.is_empty();
         let value = if is_credential { "set".as_bytes() } else { value.as_encoded_bytes() };
         parts.extend([name.as_encoded_bytes(), value]);
     }

@@ -3,12 +3,10 @@
 //! A Terraform state marks only whole strings as sensitive, so the rest of such a string may be secret too. Only text
 //! of a known form is written.
 
+use formwork_core_model::setting_names::ADDRESSING;
+
 /// Stands for a reference in the text that is judged.
 pub const HOLE: char = '\0';
-
-/// The last words of the keys whose values say where to log in and as whom, as a URL does.
-const ADDRESSING: [&str; 9] =
-    ["database", "dbname", "engine", "host", "hostname", "port", "region", "user", "username"];
 
 /// The runs of letters and digits in a text.
 pub fn words(text: &str) -> impl Iterator<Item = &str> {
