@@ -2,7 +2,7 @@
 
 use crate::schema::{Attribute, Block};
 use crate::value::{Value, for_each_attribute};
-use formwork_core_model::setting_names::mentions_credential;
+use formwork_core_model::setting_names::{holds_credential, mentions_credential};
 use formwork_model::{Json, Path};
 use formwork_secret::{Redactor, Secret, for_each_text};
 use std::ffi::OsString;
@@ -17,7 +17,8 @@ pub(crate) struct Secrets(Vec<Secret<String>>);
 impl Secrets {
     /// The values of the variables whose names suggest a credential.
     pub(crate) fn of_environment(environment: &[(OsString, OsString)]) -> Self {
-        let secret = environment.iter().filter(|(name, _)| mentions_credential(&name.to_string_lossy()));
+        let secret =
+            environment.iter().filter(|(name, value)| is_credential(&name.to_string_lossy(), value.to_str()));
         Self(secret.map(|(_, value)| Secret::new(value.to_string_lossy().into_owned())).collect())
     }
 
@@ -36,7 +37,7 @@ impl Secrets {
     /// Adds the strings under keys that suggest a credential. Providers do not mark all of their own as sensitive.
     pub(crate) fn add_credentials(&mut self, value: &Value) {
         for (name, member) in value.members() {
-            if mentions_credential(name) {
+            if is_credential(name, member.as_str()) {
                 self.add_value(member);
             }
         }
@@ -72,5 +73,33 @@ impl Secrets {
             redactor.add(secret);
         }
         redactor.redact(text).into_owned()
+    }
+}
+
+/// Whether a variable or a setting is taken for a credential. `text` is its value, if that is a string.
+fn is_credential(name: &str, text: Option<&str>) -> bool {
+    // `KUBECONFIG` and `PWD` hold paths, and `auth` may only name a method.
+    let may_be_secret =
+        |text: &str| !text.starts_with(['/', '.', '~']) && !text.chars().all(char::is_alphabetic);
+    mentions_credential(name) || holds_credential(name) && text.is_some_and(may_be_secret)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn credentials_in_variables_are_redacted_but_not_paths_or_methods() {
+        let variables = [
+            ("X_PASSPHRASE", "sesame"),
+            ("X_HTTP_AUTH", "ada:pin"),
+            ("KUBECONFIG", "/etc/kube"),
+            ("X_AUTH", "instance"),
+        ];
+        let secrets = Secrets::of_environment(&variables.map(|(name, value)| (name.into(), value.into())));
+        assert_eq!(
+            secrets.redact("sesame ada:pin /etc/kube instance"),
+            "(secret) (secret) /etc/kube instance"
+        );
     }
 }

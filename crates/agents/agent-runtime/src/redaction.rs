@@ -128,16 +128,4 @@ mod tests {
         let plain = "detailed purple orders at example.com on 2024-10-21";
         assert_eq!(secrets.redact(plain), plain);
     }
-
-    #[test]
-    fn only_whole_words_name_a_credential() {
-        let named =
-            "Authorization x-api-key apiKey APIKey APIKEY accesstoken oauth2_token clientSecret Cookies auth";
-        let ordinary = "author AUTHORITY keyword monkey secretary tokenizer passenger turkey_id sessionId";
-        for (names, expected) in [(named, true), (ordinary, false)] {
-            for name in names.split(' ') {
-                assert_eq!(super::has_credential_word(name), expected, "{name}");
-            }
-        }
-    }
 }

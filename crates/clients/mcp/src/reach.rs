@@ -6,7 +6,7 @@
 //! A *namespace* is the first part of a type's name, and stands for its plugin.
 
 use formwork_api::FormaTarget;
-use formwork_core_model::setting_names::FILE_WORDS;
+use formwork_core_model::setting_names::names_file_or_program;
 use serde_json::{Map, Value};
 use std::path::{Path, PathBuf};
 
@@ -195,18 +195,9 @@ fn new_setting<'v>(config: &'v Value, stored: &Value) -> Option<&'v str> {
     }
 }
 
-/// Whether a key in snake case or camel case has one of the [`FILE_WORDS`]. Keys with `$` belong to references.
+/// Whether a key names a file or a program. Keys with `$` belong to references.
 fn names_file(key: &str) -> bool {
-    let mut words = String::new();
-    let mut follows_lower = false;
-    for letter in key.chars() {
-        if letter.is_ascii_uppercase() && follows_lower {
-            words.push('_');
-        }
-        follows_lower = letter.is_ascii_lowercase();
-        words.push(letter.to_ascii_lowercase());
-    }
-    !key.starts_with('$') && words.split('_').any(|word| FILE_WORDS.contains(&word))
+    !key.starts_with('$') && names_file_or_program(key)
 }
 
 #[cfg(test)]

@@ -1,98 +1,122 @@
-//! What the name of a setting suggests: a credential, an address or a path.
+//! What the name of a setting suggests: a credential, an address or a path. All lists of such names are here.
+//!
+//! A question whose answer hides or refuses something is broad. One whose answer permits something is narrow. A *frozen* answer is
+//! part of stored digests or of generated schemas, and must not change. That goes for `formwork_rules::is_place_key` too.
 
 use serde::{Deserialize, Serialize};
 
-/// Substrings that mark a configuration key as a credential.
-pub const SEALED: [&str; 7] = ["password", "passwd", "secret", "token", "credential", "privatekey", "apikey"];
-
-/// Whether a key of a target's configuration looks like a credential, ignoring case and punctuation.
-pub fn is_sealed_in_targets(name: &str) -> bool {
-    let letters = name.chars().filter(char::is_ascii_alphanumeric);
-    let name: String = letters.map(|letter| letter.to_ascii_lowercase()).collect();
-    SEALED.iter().any(|part| name.contains(part))
-}
-
-/// The parts of a key's name that say where a target leads, or which server it trusts.
+/// The names of credentials, for every purpose.
+const CREDENTIALS: &[&str] = &["passphrase", "passwd", "password", "secret", "token"];
+/// Further names, for hiding.
 #[rustfmt::skip]
-pub const PLACES: [&str; 19] = [
+const LIKELY_CREDENTIALS: &[&str] = &[
+    "accesskey", "apikey", "authcode", "authkey", "basicauth", "connectionstring", "cookie", "credential", "keypem", "kubeconfig",
+    "licensekey", "masterkey", "passkey", "privatekey", "secretkey", "secretstring", "sessionkey",
+];
+/// Further names for hiding, which may be a part of another word by chance.
+#[rustfmt::skip]
+const CREDENTIAL_WORDS: &[&str] = &[
+    "auth", "authentication", "authn", "authorisation", "authorization", "authz", "bearer", "dsn", "jwt", "oauth", "pass", "pw", "pwd",
+];
+/// The last words of settings that only describe a credential. `id` is not one: Vault's `secret_id` is a password.
+const DESCRIPTIONS: &[&str] = &["algorithm", "file", "name", "path", "ttl", "type", "version"];
+/// Frozen: the endings of the words that make a provider's setting a secret in its generated schema.
+const SECRET_IN_SCHEMAS: &[&str] = &["credentials", "key", "passphrase", "password", "secret", "token"];
+
+/// The words that say which server a target connects to.
+#[rustfmt::skip]
+const SERVERS: &[&str] = &[
+    "addr", "address", "addresses", "connection", "database", "dsn", "endpoint", "endpoints", "host", "hostname", "hosts",
+    "kubeconfig", "port", "proxy", "region", "server", "servers", "uri", "url", "urls",
+];
+/// The parts of names that say where a target leads or which server it trusts, wherever they stand.
+#[rustfmt::skip]
+const PLACES: &[&str] = &[
     "address", "authority", "ca_cert", "cacert", "connection", "context", "dir", "dsn", "endpoint", "file", "host",
     "kubeconfig", "path", "project", "region", "root", "server", "subscription", "url",
 ];
+/// The parts of a login that are not secret. `url` is not one: it may hold a password.
+const PUBLIC_IN_LOGINS: &[&str] =
+    &["database", "dbname", "engine", "host", "hostname", "port", "region", "user", "username"];
+/// Frozen: the words that may precede the name of an [`AddressPart`], as in `base_url` and `CONSUL_HTTP_ADDR`.
+const QUALIFIERS: &[&str] = &["api", "base", "config", "http", "server", "update"];
+/// Frozen: the words in the names of blocks whose hosts are not the target's own.
+pub(crate) const OTHER_BLOCKS: &[&str] =
+    &["auth", "env", "header", "label", "proxy", "registr", "ssh", "tag"];
 
-/// The parts of a credential's name, and the ends of a key's: `keyspace` and `key_vault_id` name no credential.
-pub const CREDENTIALS: [&str; 7] = ["authorization", "cert", "credential", "jwt", "passw", "secret", "token"];
-
-pub const KEYS: [&str; 5] = ["key", "key_id", "keyid", "key_data", "key_pem"];
-
-/// The endings of the names of credentials. Another secret, such as a URL, may hold an address or a command.
-pub const RENEWABLE: [&str; 4] = ["password", "token", "secret", "key"];
-
-/// Parts of names that suggest a secret, where no schema says.
-pub const IN_SOURCE: [&str; 9] =
-    ["pass", "pw", "secret", "token", "credential", "key", "auth", "private", "phrase"];
-
-pub fn may_be_credential(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    IN_SOURCE.iter().any(|word| name.contains(word))
-}
-
-/// The endings of the names of outputs that count as secret. Terraform drops the marks of another state's outputs.
+/// The attributes with the path of a file that an object writes.
+pub const WRITTEN_PATHS: &[&str] = &["filename", "output_path"];
+/// The other attributes in which providers take paths on their own machine. `path` is not one: it is mostly remote.
+const READ_PATHS: &[&str] = &["config_path", "config_paths", "source", "source_dir", "working_dir"];
+/// The parts of any name that may hold a path.
+const PATH_PARTS: &[&str] = &["chart", "context", "dir", "file", "path", "program", "source"];
+/// The words that mark a target's setting as a file or a program.
 #[rustfmt::skip]
-pub const SECRET_ENDINGS: &[&str] = &[
-    "access_key", "api_key", "auth", "connection_string", "credentials", "dsn", "key_pem", "kubeconfig", "master_key", "pass",
-    "passphrase", "passwd", "password", "private_key", "pw", "pwd", "secret", "secret_key", "secret_string", "token",
+const FILE_WORDS: &[&str] = &[
+    "bundle", "command", "dir", "directory", "exec", "file", "filename", "files", "kubeconfig", "path", "paths", "root",
 ];
 
-/// Words that name a credential.
-pub const WORDS: &str =
-    "auth authn authz authorization authorisation authentication bearer jwt key oauth pass passwd";
-
-/// Words that name one also at the end of a longer word (`accesstoken`).
-pub const WORD_ENDINGS: &str = "accesskey apikey authcode authkey basicauth cookie credential licensekey passkey passphrase \
-                       password privatekey secret secretkey sessionkey token";
-
-/// Whether the name of a header or of a context key suggests a credential: `api_key` does, and `author` does not.
-pub fn has_credential_word(name: &str) -> bool {
-    let mut spaced = String::new();
-    let letters = name.as_bytes();
-    for (at, letter) in letters.iter().enumerate() {
-        let before = at.checked_sub(1).map(|at| &letters[at]);
-        let after = letters.get(at + 1);
-        // `apiKey` and `APIKey` are two words each.
-        if letter.is_ascii_uppercase() && before.into_iter().chain(after).any(u8::is_ascii_lowercase) {
-            spaced.push(' ');
-        }
-        spaced.push(if letter.is_ascii_alphabetic() { letter.to_ascii_lowercase().into() } else { ' ' });
-    }
-    let is_one = |word: &str| {
-        WORDS.split(' ').any(|known| word == known)
-            || WORD_ENDINGS.split(' ').any(|known| word.ends_with(known))
-    };
-    spaced.split(' ').any(|word| is_one(word) || word.strip_suffix('s').is_some_and(is_one))
+/// The broadest question, for masking source text: whether any part of a name hints at a credential.
+pub fn may_be_credential(name: &str) -> bool {
+    let name = folded(name);
+    let lists = [CREDENTIALS, LIKELY_CREDENTIALS, CREDENTIAL_WORDS, &["key", "phrase", "private"]];
+    lists.iter().any(|list| contains_any(&name, list))
 }
 
-/// Whether the name of a variable or a setting suggests a credential.
+/// Whether a word of a name suggests a credential: `api_key` has one, and `author` does not.
+pub fn has_credential_word(name: &str) -> bool {
+    words(name).iter().flat_map(|word| with_singular(word)).any(|word| {
+        word == "key"
+            || CREDENTIAL_WORDS.contains(&word)
+            || ends_with_any(word, CREDENTIALS)
+            || ends_with_any(word, LIKELY_CREDENTIALS)
+    })
+}
+
+/// Whether a name ends like a credential's: `db_password` does, and `secret_arn` does not.
+pub fn holds_credential(name: &str) -> bool {
+    let lists = [CREDENTIALS, LIKELY_CREDENTIALS, CREDENTIAL_WORDS];
+    with_singular(&folded(name)).any(|name| lists.iter().any(|list| ends_with_any(name, list)))
+}
+
+/// Whether everything in a provider's variable, setting or block of this name is kept out of messages.
 pub fn mentions_credential(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
-    name.ends_with("_pass")
-        || ["secret", "token", "password", "key", "credentials"].iter().any(|word| name.contains(word))
+    contains_any(&name, CREDENTIALS)
+        || contains_any(&name, &["credentials", "key"])
+        || name.ends_with("_pass")
 }
 
-/// Words that make a string in a provider's configuration a secret. Providers often do not mark these.
-pub const IN_SCHEMAS: &[&str] = &["credentials", "key", "passphrase", "password", "secret", "token"];
-
-/// Whether a string with this key in a provider's configuration is taken for a secret.
-pub fn is_secret_in_schemas(key: &str) -> bool {
-    key.split('_').any(|word| IN_SCHEMAS.iter().any(|secret| word.ends_with(secret)))
+/// Whether a target's setting is stored as a secret, although nothing marks it.
+pub fn is_sealed_in_targets(name: &str) -> bool {
+    let name = folded(name);
+    contains_any(&name, CREDENTIALS) || contains_any(&name, &["apikey", "credential", "privatekey"])
 }
 
-pub const IN_EXPORTS: [&str; 6] = ["secret", "token", "password", "passphrase", "credentials", "key"];
+/// Frozen: whether a string in a provider's configuration is a secret in its generated schema.
+pub fn is_secret_in_schemas(name: &str) -> bool {
+    name.split('_').any(|word| ends_with_any(word, SECRET_IN_SCHEMAS))
+}
 
-/// The words that may precede the name of a part, as in `base_url` and `CONSUL_HTTP_ADDR`.
-pub const QUALIFIERS: [&str; 6] = ["api", "base", "config", "http", "server", "update"];
+/// Whether a provider's setting is kept out of the code that an import or an export writes. `key_name` is not.
+pub fn is_secret_in_code(name: &str) -> bool {
+    holds_credential(name) || is_secret_in_schemas(name) && !has_last_word(name, DESCRIPTIONS)
+}
 
-/// The words in the names of blocks whose hosts are not the target's own.
-pub const OTHER_BLOCKS: [&str; 8] = ["auth", "env", "header", "label", "proxy", "registr", "ssh", "tag"];
+/// Whether a setting changes with each login, unless it [is an address](may_be_address). `key_vault_id` does not.
+pub(crate) fn is_part_of_login(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    contains_any(&name, CREDENTIALS)
+        || contains_any(&name, &["authorization", "cert", "credential", "jwt"])
+        || ends_with_any(&name, &["key", "key_id", "keyid", "key_data", "key_pem"])
+}
+
+/// The narrowest question, for permitting a new value: whether a secret is a credential and nothing else. Another secret, such as
+/// a URL, may hold an address or a command.
+pub fn is_only_credential(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    ends_with_any(&name, CREDENTIALS) || name.ends_with("key")
+}
 
 /// A part of an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -110,7 +134,7 @@ pub(crate) enum AddressPart {
 }
 
 impl AddressPart {
-    /// The part that a setting or variable of this name holds.
+    /// Frozen: the part that a setting or variable of this name holds.
     pub(crate) fn named(name: &str) -> Option<Self> {
         let name = name.to_ascii_lowercase().replace('_', "");
         let unqualified = QUALIFIERS.iter().filter_map(|qualifier| name.strip_prefix(qualifier));
@@ -128,71 +152,141 @@ impl AddressPart {
     }
 }
 
-/// The keys of an address that many unrelated places have in common.
-pub const COMMON_KEYS: [&str; 2] = ["region", "port"];
+/// Whether a provider may connect elsewhere without this setting.
+pub fn selects_server(name: &str) -> bool {
+    AddressPart::named(name).is_some() || words(name).iter().any(|word| SERVERS.contains(&word.as_str()))
+}
 
-/// The words in the names of settings that say where a provider connects.
-pub const ADDRESS_WORDS: [&str; 20] = [
-    "addr",
-    "address",
-    "addresses",
-    "connection",
-    "database",
-    "dsn",
-    "endpoint",
-    "endpoints",
-    "host",
-    "hostname",
-    "hosts",
-    "kubeconfig",
-    "port",
-    "proxy",
-    "region",
-    "server",
-    "servers",
-    "uri",
-    "url",
-    "urls",
-];
+/// Whether a new value of this setting may lead a target elsewhere, or make it trust another server.
+pub(crate) fn may_be_address(name: &str) -> bool {
+    let lower = name.to_ascii_lowercase();
+    AddressPart::named(name).is_some()
+        || has_last_word(name, SERVERS)
+        || lower.ends_with("uri")
+        || contains_any(&lower, PLACES) && !ends_with_any(&lower, CREDENTIALS)
+}
 
-/// The last words of the keys whose values say where to log in and as whom, as a URL does.
-pub const ADDRESSING: [&str; 9] =
-    ["database", "dbname", "engine", "host", "hostname", "port", "region", "user", "username"];
+/// Whether many unrelated places have the same value for this part of an address.
+pub fn is_common_in_addresses(name: &str) -> bool {
+    matches!(name.to_ascii_lowercase().as_str(), "port" | "region")
+}
 
-/// The words in the name of a target's setting that mark it as a file or a program.
-pub const FILE_WORDS: [&str; 12] = [
-    "bundle",
-    "command",
-    "dir",
-    "directory",
-    "exec",
-    "file",
-    "filename",
-    "files",
-    "kubeconfig",
-    "path",
-    "paths",
-    "root",
-];
+/// Whether a word says only where to log in or as whom, so that its value may be shown beside a secret.
+pub fn is_public_in_logins(word: &str) -> bool {
+    PUBLIC_IN_LOGINS.contains(&word.to_ascii_lowercase().as_str())
+}
 
-/// The attributes in which providers take paths on their own machine. `path` is not one: it is mostly a remote path.
-pub const PATHS: [&str; 7] =
-    ["filename", "source", "source_dir", "output_path", "config_path", "config_paths", "working_dir"];
-
-pub const PATH_ENDINGS: [&str; 3] = ["_file", "_files", "_filename"];
-
-/// Whether an attribute of this name holds a path on the provider's machine.
+/// Whether an attribute holds a path on the provider's machine.
 pub fn holds_local_path(name: &str) -> bool {
-    PATHS.contains(&name) || PATH_ENDINGS.iter().any(|ending| name.ends_with(ending))
+    WRITTEN_PATHS.contains(&name)
+        || READ_PATHS.contains(&name)
+        || ends_with_any(name, &["_file", "_files", "_filename"])
 }
 
-/// The further attributes that may hold a local path.
-pub const MAY_HOLD_PATHS: [&str; 3] = ["program", "chart", "path"];
-
-/// Whether an attribute of this name may hold a local path.
+/// Whether an attribute holds a path, which may be remote.
 pub fn holds_path(name: &str) -> bool {
-    holds_local_path(name) || name.ends_with("_path") || MAY_HOLD_PATHS.contains(&name)
+    holds_local_path(name) || name.ends_with("_path") || matches!(name, "chart" | "path" | "program")
 }
 
-/// The attributes with the path of a file that an object writes.
-pub const WRITTEN_PATHS: [&str; 2] = ["filename", "output_path"];
+/// Whether any part of a name hints at a path. That counts only if there is such a file.
+pub fn may_hold_path(name: &str) -> bool {
+    contains_any(name, PATH_PARTS)
+}
+
+/// Whether a target's setting names a file or a program.
+pub fn names_file_or_program(name: &str) -> bool {
+    words(name).iter().any(|word| FILE_WORDS.contains(&word.as_str()))
+}
+
+/// The words of a name, in lower case. `api_key`, `apiKey` and `APIKey` have two each.
+fn words(name: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    let letters = name.as_bytes();
+    for (at, letter) in letters.iter().enumerate() {
+        let before = at.checked_sub(1).map(|at| &letters[at]);
+        let after = letters.get(at + 1);
+        if letter.is_ascii_uppercase() && before.into_iter().chain(after).any(u8::is_ascii_lowercase) {
+            spaced.push(' ');
+        }
+        spaced.push(if letter.is_ascii_alphabetic() { letter.to_ascii_lowercase().into() } else { ' ' });
+    }
+    spaced.split_whitespace().map(str::to_owned).collect()
+}
+
+/// A name in lower case and without punctuation.
+fn folded(name: &str) -> String {
+    name.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
+}
+
+fn with_singular(word: &str) -> impl Iterator<Item = &str> {
+    std::iter::once(word).chain(word.strip_suffix('s'))
+}
+
+fn has_last_word(name: &str, list: &[&str]) -> bool {
+    words(name).last().is_some_and(|word| list.contains(&word.as_str()))
+}
+
+fn contains_any(name: &str, parts: &[&str]) -> bool {
+    parts.iter().any(|part| name.contains(part))
+}
+
+fn ends_with_any(name: &str, endings: &[&str]) -> bool {
+    endings.iter().any(|ending| name.ends_with(ending))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[track_caller]
+    fn check(question: fn(&str) -> bool, accepted: &str, rejected: &str) {
+        for (names, expected) in [(accepted, true), (rejected, false)] {
+            for name in names.split(' ') {
+                assert_eq!(question(name), expected, "{name}");
+            }
+        }
+    }
+
+    #[test]
+    fn all_questions_agree_on_the_usual_credentials() {
+        for question in [
+            may_be_credential,
+            has_credential_word,
+            holds_credential,
+            mentions_credential,
+            is_sealed_in_targets,
+            is_secret_in_code,
+            is_part_of_login,
+            is_only_credential,
+        ] {
+            check(question, "passphrase db_passwd Password clientSecret VAULT_TOKEN api_key", "host user");
+        }
+    }
+
+    #[test]
+    fn a_secret_that_may_hold_an_address_is_hidden_but_not_renewed() {
+        let names = "dsn connection_string kubeconfig";
+        check(is_secret_in_code, names, "region");
+        check(is_only_credential, "token", names);
+        check(
+            may_be_address,
+            "dsn vault_addr https_proxy namespace",
+            "proxy_password root_passphrase database_user",
+        );
+    }
+
+    #[test]
+    fn only_whole_words_name_a_credential() {
+        check(
+            has_credential_word,
+            "Authorization x-api-key apiKey APIKey APIKEY accesstoken oauth2_token clientSecret Cookies auth",
+            "author AUTHORITY keyword monkey secretary tokenizer passenger turkey_id sessionId",
+        );
+    }
+
+    #[test]
+    fn the_description_of_a_credential_is_written_into_code_but_schemas_stay_as_released() {
+        check(is_secret_in_code, "key_secret secret_id client_key", "key_name key_algorithm token_file");
+        check(is_secret_in_schemas, "key_secret key_name key_algorithm", "passwd dsn");
+    }
+}

@@ -15,7 +15,7 @@ use crate::stored::{is_within, sensitive_pointers};
 use crate::term::{Gap, Term, Translated};
 use crate::translator::{Section, Translator, site, warning};
 use crate::{Cause, Source};
-use formwork_core_model::setting_names::SECRET_ENDINGS;
+use formwork_core_model::setting_names::holds_credential;
 use formwork_forma_model::extract::frames::HOLE;
 use formwork_hcl::hcl::edit::expr::TraversalOperator;
 use formwork_hcl::hcl::edit::visit::{Visit, visit_traversal_operator};
@@ -126,12 +126,9 @@ fn is_marked(instance: &Instance, name: &str) -> bool {
 fn looks_secret(name: &str, value: &Json) -> bool {
     match value {
         Json::String(text) => {
-            let name = name.to_lowercase().replace('-', "_");
             let authority = text.split_once("://").and_then(|(_, rest)| rest.split('/').next());
             let login = authority.and_then(|authority| authority.rsplit_once('@'));
-            SECRET_ENDINGS
-                .iter()
-                .any(|ending| name.ends_with(ending) || name.ends_with(&format!("{ending}s")))
+            holds_credential(name)
                 || login.is_some_and(|(login, _)| login.contains(':'))
                 || text.contains("PRIVATE KEY-----")
         }

@@ -11,7 +11,7 @@ use crate::shape::{Field, Setter};
 use crate::term::{Gap, Translated};
 use crate::translator::Translator;
 use crate::{Cause, provider_of};
-use formwork_core_model::setting_names::ADDRESS_WORDS;
+use formwork_core_model::setting_names::selects_server;
 use formwork_hcl::{Configuration, TopLevelBlock};
 use std::ops::Range;
 
@@ -23,7 +23,7 @@ pub(crate) fn setting_property(configuration: &Configuration, provider: &TopLeve
 /// Whether a provider can do without a setting, and still connects to the same place. `text` is its code or value.
 pub(crate) fn is_dispensable(key: &str, field: &Field, text: &str) -> bool {
     let is_url = text.contains("://") && !key.contains("credentials");
-    let is_address = is_url || key.split('_').any(|word| ADDRESS_WORDS.contains(&word));
+    let is_address = is_url || selects_server(key);
     !is_address && field.setter != Setter::Required && field.shape.fields().is_none()
 }
 

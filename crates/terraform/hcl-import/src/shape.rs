@@ -1,6 +1,6 @@
 //! The values that a Pkl property accepts, from a provider's schema or from the type of a module's variable.
 
-use formwork_core_model::setting_names::is_secret_in_schemas;
+use formwork_core_model::setting_names::is_secret_in_code;
 use formwork_plugin_terraform::generate::{self, Level, module::member_names};
 use formwork_plugin_terraform::schema::{AttributeKind, Block, NestedBlock, Nesting, Type};
 use std::collections::BTreeMap;
@@ -70,7 +70,7 @@ pub(crate) fn fields(block: &Block, level: Level) -> Fields {
             (false, true) => Setter::Optional,
             (false, false) => Setter::Provider,
         };
-        let looks_secret = inner == Level::InConfig && shape == Shape::Text && is_secret_in_schemas(key);
+        let looks_secret = inner == Level::InConfig && shape == Shape::Text && is_secret_in_code(key);
         let is_secret = attribute.is_secret() || looks_secret;
         Some((key.to_owned(), Field { name, shape, setter, is_secret, is_write_only: attribute.write_only }))
     };

@@ -6,7 +6,7 @@
 use super::calls::Call;
 use super::values::EnclosingBlock;
 use super::writer::Writer;
-use formwork_core_model::setting_names::holds_path;
+use formwork_core_model::setting_names::{holds_path, may_hold_path};
 use formwork_forma_model::export::{FileCopy, SnapshotResource};
 use formwork_model::{Json, Segment};
 
@@ -89,9 +89,7 @@ impl Writer<'_> {
         }
         for (path, text) in &owner.strings {
             // An input has no schema, so its name or its text must suggest a path.
-            let name = path.to_string();
-            let suggests_path = ["path", "file", "dir", "source"].iter().any(|word| name.contains(word));
-            if suggests_path || text.contains(['.', '/']) {
+            if may_hold_path(&path.to_string()) || text.contains(['.', '/']) {
                 self.copy(directory, text, text, guessed);
             }
         }

@@ -8,7 +8,7 @@ use super::writer::Writer;
 use crate::module::providers::HOSTS;
 use crate::naming::WORKING_DIRECTORY_KEY;
 use crate::schema::Block;
-use formwork_core_model::setting_names::IN_EXPORTS;
+use formwork_core_model::setting_names::is_secret_in_code;
 use formwork_forma_model::export::{Declaration, DeclaredLeaf, StackSnapshot};
 use formwork_model::{Json, Path, Tree, canonical};
 use serde_json::json;
@@ -227,7 +227,7 @@ fn with_credentials_marked(block: &Block) -> Block {
     let mut block = block.clone();
     for (name, attribute) in &mut block.attributes {
         let is_text = attribute.value_type() == crate::schema::Type::String;
-        attribute.sensitive |= is_text && IN_EXPORTS.iter().any(|ending| name.ends_with(ending));
+        attribute.sensitive |= is_text && is_secret_in_code(name);
     }
     for nested in block.blocks.values_mut() {
         nested.block = with_credentials_marked(&nested.block);

@@ -5,7 +5,7 @@
 use crate::locate::roots::Root;
 use formwork_control_core::host::host_config::{Config, Opaque};
 use formwork_control_core::types::catalog::TypeCatalog;
-use formwork_core_model::setting_names::COMMON_KEYS;
+use formwork_core_model::setting_names::is_common_in_addresses;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{Catalog as _, Digest, Json, PluginHints, Segment, Tree, as_text};
 use formwork_plugin::Scope;
@@ -181,7 +181,7 @@ impl Place {
         let mut has_difference = false;
         let mut has_addition = false;
         for key in keys {
-            let is_common = COMMON_KEYS.iter().any(|common| key.eq_ignore_ascii_case(common));
+            let is_common = is_common_in_addresses(key);
             let own = self.setting(key);
             let theirs = other.setting(key);
             let agrees = match (own, theirs) {

@@ -2,7 +2,7 @@
 //!
 //! Whoever may plan may connect with it, since it sends the caller's own values to the stored address.
 
-use formwork_core_model::setting_names::RENEWABLE;
+use formwork_core_model::setting_names::is_only_credential;
 use formwork_core_model::{Json, Row, Stored, StoredLeaf, same};
 
 /// Whether a declared target differs from the stored one in nothing but the values of its credentials.
@@ -19,8 +19,7 @@ fn only_renews(name: &str, before: &Stored, after: &Stored) -> bool {
                 after.iter().any(|(other, new)| other == name && only_renews(name, old, new))
             });
     }
-    let name = name.to_ascii_lowercase();
-    let is_renewed = RENEWABLE.iter().any(|ending| name.ends_with(ending))
+    let is_renewed = is_only_credential(name)
         && matches!(before, Stored::Leaf(StoredLeaf::Sealed { .. }))
         && matches!(after, Stored::Leaf(StoredLeaf::Sealed { .. }) | Stored::Plain(Json::String(_)));
     is_renewed || same(&before.comparable(), &after.comparable())

@@ -9,6 +9,7 @@ use crate::error::CommandError;
 use crate::session::Session;
 use formwork_api::view::decode;
 use formwork_api::{FormaTarget, HttpMethod, TerraformTarget};
+use formwork_core_model::setting_names::{WRITTEN_PATHS, may_hold_path};
 use formwork_plugin_terraform::generate::holds_secret_setting;
 use formwork_plugin_terraform::naming::WORKING_DIRECTORY_KEY;
 use formwork_plugin_terraform::schema::{Attribute, Block, Nesting, Type};
@@ -212,10 +213,7 @@ fn settings(name: &str, given: &[(&str, &str)], block: &Block) -> Result<Map<Str
 fn has_relative_path(key: &str, value: &Value, directory: &Path) -> bool {
     match value {
         Value::String(text) if !text.is_empty() && Path::new(text).is_relative() => {
-            let may_be_path = ["file", "path", "source", "dir", "chart", "context", "program"]
-                .iter()
-                .any(|word| key.contains(word));
-            key == "filename" || key == "output_path" || may_be_path && directory.join(text).exists()
+            WRITTEN_PATHS.contains(&key) || may_hold_path(key) && directory.join(text).exists()
         }
         Value::Array(items) => items.iter().any(|item| has_relative_path(key, item, directory)),
         Value::Object(members) => {

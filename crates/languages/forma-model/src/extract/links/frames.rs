@@ -3,7 +3,7 @@
 //! A Terraform state marks only whole strings as sensitive, so the rest of such a string may be secret too. Only text
 //! of a known form is written.
 
-use formwork_core_model::setting_names::ADDRESSING;
+use formwork_core_model::setting_names::is_public_in_logins;
 
 /// Stands for a reference in the text that is judged.
 pub const HOLE: char = '\0';
@@ -56,8 +56,8 @@ fn key(text: &str) -> Option<(&str, &str)> {
     let value = rest.strip_prefix('=').or_else(|| Some(spaced()?.trim_start_matches(' ')))?;
     let value = value.trim_start_matches(['"', '\'']);
     let after = value.trim_start_matches(is_in_part);
-    let last = words(name).last().unwrap_or_default().to_ascii_lowercase();
-    if url(value).is_none() && after.len() < value.len() && ADDRESSING.contains(&last.as_str()) {
+    let last = words(name).last().unwrap_or_default();
+    if url(value).is_none() && after.len() < value.len() && is_public_in_logins(last) {
         return Some(value.split_at(value.len() - after.len()));
     }
     (value.starts_with([HOLE, '{', '[']) || url(value).is_some()).then_some(("", value))
