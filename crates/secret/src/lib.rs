@@ -17,6 +17,7 @@ mod redact;
 mod rotation;
 mod sealed;
 mod secret;
+mod text;
 mod wipe;
 
 pub use compare::{AsBytes, constant_time_eq};
@@ -30,4 +31,8 @@ pub use random::random_bytes;
 pub use redact::{Redactor, for_each_text};
 pub use sealed::{OpenError, Sealed};
 pub use secret::Secret;
+pub use text::{
+    MIN_SECRET_BYTES, REDACTED, has_private_key, has_secret_form, may_be_word, repeats_secret,
+    repeats_variable,
+};
 pub use wipe::Wipe;

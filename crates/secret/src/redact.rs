@@ -7,13 +7,7 @@ use std::{borrow::Cow, collections::BTreeMap, fmt};
 use serde_json::Value;
 
 use self::spelling::{Spelling, spellings_of};
-use crate::Secret;
-
-/// The text that replaces a secret.
-const REPLACEMENT: &str = "(secret)";
-
-/// The shortest value searched for, in bytes.
-const SHORTEST: usize = 6;
+use crate::{MIN_SECRET_BYTES, REDACTED, Secret};
 
 /// Visits every string in a JSON value. These are the parts of a secret that can be searched for.
 pub fn for_each_text<'v>(value: &'v Value, visit: &mut dyn FnMut(&'v str)) {
@@ -94,7 +88,7 @@ impl Redactor {
                 Some((first, last)) if start < last => Some((first, last.max(end))),
                 Some((first, last)) => {
                     redacted.push_str(&text[copied..first]);
-                    redacted.push_str(REPLACEMENT);
+                    redacted.push_str(REDACTED);
                     copied = last;
                     Some((start, end))
                 }
@@ -103,7 +97,7 @@ impl Redactor {
         }
         let Some((first, last)) = found else { return Cow::Borrowed(text) };
         redacted.push_str(&text[copied..first]);
-        redacted.push_str(REPLACEMENT);
+        redacted.push_str(REDACTED);
         redacted.push_str(&text[last..]);
         Cow::Owned(redacted)
     }
@@ -116,7 +110,7 @@ impl Redactor {
 
     /// Indexes every encoding of a text, unless the text is too short or already known.
     fn add_exactly(&mut self, text: &str) {
-        if text.len() < SHORTEST || self.values.iter().any(|known| known.expose() == text) {
+        if text.len() < MIN_SECRET_BYTES || self.values.iter().any(|known| known.expose() == text) {
             return;
         }
         self.values.push(Secret::new(text.to_owned()));

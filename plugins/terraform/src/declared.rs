@@ -4,7 +4,7 @@ use crate::failure::Failure;
 use crate::kinds::LoadedType;
 use crate::naming::{DEPENDS_ON_KEY, LIFECYCLE_KEY};
 use crate::object::Notes;
-use crate::secrets::{MIN_SECRET_BYTES, Secrets};
+use crate::secrets::Secrets;
 use crate::value::config::from_declaration;
 use crate::value::ignore::Ignored;
 use crate::value::paths::SecretPatterns;
@@ -12,7 +12,7 @@ use crate::value::stand_ins::with_stand_ins;
 use crate::value::{Value, msgpack};
 use formwork_model::{Json, Path};
 use formwork_plugin::PropertyProblem;
-use formwork_secret::{for_each_text, hex};
+use formwork_secret::{MIN_SECRET_BYTES, for_each_text, hex};
 use sha2::{Digest, Sha256};
 
 /// A checked declaration.

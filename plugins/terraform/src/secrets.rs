@@ -4,11 +4,8 @@ use crate::schema::{Attribute, Block};
 use crate::value::{Value, for_each_attribute};
 use formwork_core_model::setting_names::{holds_credential, mentions_credential};
 use formwork_model::{Json, Path};
-use formwork_secret::{Redactor, Secret, for_each_text};
+use formwork_secret::{Redactor, Secret, for_each_text, repeats_secret};
 use std::ffi::OsString;
-
-/// The shortest secret that is searched for in other values, in bytes. Shorter ones occur by chance.
-pub(crate) const MIN_SECRET_BYTES: usize = 6;
 
 /// Secret strings. A [`Redactor`] is expensive to build, so that waits until there is a message.
 #[derive(Clone, Default)]
@@ -64,7 +61,7 @@ impl Secrets {
 
     /// Whether a text contains one of the secrets, as far as they are long enough to be recognised.
     pub(crate) fn occur_in(&self, text: &str) -> bool {
-        self.texts().any(|secret| secret.len() >= MIN_SECRET_BYTES && text.contains(secret))
+        self.texts().any(|secret| repeats_secret(text, secret))
     }
 
     pub(crate) fn redact(&self, text: &str) -> String {

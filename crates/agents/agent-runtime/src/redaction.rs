@@ -4,7 +4,7 @@
 use crate::Record;
 use formwork_core_model::setting_names::has_credential_word;
 use formwork_model::{Json, Path, Secret};
-use formwork_secret::{Redactor, for_each_text};
+use formwork_secret::{MIN_SECRET_BYTES, Redactor, for_each_text, may_be_word};
 
 /// Headers that are stored encrypted like all others, but whose values are ordinary words in an answer.
 const PLAIN_HEADERS: &str = "accept accept-charset accept-encoding accept-language cache-control content-language content-type prefer user-agent";
@@ -59,7 +59,10 @@ fn add_url(secrets: &mut Redactor, url: &str) {
         add_decoded(secrets, part);
     }
     // Even a secret that looks like a word is found where the whole path is quoted.
-    if path.rsplit_once('/').is_some_and(|(before, last)| !before.is_empty() && last.len() >= 6) {
+    if path
+        .rsplit_once('/')
+        .is_some_and(|(before, last)| !before.is_empty() && last.len() >= MIN_SECRET_BYTES)
+    {
         add_decoded(secrets, path);
     }
     query.split(['&', '#']).for_each(|pair| add_pair(secrets, pair));
@@ -91,8 +94,7 @@ fn add_decoded(secrets: &mut Redactor, part: &str) {
 
 /// Whether a text could be one word of a language.
 fn is_ordinary(text: &str) -> bool {
-    let mut letters = text.chars();
-    text.len() < 16 && letters.next().is_none_or(char::is_alphabetic) && letters.all(char::is_lowercase)
+    may_be_word(text) && text.chars().skip(1).all(char::is_lowercase)
 }
 
 /// Whether a header, such as `accept`, is known to hold no secret.

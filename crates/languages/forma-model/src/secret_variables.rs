@@ -4,13 +4,10 @@ use crate::forma::Forma;
 use crate::inputs::add_scalars;
 use crate::wire::MASK;
 use formwork_core_model::{Expr, ExprLeaf, Json, Part, Secret, Segment, as_text};
-use formwork_secret::Redactor;
+use formwork_secret::{Redactor, repeats_variable};
 use indexmap::IndexMap;
 use std::borrow::Cow;
 use std::sync::Arc;
-
-/// The length from which a value counts as public if it is a part of a public text. Shorter ones occur by chance.
-const SHORTEST_PART: usize = 4;
 
 /// The scalars of a forma, as text.
 #[derive(Default)]
@@ -91,8 +88,7 @@ impl Texts {
         redactor.add(&Secret::new(text.to_owned()));
         let is_in_secret =
             |secret: &String| secret.contains(text) || matches!(redactor.redact(secret), Cow::Owned(_));
-        let is_in_public =
-            |public: &String| public == text || text.len() >= SHORTEST_PART && public.contains(text);
+        let is_in_public = |public: &String| repeats_variable(public, text);
         !text.is_empty() && self.secret.iter().any(is_in_secret) && !self.public.iter().any(is_in_public)
     }
 }

@@ -21,6 +21,7 @@ use formwork_hcl::hcl::edit::expr::TraversalOperator;
 use formwork_hcl::hcl::edit::visit::{Visit, visit_traversal_operator};
 use formwork_hcl::{Configuration, TopLevelBlock, Type, Variable};
 use formwork_plugin_terraform::state_file::{Instance, StateFile, selects};
+use formwork_secret::has_secret_form;
 use serde_json::{Map, Value as Json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -125,13 +126,7 @@ fn is_marked(instance: &Instance, name: &str) -> bool {
 /// Whether a value with a name has a text, at any depth, that is named like a secret or is a URL with a password.
 fn looks_secret(name: &str, value: &Json) -> bool {
     match value {
-        Json::String(text) => {
-            let authority = text.split_once("://").and_then(|(_, rest)| rest.split('/').next());
-            let login = authority.and_then(|authority| authority.rsplit_once('@'));
-            holds_credential(name)
-                || login.is_some_and(|(login, _)| login.contains(':'))
-                || text.contains("PRIVATE KEY-----")
-        }
+        Json::String(text) => holds_credential(name) || has_secret_form(text),
         Json::Array(items) => items.iter().any(|item| looks_secret(name, item)),
         Json::Object(members) => {
             members.iter().any(|(key, member)| looks_secret(key, member) || looks_secret(name, member))

@@ -13,6 +13,7 @@ use crate::schema::Type;
 use crate::state_file::{ProviderConfig, without_keys};
 use formwork_forma_model::export::{Declaration, DeclaredLeaf, ExportedFile, SnapshotResource};
 use formwork_model::{DeletionPolicy, Json, Path, Secret, Selector};
+use formwork_secret::has_private_key;
 use std::collections::BTreeSet;
 
 /// The directory of a module's own package among its installed files.
@@ -164,14 +165,15 @@ impl Writer<'_> {
 
     /// Makes the files of local modules secret if their names or their contents suggest it. Their code stays public.
     pub(super) fn hide_secret_module_files(&mut self) {
-        let mut secret_texts: Vec<&str> =
+        let secret_texts: Vec<&str> =
             self.variables.secret_texts().filter(|text| text.len() >= MIN_SECRET_BYTES_IN_FILE).collect();
-        secret_texts.push("PRIVATE KEY-----");
         for file in &mut self.files {
             let name = file.path.rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
             let is_code = name.split('.').skip(1).any(|ending| matches!(ending, "tf" | "tofu"));
             let content = String::from_utf8_lossy(file.content.expose());
-            if is_secret_name(&name) || !is_code && secret_texts.iter().any(|text| content.contains(text)) {
+            let has_secret =
+                has_private_key(&content) || secret_texts.iter().any(|text| content.contains(text));
+            if is_secret_name(&name) || !is_code && has_secret {
                 file.is_secret = true;
                 self.notes.push(format!(
                     "`{}` may hold a secret, so `.gitignore` lists it and only you can read it. An archive of it has another checksum",

@@ -9,11 +9,11 @@ use super::typed::TypedCode;
 use super::variables::Variable;
 use super::writer::Writer;
 use crate::schema::Type;
-use crate::secrets::MIN_SECRET_BYTES;
 use crate::value::properties::Shape;
 use formwork_forma_model::export::{Computation, Declaration, DeclaredLeaf, Reference};
 use formwork_model::module_call::OUTPUTS;
 use formwork_model::{Formula, Function, Json, Operand, Path, Segment, Term, same};
+use formwork_secret::repeats_secret;
 use std::collections::BTreeSet;
 
 /// The shortest public value that may have been declared and is recognised in a secret text, in bytes.
@@ -357,9 +357,7 @@ impl Writer<'_> {
         for position in references {
             let Some(written) = self.written.get(position) else { continue };
             for (name, value) in written.whole.value.as_object().into_iter().flatten() {
-                let Some(own) =
-                    value.as_str().filter(|own| own.len() >= MIN_SECRET_BYTES && text.contains(own))
-                else {
+                let Some(own) = value.as_str().filter(|own| repeats_secret(text, own)) else {
                     continue;
                 };
                 let Some(part) = written.whole.step(&Segment::Key(name.as_str().into())) else { continue };

@@ -6,11 +6,10 @@
 use formwork_core_model::{
     Catalog, Desired, Expr, ExprLeaf, Json, Part, Path, ResourceDesired, Secret, as_text, mask,
 };
+use formwork_secret::repeats_variable;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-/// The length from which a value counts as found within a longer text.
-const SHORTEST_PART: usize = 4;
 /// The length from which a part of a marked secret, such as a webhook's URL, is taken for its token, and not for a
 /// name.
 const SHORTEST_CREDENTIAL: usize = 20;
@@ -54,7 +53,7 @@ fn shown(
         add_secrets(value, &mut secrets);
     }
     let is_harmless = |text: &str| {
-        let is_found = |within: &str| occurs(text, within);
+        let is_found = |within: &str| repeats_variable(within, text);
         let is_visible = || {
             labels.iter().any(|label| label.contains(text))
                 || values.iter().any(|value| is_public(value, &is_found))
@@ -101,7 +100,7 @@ impl Literals {
             for value in values {
                 any_scalar(value, &|within| {
                     // Count the match, and return `false` so that every scalar is visited.
-                    found.set(found.get() + usize::from(occurs(text, within)));
+                    found.set(found.get() + usize::from(repeats_variable(within, text)));
                     false
                 });
             }
@@ -122,11 +121,6 @@ fn unmarked_secrets(resource: &ResourceDesired, catalog: &dyn Catalog) -> Vec<Js
     };
     let paths = formwork_planner::secret_paths(&*rules, &Path::root(), literals);
     paths.iter().filter_map(|path| path.get(literals).cloned()).collect()
-}
-
-/// Whether `text` equals `within`, or is a part of it that is too long to be there by chance.
-fn occurs(text: &str, within: &str) -> bool {
-    within == text || text.len() >= SHORTEST_PART && within.contains(text)
 }
 
 /// The parts of a value that the source spells out.

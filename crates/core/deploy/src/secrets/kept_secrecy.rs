@@ -6,9 +6,7 @@ use formwork_core_model::{
     Segment, Stored, StoredLeaf, digest_of,
 };
 use formwork_planner::{referred_value, secret_paths};
-
-/// The shortest value that is recognised as a secret at another path, in bytes. Shorter ones are equal by chance.
-const SHORTEST_TRACED: usize = 6;
+use formwork_secret::MIN_SECRET_BYTES;
 
 /// The secrets that a stack's source has stated.
 pub struct StatedSecrets(Vec<Digest>);
@@ -26,7 +24,7 @@ impl StatedSecrets {
     /// Whether a value is one of them, and is not public at its path in the `present` properties too.
     pub fn has(&self, value: &Expr, path: &Path, present: Option<&Stored>, key: &InstanceKey) -> bool {
         let Some(plain @ Json::String(text)) = value.as_plain() else { return false };
-        text.len() >= SHORTEST_TRACED
+        text.len() >= MIN_SECRET_BYTES
             && self.0.contains(&digest_of(key, plain))
             && present.and_then(|sent| sent.at(path)).is_none_or(|sent| sent.as_plain() != Some(plain))
     }

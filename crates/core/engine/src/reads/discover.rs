@@ -16,6 +16,7 @@ use formwork_core_model::{
     Row, Stored, TargetName, Timestamp, TypeName, TypeRules, WireCode, as_text,
 };
 use formwork_plugin::{CallContext, ListRequest, ReadRequest, ResourcePlugin};
+use formwork_secret::MIN_SECRET_BYTES;
 use futures_util::StreamExt as _;
 use futures_util::stream;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,9 +30,6 @@ const LISTING_MILLIS: u64 = 30 * 60 * 1000;
 const MAX_FAILED_READS: usize = 32;
 /// The number of reads under way, which is the most that background work gets at any target.
 const PARALLEL: usize = 32;
-
-/// The minimum length of a value that is recognised as a secret, in bytes. Shorter ones are equal by coincidence.
-const MIN_RECOGNISED_BYTES: usize = 6;
 
 /// The target and types to scan for unmanaged objects.
 #[derive(Clone)]
@@ -91,7 +89,7 @@ impl FormerSecrets {
     ) -> Vec<(Path, &'v Json)> {
         let Some(digests) = self.digests.get(type_name) else { return Vec::new() };
         let mut found = digests.find(properties, key);
-        found.retain(|(_, value)| as_text(value).len() >= MIN_RECOGNISED_BYTES);
+        found.retain(|(_, value)| as_text(value).len() >= MIN_SECRET_BYTES);
         found
     }
 

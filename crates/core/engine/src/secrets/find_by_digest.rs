@@ -6,15 +6,13 @@
 
 use formwork_core_model::{Digest, InstanceKey, Json, Row, RowId, StoredLeaf, digest_of};
 use formwork_engine_core::shown_by;
+use formwork_secret::{MIN_SECRET_BYTES, REDACTED};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// The minimum length of a candidate, in bytes. Shorter strings match by coincidence.
-const MIN_CANDIDATE_BYTES: usize = 6;
 /// The maximum length of a searched string, in bytes.
 const MAX_TEXT_BYTES: usize = 64 << 10;
-const REPLACEMENT: &str = "(secret)";
 
 /// Recognises secrets by their digests.
 #[derive(Clone, Debug)]
@@ -91,7 +89,7 @@ impl Recogniser {
             // Overlapping matches become one replacement.
             if range.start >= copied {
                 redacted.push_str(&text[copied..range.start]);
-                redacted.push_str(REPLACEMENT);
+                redacted.push_str(REDACTED);
             }
             copied = copied.max(range.end);
         }
@@ -128,7 +126,7 @@ fn candidates(text: &str) -> Vec<Range<usize>> {
         }
         parts.push(word);
     }
-    parts.retain(|range| range.len() >= MIN_CANDIDATE_BYTES);
+    parts.retain(|range| range.len() >= MIN_SECRET_BYTES);
     parts.sort_unstable_by_key(|range| (range.start, range.end));
     parts.dedup();
     parts

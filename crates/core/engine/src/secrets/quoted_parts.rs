@@ -5,18 +5,13 @@
 //! Ordinary words are shared by chance, and count only where they stand as a value.
 
 use formwork_core_model::{Json, Secret, Tree};
-use formwork_secret::for_each_text;
+use formwork_secret::{MIN_SECRET_BYTES, REDACTED, for_each_text, may_be_word};
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// The minimum length of a part, in bytes. Shorter ones match by coincidence.
-const MIN_PART_BYTES: usize = 6;
-/// The length from which a run of letters is not taken for a word, in bytes.
-const LONG_WORD_BYTES: usize = 16;
 /// The length from which a run of words is not taken for a common phrase, in bytes.
 const LONG_PHRASE_BYTES: usize = 24;
-const REPLACEMENT: &str = "(secret)";
 const QUOTES: [char; 3] = ['"', '\'', '`'];
 
 /// Removes the parts of secrets from a provider's messages.
@@ -31,7 +26,7 @@ impl PartRedactor {
     /// Adds the strings of a secret.
     pub fn add(&mut self, secret: &Json) {
         for_each_text(secret, &mut |text| {
-            if text.len() >= MIN_PART_BYTES {
+            if text.len() >= MIN_SECRET_BYTES {
                 self.secrets.push(Arc::new(Secret::new(text.to_owned())));
             }
         });
@@ -59,8 +54,8 @@ impl PartRedactor {
             self.secrets.iter().flat_map(|secret| spellings(secret.expose())).collect();
         // A secret may contain the word in the replacement.
         let pieces: Vec<String> =
-            message.split(REPLACEMENT).map(|piece| self.redact_piece(piece, &secrets)).collect();
-        pieces.join(REPLACEMENT)
+            message.split(REDACTED).map(|piece| self.redact_piece(piece, &secrets)).collect();
+        pieces.join(REDACTED)
     }
 
     /// Replaces each confidential range that a text shares with the `secrets`, which are in lower case.
@@ -74,7 +69,7 @@ impl PartRedactor {
             }
             if part.start >= copied {
                 redacted.push_str(&text[copied..part.start]);
-                redacted.push_str(REPLACEMENT);
+                redacted.push_str(REDACTED);
             }
             copied = copied.max(part.end);
         }
@@ -88,14 +83,13 @@ impl PartRedactor {
         let shared = &text[part.clone()];
         let core = shared.trim_matches(|letter: char| !letter.is_alphanumeric());
         let lower = core.to_ascii_lowercase();
-        if shared.len() < MIN_PART_BYTES || self.public.contains(&lower) {
+        if shared.len() < MIN_SECRET_BYTES || self.public.contains(&lower) {
             return false;
         }
-        let is_word = |word: &str| word.len() < LONG_WORD_BYTES && word.chars().all(char::is_alphabetic);
-        if core.len() >= LONG_PHRASE_BYTES || !core.split(' ').all(is_word) {
+        if core.len() >= LONG_PHRASE_BYTES || !core.split(' ').all(may_be_word) {
             return true;
         }
-        if core.len() < MIN_PART_BYTES {
+        if core.len() < MIN_SECRET_BYTES {
             // Either a short word with its surroundings, or a password that consists mostly of symbols.
             return shared.len() - core.len() > 3;
         }
@@ -181,19 +175,19 @@ fn percent_decoded(text: &str) -> String {
 /// is linear in the lengths of the text and the secrets.
 fn shared_ranges(text: &str, secrets: &[String]) -> Vec<Range<usize>> {
     let lower = text.to_ascii_lowercase();
-    let windows = lower.as_bytes().windows(MIN_PART_BYTES);
+    let windows = lower.as_bytes().windows(MIN_SECRET_BYTES);
     let mut is_shared: HashMap<&[u8], bool> = windows.clone().map(|window| (window, false)).collect();
     if is_shared.is_empty() {
         return Vec::new();
     }
-    for window in secrets.iter().flat_map(|secret| secret.as_bytes().windows(MIN_PART_BYTES)) {
+    for window in secrets.iter().flat_map(|secret| secret.as_bytes().windows(MIN_SECRET_BYTES)) {
         if let Some(found) = is_shared.get_mut(window) {
             *found = true;
         }
     }
     let mut ranges: Vec<Range<usize>> = Vec::new();
     for (start, _) in windows.enumerate().filter(|(_, window)| is_shared[window]) {
-        let end = start + MIN_PART_BYTES;
+        let end = start + MIN_SECRET_BYTES;
         match ranges.last_mut() {
             Some(last) if last.end + 1 == end => last.end = end,
             _ => ranges.push(start..end),

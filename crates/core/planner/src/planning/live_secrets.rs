@@ -10,10 +10,8 @@ use formwork_core_model::{
     Action, ContentHint, Diagnostics, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Patch, Path, Planned,
     PlannedLeaf, Ref, RowRef, Segment, Step, Stored, StoredLeaf, digest_of,
 };
+use formwork_secret::repeats_secret;
 use std::collections::BTreeMap;
-
-/// The shortest secret that is searched for in other values, in bytes. Shorter ones occur by chance.
-const SHORTEST_TRACED: usize = 6;
 
 /// The secrets of one declaration.
 #[derive(Default)]
@@ -57,9 +55,7 @@ impl DeclaredSecrets {
         let texts: Vec<String> = values.filter_map(|value| value.as_str().map(str::to_owned)).collect();
         let mut copies = Vec::new();
         if !texts.is_empty() {
-            let is_copy = |text: &str| {
-                texts.iter().any(|secret| secret.len() >= SHORTEST_TRACED && text.contains(secret.as_str()))
-            };
+            let is_copy = |text: &str| texts.iter().any(|secret| repeats_secret(text, secret));
             find_texts(&response.masked(), &Path::root(), &is_copy, &mut copies);
         }
         copies.retain(|path| {

@@ -15,7 +15,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use call::Call;
-use formwork_secret::SystemDraw;
+use formwork_secret::{MIN_SECRET_BYTES, SystemDraw};
 
 /// The scheme of the functions.
 pub const SCHEME: &str = "libext";
@@ -47,8 +47,6 @@ pub fn add_noting(builder: EvaluatorBuilder, drawn: &RandomValues) -> EvaluatorB
 #[derive(Clone, Default)]
 pub struct RandomValues(Arc<Mutex<Vec<Secret<String>>>>);
 
-/// The shortest value that is recorded. A shorter one could occur in other strings by coincidence.
-const MIN_RECORDED_LENGTH: usize = 6;
 /// The maximum number of values that are recorded.
 const MAX_RECORDED: usize = 10_000;
 
@@ -57,7 +55,7 @@ impl RandomValues {
     fn note(&self, answer: &Value) {
         match answer {
             Value::Object(members) => members.values().for_each(|member| self.note(member)),
-            Value::String(text) if text.len() >= MIN_RECORDED_LENGTH => {
+            Value::String(text) if text.len() >= MIN_SECRET_BYTES => {
                 let mut drawn = self.0.lock().unwrap_or_else(PoisonError::into_inner);
                 if drawn.len() < MAX_RECORDED {
                     drawn.push(Secret::new(text.clone()));

@@ -5,10 +5,7 @@ use crate::forma::host::FormaHost;
 use formwork_absorb::Drifted;
 use formwork_core_model::{Amend, Amendment, ExprLeaf, Json, Part, Path, Secret, Unabsorbed, mask};
 use formwork_forma::Forma;
-use formwork_secret::{Redactor, for_each_text};
-
-/// The shortest secret that is searched for, in bytes. Shorter ones occur by chance.
-const SHORTEST: usize = 6;
+use formwork_secret::{MIN_SECRET_BYTES, Redactor, for_each_text};
 
 /// Masks each drifted property whose live value contains one of a forma's secrets. Returns whether there was one.
 pub fn conceal_secrets(host: &FormaHost, forma: &Forma, drifted: &mut [Drifted]) -> bool {
@@ -28,7 +25,7 @@ pub fn conceal_parameters(template: &Json, given: &Json, drifted: &mut [Drifted]
 }
 
 fn conceal(mut secrets: Vec<Secret<String>>, drifted: &mut [Drifted]) -> bool {
-    secrets.retain(|secret| secret.expose().len() >= SHORTEST);
+    secrets.retain(|secret| secret.expose().len() >= MIN_SECRET_BYTES);
     let mut has_masked = false;
     for resource in drifted {
         let Unabsorbed::Changed(properties) = &mut resource.drift else { continue };

@@ -12,10 +12,9 @@ use formwork_core_model::{
 };
 use formwork_engine::Recogniser;
 use formwork_planner::IgnoredChanges;
+use formwork_secret::MIN_SECRET_BYTES;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-/// The shortest value that is looked for in other strings, in bytes. Shorter ones occur by chance.
-const SHORTEST_TRACED: usize = 6;
 /// The keys of the objects that stand for a secret, an unknown value or a template's expression.
 const PLACEHOLDERS: [&str; 6] = ["no_echo", "$secret", "$unknown", "ref", "ref_attr", "param"];
 
@@ -123,7 +122,7 @@ impl LaterSecrets {
         }
         for value in &found {
             if let Some(text) = value.as_str()
-                && text.len() >= SHORTEST_TRACED
+                && text.len() >= MIN_SECRET_BYTES
                 && !self.is_public(value)
             {
                 self.plaintexts.insert(text.to_owned());

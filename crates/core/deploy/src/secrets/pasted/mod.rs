@@ -9,7 +9,7 @@
 mod search;
 pub(crate) mod texts;
 
-use self::texts::{SHORTEST, has_ignored_text, managed_texts, new_texts};
+use self::texts::{has_ignored_text, managed_texts, new_texts};
 use crate::describe::drift::{DriftFound, ResourceDrift};
 use crate::effects::Clearance;
 use crate::stages::Observer;
@@ -23,7 +23,7 @@ use formwork_engine::{Recogniser, Share};
 use formwork_identity::Principal;
 use formwork_planner::{IgnoredChanges, changed_inner_secrets, changed_secrets};
 use formwork_rules::without_id_suffix;
-use formwork_secret::Redactor;
+use formwork_secret::{MIN_SECRET_BYTES, Redactor};
 use futures_util::future::{BoxFuture, join_all};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -335,7 +335,7 @@ impl ResourceDrift {
     pub fn may_have_secret(&self) -> bool {
         let DriftFound::Changed(changes) = &self.found else { return false };
         let has_room =
-            |live: &Json| !live.is_number() && *live != mask() && live.to_string().len() > SHORTEST;
+            |live: &Json| !live.is_number() && *live != mask() && live.to_string().len() > MIN_SECRET_BYTES;
         changes.iter().filter_map(|change| change.is.as_ref()).any(has_room)
     }
 }

@@ -2,15 +2,11 @@
 
 use formwork_core_model::{Row, Stored};
 use formwork_planner::IgnoredChanges;
-use formwork_secret::for_each_text;
+use formwork_secret::{MIN_SECRET_BYTES, for_each_text, may_be_word};
 use std::collections::BTreeSet;
 
-/// The shortest secret that is searched for, in bytes. Shorter ones occur by chance.
-pub(super) const SHORTEST: usize = 6;
 /// The shortest part of a secret that is searched for, in bytes.
 const SHORTEST_PART: usize = 8;
-/// The length from which a run of letters is not taken for a word, in bytes.
-const LONG_WORD: usize = 16;
 
 /// The strings that a value has in the clear.
 pub(super) fn texts_of(value: &Stored) -> BTreeSet<String> {
@@ -33,7 +29,7 @@ pub(crate) fn has_ignored_text(row: &Row) -> bool {
         return false;
     };
     let managed = managed_texts(row, &object.echo);
-    texts_of(&object.echo).difference(&managed).any(|text| text.len() >= SHORTEST)
+    texts_of(&object.echo).difference(&managed).any(|text| text.len() >= MIN_SECRET_BYTES)
 }
 
 /// The strings with room for a secret that a read has, and its row does not. They need not be drift: the property may
@@ -44,7 +40,7 @@ pub(crate) fn new_texts(row: &Row, live: &Stored) -> BTreeSet<String> {
     };
     let [answered, sent] = [&object.echo, &object.sent].map(texts_of);
     let mut texts = texts_of(live);
-    texts.retain(|text| text.len() >= SHORTEST && !answered.contains(text) && !sent.contains(text));
+    texts.retain(|text| text.len() >= MIN_SECRET_BYTES && !answered.contains(text) && !sent.contains(text));
     texts
 }
 
@@ -53,7 +49,7 @@ pub(super) fn is_small_edit(old: &str, new: &str) -> bool {
     let is_same = |(one, other): &(u8, u8)| one == other;
     let start = old.bytes().zip(new.bytes()).take_while(is_same).count();
     let end = old.bytes().rev().zip(new.bytes().rev()).take_while(is_same).count();
-    new.len() < (start + end).min(old.len()) + SHORTEST
+    new.len() < (start + end).min(old.len()) + MIN_SECRET_BYTES
 }
 
 /// The parts of a secret string that may be secrets themselves, such as the password of a URL. Ordinary words, the names
@@ -70,7 +66,7 @@ pub(super) fn confidential_parts(secret: &str) -> Vec<&str> {
         end += piece.len();
         let part = piece.trim_matches(|letter: char| !letter.is_alphanumeric());
         let is_name = is_in_one_case(part) && !part.contains(char::is_numeric);
-        let is_word = is_name && part.len() < LONG_WORD && part.chars().all(char::is_alphabetic);
+        let is_word = is_name && may_be_word(part);
         let is_key = is_name && after.trim_start_matches(['"', '\'', ' ']).starts_with([':', '=']);
         let is_address = !part.contains(char::is_uppercase)
             && (part.contains('.') || is_region(part) || (follows_password && !piece.ends_with('@')));
@@ -86,9 +82,7 @@ pub(super) fn confidential_parts(secret: &str) -> Vec<&str> {
 fn is_region(text: &str) -> bool {
     let words: Vec<&str> = text.split('-').collect();
     let [area, names @ .., number] = &words[..] else { return false };
-    area.len() == 2
-        && names.iter().all(|name| name.len() < LONG_WORD && name.chars().all(char::is_alphabetic))
-        && number.parse::<u8>().is_ok()
+    area.len() == 2 && names.iter().all(|name| may_be_word(name)) && number.parse::<u8>().is_ok()
 }
 
 /// Whether the letters after the first are all in lower case, or all in upper case.
