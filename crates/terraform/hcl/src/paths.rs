@@ -6,6 +6,7 @@ use hcl::edit::structure::{Attribute, Block};
 use hcl::edit::template::{Element, Template};
 use hcl::edit::visit::{Visit, visit_attr, visit_block, visit_expr};
 use std::collections::BTreeSet;
+use std::path::{Component, Path, PathBuf};
 
 const MODULE: &str = "${path.module}";
 /// The blocks whose strings name no file that is read.
@@ -145,4 +146,17 @@ impl Visit for Search {
         let text = self.pattern(expression);
         self.add(&text);
     }
+}
+
+/// An absolute path without `.` and `..`.
+pub fn lexical(path: &Path) -> PathBuf {
+    let mut plain = PathBuf::new();
+    for part in path.components() {
+        if part == Component::ParentDir {
+            plain.pop();
+        } else {
+            plain.push(part);
+        }
+    }
+    plain
 }

@@ -290,7 +290,8 @@ impl Fetcher {
         let mut constraint = Constraint::default();
         match (&mut source.origin, version) {
             (Origin::Local(path), None) => {
-                let (package, directory, files) = local::read(project, path, &source.subdirectory)?;
+                let (package, directory, files) =
+                    local::read(project, path, &source.subdirectory, self.keeps_private_files)?;
                 let fetched = Fetched {
                     package,
                     directory,

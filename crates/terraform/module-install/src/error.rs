@@ -34,6 +34,13 @@ pub enum ModuleError {
          content a part of the module"
     )]
     OutsideLink(crate::Link),
+    #[error(
+        "the module may read files that are private or ignored by git: `{}`. To include one, write that path on a line of \
+         `{directory}/{}`; a plan may then send it to a server. If the module does not read it, write `!` before the path",
+        names.join("`, `"),
+        formwork_hcl::INCLUDE_FILE
+    )]
+    PrivateFiles { directory: String, names: Vec<String> },
     #[error("cannot run `git`")]
     NoGit(#[source] io::Error),
     #[error("cannot fetch `{url}` with git: {output}")]

@@ -3,9 +3,9 @@
 use crate::ModuleError;
 use crate::links::{Link, leading_outside};
 use crate::source::is_relative;
-use formwork_hcl::{Configuration, Dialect, Inputs, Links, Package};
+use formwork_hcl::{Configuration, Dialect, Inputs, LeftOut, Links, Package, leave_out_private, lexical};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 /// The most calls with relative paths, at any depth.
 const MAX_CALLS: usize = 5_000;
@@ -19,6 +19,8 @@ pub struct LocalFiles {
     pub checksum: String,
     /// The links to files that are not the project's.
     pub outside_links: Vec<Link>,
+    /// The private paths that were not copied, relative to the project.
+    pub left_out: Vec<String>,
 }
 
 /// The source of a local directory, as seen from the project.
@@ -34,6 +36,7 @@ pub(crate) fn read(
     project: &Path,
     path: &str,
     subdirectory: &str,
+    keeps_private_files: bool,
 ) -> Result<(Package, String, LocalFiles), ModuleError> {
     let project = real(project)?;
     let top = real(&project.join(path))?;
@@ -50,7 +53,7 @@ pub(crate) fn read(
     // A directory is read with all that is below it, so only the outermost ones are needed.
     let is_outermost =
         |directory: &&PathBuf| !directory.ancestors().skip(1).any(|above| reached.contains(above));
-    let directories: Vec<&PathBuf> = reached.iter().filter(is_outermost).collect();
+    let directories: Vec<PathBuf> = reached.iter().filter(is_outermost).cloned().collect();
     if directories.iter().any(|directory| project.starts_with(directory)) {
         return Err(ModuleError::unusable(path, "the project is inside it; give it a directory of its own"));
     }
@@ -60,7 +63,7 @@ pub(crate) fn read(
     let mut parts = Vec::new();
     let mut links = Vec::new();
     let mut named_directories = Vec::new();
-    for &directory in &directories {
+    for directory in &directories {
         // The directory itself may be behind a link.
         let named = if *directory == top { lexical(&project.join(path)) } else { directory.clone() };
         let shown = relative(&project, &named);
@@ -74,10 +77,18 @@ pub(crate) fn read(
                 .map_err(ModuleError::invalid(path))?,
         );
     }
+    let left_out =
+        if keeps_private_files { BTreeSet::new() } else { leave_out_private(&directories, &mut parts) };
+    check_unread(&project, &left_out)?;
+    let left_out: Vec<String> =
+        left_out.iter().map(|file| relative(&project, &file.directory.join(&file.name))).collect();
+    // A part of a directory may have been included, so only the links to files are known to be gone.
+    links.retain(|link| link.target.is_dir() || !left_out.contains(&link.name));
     let files = LocalFiles {
         directories: directories.iter().map(|directory| relative(&project, directory)).collect(),
         checksum: Package::checksum_of(&parts),
         outside_links: leading_outside(links, &project, &named_directories),
+        left_out,
     };
     let within = |inner: &Path| inner.strip_prefix(base).unwrap_or(inner).to_string_lossy().into_owned();
     let mut package = Package::default();
@@ -89,6 +100,16 @@ pub(crate) fn read(
         }
     }
     Ok((package, within(&start), files))
+}
+
+/// Fails if a module may read a file that was left out. It could take the file for deleted, and delete an object.
+fn check_unread(project: &Path, left_out: &BTreeSet<LeftOut>) -> Result<(), ModuleError> {
+    let Some(first) = left_out.iter().find(|file| file.may_be_read) else { return Ok(()) };
+    let needed = left_out.iter().filter(|file| file.may_be_read && file.directory == first.directory);
+    Err(ModuleError::PrivateFiles {
+        directory: relative(project, &first.directory),
+        names: needed.map(|file| file.name.clone()).collect(),
+    })
 }
 
 /// The directories that a module needs.
@@ -138,19 +159,6 @@ pub(crate) fn needed_directories(
 /// The canonical form of a path, with links resolved.
 pub(crate) fn real(path: &Path) -> Result<PathBuf, ModuleError> {
     path.canonicalize().map_err(ModuleError::io("read", path))
-}
-
-/// An absolute path without `.` and `..`.
-pub(crate) fn lexical(path: &Path) -> PathBuf {
-    let mut plain = PathBuf::new();
-    for part in path.components() {
-        if part == Component::ParentDir {
-            plain.pop();
-        } else {
-            plain.push(part);
-        }
-    }
-    plain
 }
 
 /// The path from one absolute directory to another, beginning with a dot.

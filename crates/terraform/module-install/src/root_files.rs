@@ -2,23 +2,25 @@
 //!
 //! A root's directory also has states, variable files and plans, and may be a whole repository, so it is not copied whole.
 
-use crate::local::{NeededDirectories, lexical, needed_directories, real, relative};
+use crate::local::{NeededDirectories, needed_directories, real, relative};
 use crate::{ModuleError, RootOptions};
-use formwork_hcl::{Configuration, Dialect, File, NamedPath, Package, is_leftover};
+use formwork_hcl::{
+    Configuration, Dialect, File, NamedPath, Package, PrivateFile, ignored_by_git, is_leftover,
+    is_state_or_plan, lexical,
+};
 use formwork_plugin_terraform::module::manifest::LEFT_OUT_FILE;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 /// The most bytes of files that are not configuration. A server takes little more.
 const MAX_BYTES: u64 = 32 << 20;
 /// The most such files and directories.
 const MAX_ENTRIES: usize = 10_000;
 /// The starts of the names of Formwork's and Terragrunt's own files, and of states.
-const PRIVATE_STARTS: [&str; 7] = [
+const OWN_STARTS: [&str; 7] = [
     ".formwork",
     "formwork.json",
     "formwork.lock",
@@ -26,20 +28,6 @@ const PRIVATE_STARTS: [&str; 7] = [
     "main.pkl",
     ".terragrunt",
     "terraform.tfstate",
-];
-/// The endings of variable files and saved plans.
-const PRIVATE_ENDINGS: [&str; 4] = [".tfvars", ".tfvars.json", "tfplan", ".plan"];
-/// The names of files and directories that often have credentials.
-const CREDENTIALS: [&str; 9] = [
-    ".aws",
-    ".kube",
-    ".netrc",
-    ".ssh",
-    ".terraformrc",
-    "backend.hcl",
-    "id_ed25519",
-    "id_rsa",
-    "terragrunt.hcl",
 ];
 
 /// The local files of a root.
@@ -108,6 +96,9 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
             if below.any(|name| name.to_str().is_none_or(is_leftover)) || left_out.contains(&found) {
                 continue;
             }
+            if path.is_partial && chosen.withholds(&found, false) {
+                continue;
+            }
             if !chosen.add(&found, &options.excluded) {
                 left_out.insert(found);
             } else if chosen.files.iter().any(|file| file.starts_with(&found)) {
@@ -147,19 +138,6 @@ fn repository_of(root: &Path, project: &Path, modules: &[(PathBuf, Configuration
     outermost.or_else(|| root.ancestors().find(has_all)).unwrap_or(root).to_owned()
 }
 
-/// The files and the topmost directories that git ignores in a root's repository. Empty if git cannot read that.
-fn ignored_by_git(root: &Path) -> BTreeSet<PathBuf> {
-    let Some(top) = root.ancestors().find(|above| above.join(".git").exists()) else {
-        return BTreeSet::new();
-    };
-    let mut git = Command::new("git");
-    // A repository's configuration could name any program in `core.fsmonitor`.
-    git.args(["-c", "core.fsmonitor=false", "ls-files", "-z"]);
-    git.args(["--others", "--ignored", "--exclude-standard", "--directory"]);
-    let Ok(output) = git.current_dir(top).output() else { return BTreeSet::new() };
-    String::from_utf8_lossy(&output.stdout).split_terminator('\0').map(|name| top.join(name)).collect()
-}
-
 /// The files that a package has so far.
 struct Chosen {
     files: BTreeSet<PathBuf>,
@@ -170,11 +148,24 @@ struct Chosen {
     outside_links: BTreeSet<PathBuf>,
     /// The paths that git ignores, and whose names the code does not spell out.
     ignored: BTreeSet<PathBuf>,
-    /// The paths that were skipped for that reason, or as likely credentials in a directory without configuration.
+    /// The paths that were skipped for that reason, or as private.
     withheld: BTreeSet<PathBuf>,
 }
 
 impl Chosen {
+    /// Whether a path is private, and so is taken only if the code spells out its name. It is noted if the code may miss it.
+    /// `is_data` says that it was found in a directory without configuration, where tools keep no files.
+    fn withholds(&mut self, path: &Path, is_data: bool) -> bool {
+        if is_never_packaged(name_of(path)) {
+            return true;
+        }
+        let Some(kind) = PrivateFile::at(path) else { return false };
+        if kind == PrivateFile::Credential || kind == PrivateFile::OfTool && is_data {
+            self.withheld.insert(path.to_owned());
+        }
+        true
+    }
+
     /// Adds a file, or all below a directory. Returns false, and adds none, if they are too many or too large.
     fn add(&mut self, top: &Path, excluded: &[PathBuf]) -> bool {
         let mut added = Vec::new();
@@ -188,8 +179,8 @@ impl Chosen {
             let is_foreign = target.iter().any(|name| name == ".git")
                 || excluded.iter().any(|other| target.starts_with(other));
             if is_foreign
-                || is_private(name_of(&path))
-                || is_private(name_of(&target))
+                || is_never_packaged(name_of(&path))
+                || is_never_packaged(name_of(&target))
                 || self.files.contains(&path)
             {
                 continue;
@@ -210,10 +201,8 @@ impl Chosen {
                 added.push(path);
             } else if !(path.is_symlink() && path.starts_with(&target)) {
                 for entry in entries(&path) {
-                    if !is_only_by_name(&entry) {
+                    if !self.withholds(&entry, is_data) {
                         open.push(entry);
-                    } else if is_data {
-                        self.withheld.insert(entry);
                     }
                 }
             }
@@ -236,7 +225,7 @@ fn configuration_files(modules: &[(PathBuf, Configuration)]) -> BTreeSet<PathBuf
 fn matches(start: &Path, path: &NamedPath) -> Vec<PathBuf> {
     if let Some((directory, prefix)) = path.start.rsplit_once('/').filter(|_| path.is_partial) {
         let all = entries(&lexical(&start.join(directory)));
-        return all.filter(|entry| name_of(entry).starts_with(prefix) && !is_only_by_name(entry)).collect();
+        return all.filter(|entry| name_of(entry).starts_with(prefix)).collect();
     }
     let whole = lexical(&start.join(&path.start));
     if whole.exists() { vec![whole] } else { Vec::new() }
@@ -264,27 +253,10 @@ fn name_of(path: &Path) -> &str {
 }
 
 /// Whether no package has a file of this name.
-fn is_private(name: &str) -> bool {
+fn is_never_packaged(name: &str) -> bool {
     name.is_empty()
         || name.contains(char::is_control)
         || is_leftover(name)
-        || PRIVATE_STARTS.iter().any(|start| name.starts_with(start))
-        || PRIVATE_ENDINGS.iter().any(|ending| name.ends_with(ending))
-}
-
-/// Whether a file often has secrets, and so is taken only if the code spells out its name.
-fn is_only_by_name(path: &Path) -> bool {
-    let name = name_of(path);
-    name.starts_with(".env")
-        || name.starts_with("gha-creds-")
-        || name.ends_with(".tfbackend")
-        || CREDENTIALS.contains(&name)
-}
-
-/// Whether a file of any name is a state, or a plan in either of Terraform's formats.
-fn is_state_or_plan(content: &[u8]) -> bool {
-    let start = String::from_utf8_lossy(&content[..content.len().min(256)]);
-    let is_json = start.contains("\"terraform_version\"")
-        && (start.contains("\"serial\"") || start.contains("\"format_version\""));
-    is_json || start.starts_with("PK") && start.contains("tfplan")
+        || OWN_STARTS.iter().any(|start| name.starts_with(start))
+        || PrivateFile::named(name) == Some(PrivateFile::Values)
 }

@@ -12,6 +12,7 @@ use crate::module::manifest::Manifest;
 use crate::schema::Type;
 use crate::state_file::{ProviderConfig, without_keys};
 use formwork_forma_model::export::{Declaration, DeclaredLeaf, ExportedFile, SnapshotResource};
+use formwork_hcl::PrivateFile;
 use formwork_model::{DeletionPolicy, Json, Path, Secret, Selector};
 use formwork_secret::has_private_key;
 use std::collections::BTreeSet;
@@ -173,7 +174,7 @@ impl Writer<'_> {
             let content = String::from_utf8_lossy(file.content.expose());
             let has_secret =
                 has_private_key(&content) || secret_texts.iter().any(|text| content.contains(text));
-            if is_secret_name(&name) || !is_code && has_secret {
+            if PrivateFile::named(&name).is_some() || !is_code && has_secret {
                 file.is_secret = true;
                 self.notes.push(format!(
                     "`{}` may hold a secret, so `.gitignore` lists it and only you can read it. An archive of it has another checksum",
@@ -343,14 +344,6 @@ fn outputs(call: &Call<'_>, address: String, stored: &StoredCall) -> ExportedRes
         in_state: BTreeSet::new(),
         moved_directory: moves.into_iter().next(),
     }
-}
-
-/// Whether files with this name, in lower case, usually hold secrets.
-fn is_secret_name(name: &str) -> bool {
-    const NAMES: [&str; 5] = ["credentials", "kubeconfig", ".envrc", ".netrc", ".npmrc"];
-    const ENDINGS: [&str; 8] = ["tfvars", "tfstate", "env", "pem", "key", "p12", "pfx", "jks"];
-    let has_ending = |endings: &[&str]| name.split('.').skip(1).any(|ending| endings.contains(&ending));
-    NAMES.contains(&name) || has_ending(&ENDINGS) && !has_ending(&["example", "sample", "tf", "tofu"])
 }
 
 /// Whether a module's source is a path on this machine.

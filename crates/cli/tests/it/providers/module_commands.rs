@@ -299,3 +299,22 @@ fn a_private_module_and_the_one_that_it_calls_are_added_run_and_upgraded() {
     record("remove site", "module remove site");
     insta::assert_snapshot!("commands", format!("{}\n{lock:#}", said.join("\n")));
 }
+
+#[test]
+fn a_private_file_is_left_out_and_stops_a_module_that_may_read_it() {
+    let machine = Machine::with_project();
+    machine.0.write("site/keys.tf", r#"locals { key = fileexists("${path.module}/site.key") }"#);
+    machine.0.write("site/.env", "PIN=1");
+    let added = machine.run("module add ./site").ok().stderr;
+    assert!(added.contains("leaves out files that are private or ignored by git: `./site/.env`"), "{added}");
+    let lock = machine.lock();
+    machine.0.write("site/.env", "PIN=2");
+    machine.run("module update").ok();
+    assert_eq!(machine.lock(), lock);
+
+    machine.0.write("site/site.key", "key");
+    machine.fails("eval main.pkl", "`./site/.formwork-include`");
+    insta::assert_snapshot!(machine.run("module update").exits(1).stderr, @"error: the module may read files that are private or ignored by git: `site.key`. To include one, write that path on a line of `./site/.formwork-include`; a plan may then send it to a server. If the module does not read it, write `!` before the path");
+    machine.0.write("site/.formwork-include", "site.key\n");
+    machine.run("eval main.pkl").ok();
+}

@@ -4,7 +4,7 @@ use super::lock::Lock;
 use crate::context::Context;
 use crate::error::{SchemaError, SessionError};
 use formwork_config::{DataDir, Environment};
-use formwork_hcl::{Links, Package};
+use formwork_hcl::{Links, Package, leave_out_private, lexical};
 use formwork_plugin_host::InstalledSchema;
 use pkl_project::PROJECT_FILE;
 use serde::de::Error as _;
@@ -55,6 +55,25 @@ pub struct LockedFiles {
     pub directories: Vec<String>,
     /// Their checksum.
     pub checksum: String,
+    /// Whether private files are left out. Up to 0.4.0 they were not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub filtered: bool,
+}
+
+impl LockedFiles {
+    /// The checksum of the files as they are now; `None` if they cannot be used.
+    fn present_checksum(&self, root: &Path) -> Option<String> {
+        let root = Path::new(".").join(root).canonicalize().ok()?;
+        let directories: Vec<PathBuf> =
+            self.directories.iter().map(|directory| lexical(&root.join(directory))).collect();
+        let packages = directories.iter().map(|directory| Package::read(directory, Links::Anywhere).ok());
+        let mut packages: Vec<Package> = packages.collect::<Option<_>>()?;
+        if self.filtered && leave_out_private(&directories, &mut packages).iter().any(|file| file.may_be_read)
+        {
+            return None;
+        }
+        Some(Package::checksum_of(&packages))
+    }
 }
 
 /// Whether a locked module can be used.
@@ -82,15 +101,14 @@ impl LockedModule {
 
     /// Whether it is local, and its files have changed or are gone.
     pub fn is_edited(&self, root: &Path) -> bool {
-        self.local.as_ref().is_some_and(|files| {
-            let parts = files
-                .directories
-                .iter()
-                .map(|directory| Package::read(&root.join(directory), Links::Anywhere));
-            !parts
-                .collect::<Result<Vec<_>, _>>()
-                .is_ok_and(|packages| Package::checksum_of(&packages) == files.checksum)
-        })
+        self.local
+            .as_ref()
+            .is_some_and(|files| files.present_checksum(root).as_ref() != Some(&files.checksum))
+    }
+
+    /// Whether it is local, and has its private files until it is locked again.
+    pub fn keeps_private_files(&self) -> bool {
+        self.local.as_ref().is_some_and(|files| !files.filtered)
     }
 
     /// The path of the module's generated Pkl class among the modules that are installed in `store`.

@@ -4,6 +4,7 @@ mod archives;
 mod local;
 mod offline;
 mod pointers;
+mod private_files;
 mod remote;
 mod root;
 mod sources;

@@ -132,3 +132,17 @@ async fn a_listed_directory_that_lacks_likely_credentials_is_marked_incomplete()
     assert!(packaged.contains_key("main/site/.env.example"));
     assert_eq!(packaged["main/.formwork-left-out"].content, b"./site/.env");
 }
+
+#[tokio::test]
+async fn keys_and_files_that_are_named_like_plans_are_never_dropped_silently() {
+    for (expression, name) in [
+        (r#"fileset(path.module, "*.key")"#, "server.key"),
+        (r#"fileexists("keys/${var.name}.key")"#, "keys/server.key"),
+        (r#"fileset("floors", "*")"#, "floors/first.plan"),
+    ] {
+        let top = directory(&[("main.tf", &format!("locals {{ a = {expression} }}")), (name, "")]);
+        assert_eq!(files(top.path()).await, ["main/.formwork-left-out", "main/main.tf"]);
+        write(top.path(), &[("named.tf", &format!("locals {{ b = \"{name}\" }}"))]);
+        assert!(files(top.path()).await.contains(&format!("main/{name}")), "{name}");
+    }
+}
