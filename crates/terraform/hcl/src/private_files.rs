@@ -106,15 +106,15 @@ pub fn is_state_or_plan(content: &[u8]) -> bool {
     is_json || start.starts_with("PK") && start.contains("tfplan")
 }
 
-/// The files and the topmost directories that git ignores in a directory's repository. Empty if git cannot read that.
+/// The files and the topmost directories that git ignores below a directory. Empty if git cannot read that.
 pub fn ignored_by_git(directory: &Path) -> BTreeSet<PathBuf> {
-    let Some(top) = directory.ancestors().find(|above| above.join(".git").exists()) else {
+    if !directory.ancestors().any(|above| above.join(".git").exists()) {
         return BTreeSet::new();
-    };
+    }
     let mut git = Command::new("git");
     // A repository's configuration could name any program in `core.fsmonitor`.
     git.args(["-c", "core.fsmonitor=false", "ls-files", "-z"]);
     git.args(["--others", "--ignored", "--exclude-standard", "--directory"]);
-    let Ok(output) = git.current_dir(top).output() else { return BTreeSet::new() };
-    String::from_utf8_lossy(&output.stdout).split_terminator('\0').map(|name| top.join(name)).collect()
+    let Ok(output) = git.current_dir(directory).output() else { return BTreeSet::new() };
+    String::from_utf8_lossy(&output.stdout).split_terminator('\0').map(|name| directory.join(name)).collect()
 }

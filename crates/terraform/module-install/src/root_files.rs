@@ -74,7 +74,11 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
         bytes: 0,
         repository,
         outside_links: BTreeSet::new(),
-        ignored: ignored_by_git(&root),
+        ignored: root
+            .ancestors()
+            .find(|above| above.join(".git").exists())
+            .map(ignored_by_git)
+            .unwrap_or_default(),
         withheld: BTreeSet::new(),
     };
     let mut left_out = BTreeSet::new();

@@ -200,14 +200,13 @@ fn shared_ranges(text: &str, secrets: &[String]) -> Vec<Range<usize>> {
 fn tidied(text: &str, shared: &Range<usize>) -> Range<usize> {
     let Some(mut start) = shared.clone().find(|&at| text.is_char_boundary(at)) else { return 0..0 };
     let mut end = (start..=shared.end).rfind(|&at| text.is_char_boundary(at)).unwrap_or(start);
-    let is_chance = |piece: &str| piece.len() < LONG_WORD_BYTES && piece.chars().all(char::is_alphabetic);
     let is_border = |letter: char| !letter.is_alphanumeric();
     let first = text[start..end].split(is_border).next().unwrap_or_default();
-    if text[..start].ends_with(char::is_alphanumeric) && is_chance(first) {
+    if text[..start].ends_with(char::is_alphanumeric) && may_be_word(first) {
         start += first.len();
     }
     let last = text[start..end].rsplit(is_border).next().unwrap_or_default();
-    if text[end..].starts_with(char::is_alphanumeric) && is_chance(last) {
+    if text[end..].starts_with(char::is_alphanumeric) && may_be_word(last) {
         end -= last.len();
     }
     let is_padding = |letter: char| letter.is_whitespace() || QUOTES.contains(&letter);
