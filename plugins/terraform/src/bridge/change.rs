@@ -107,6 +107,11 @@ impl Bridge {
                 };
                 let existed = is_known.then_some(start.existed);
                 self.note_age(job, request, &session.kind.name, &mut object, existed);
+                tracing::debug!(
+                    target: "formwork::inference",
+                    kind = %session.kind.name, ?probe, relies_on_identity, ?existed,
+                    "judged whether a create took over an object"
+                );
                 let native_id = session.native_id(&object, &unique);
                 return Ok(if errors.is_empty() {
                     succeeded(&session, Operation::Create, native_id, &object)

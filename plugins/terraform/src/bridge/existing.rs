@@ -61,8 +61,8 @@ impl Bridge {
             ExistenceProbe::DataSource(argument) => {
                 Some(self.is_found_by_data_source(&session.kind.name, argument, planned, target_config).await)
             }
-            ExistenceProbe::Import(attributes, separator) => {
-                match import_id(planned, attributes, separator) {
+            ExistenceProbe::Import(template) => {
+                match import_id(planned, template) {
                     Some(id) => Some(session.import(ImportKey::Id(id)).await.ok()?.is_some()),
                     // The provider generates the name.
                     None => Some(false),
@@ -148,10 +148,16 @@ fn declared_object(planned: &Planned, without: Option<&str>) -> Object {
     Object { state, ..Object::default() }
 }
 
-/// The id by which the object of a planned create is imported; `None` if a part of it is not declared.
-fn import_id(planned: &Planned, attributes: &[String], separator: &str) -> Option<String> {
-    let parts: Option<Vec<&str>> = attributes.iter().map(|name| planned.config.get(name).as_str()).collect();
-    let id = parts?.join(separator);
+/// The id by which the object of a planned create is imported; `None` if a part of it is not known.
+fn import_id(planned: &Planned, template: &str) -> Option<String> {
+    let mut parts = template.split('{');
+    let mut id = parts.next()?.to_owned();
+    for part in parts {
+        let (name, rest) = part.split_once('}')?;
+        // The plan has the provider's defaults.
+        id += planned.config.get(name).as_str().or(planned.object.state.get(name).as_str())?;
+        id += rest;
+    }
     Some(match planned.config.get("region").as_str() {
         Some(region) => format!("{id}@{region}"),
         None => id,

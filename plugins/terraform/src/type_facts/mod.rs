@@ -157,8 +157,8 @@ pub(crate) enum ExistenceProbe {
     Privileges,
     /// The data source of the same type finds it, and takes its `name` in this argument.
     DataSource(String),
-    /// An import finds it by these attributes, joined by the separator.
-    Import(Vec<String>, String),
+    /// An import finds it by this id, in which `{name}` stands for an attribute.
+    Import(String),
     /// An import may find it by its path or name. The answer counts only if the create then returns that id.
     LikelyId,
 }

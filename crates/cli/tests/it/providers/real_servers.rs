@@ -290,3 +290,22 @@ fn one_id_is_imported_once_on_each_server() {
         VaultStack::new(&project, "again", &prod_server).try_apply("other", &[&imported]).unwrap_err();
     assert!(error.contains("is owned by stack `prod`"), "{error}");
 }
+
+#[test]
+fn a_rollback_deletes_a_new_role_but_not_one_that_its_create_took_over() {
+    let Some((project, server)) = project_with_vault() else { return };
+    let stack = VaultStack::new(&project, "access", &server);
+    stack.apply("approle", &[]);
+    stack.apply("approle", &[ROLE]);
+    run(&project, "rollback --stack access --yes");
+    assert_eq!(roles(&server, "approle"), [""; 0]);
+
+    stack.apply("approle", &[ROLE]);
+    run(&project, "state rm shop --yes");
+    stack.apply("approle", &[POLICY]);
+    stack.apply("approle", &[POLICY, ROLE]);
+
+    let error = project.run("rollback --stack access --yes").expect_err("it is refused").to_string();
+    assert!(error.contains("took over an existing object"), "{error}");
+    assert_eq!(roles(&server, "approle"), ["shop"]);
+}
