@@ -149,7 +149,9 @@ pub(crate) fn serve_if_asked() -> Option<ExitCode> {
     let name = arguments.next().filter(|first| first == SUBCOMMAND).and_then(|_| arguments.next())?;
     let plugins = PLUGINS.iter().map(|(plugin, serve)| (plugin.name, serve));
     let mut all = plugins.chain(SERVERS.iter().map(|(server, serve)| (server.name, serve)));
-    all.find(|(known, _)| name == *known).map(|(_, serve)| serve())
+    let (_, serve) = all.find(|(known, _)| name == *known)?;
+    crate::log::install_in_plugin();
+    Some(serve())
 }
 
 /// Whether a plugin of this name is built in.

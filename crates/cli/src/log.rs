@@ -1,6 +1,6 @@
 //! Logging to stderr, controlled by `FORMWORK_LOG`.
 
-use formwork_config::LogLevel;
+use formwork_config::{Environment, LogLevel, name};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -23,4 +23,19 @@ pub(crate) fn install(level: LogLevel) {
     let ours = Targets::new().with_target("formwork", level);
     // A second call keeps the first subscriber.
     let _ = tracing_subscriber::registry().with(lines).with(ours).try_init();
+}
+
+/// In a built-in plugin's process, also logs its inferences if the host has asked for that. The host redacts each line.
+pub(crate) fn install_in_plugin() {
+    if !matches!(Environment::from_process().text(name::LOG), Ok(Some("debug"))) {
+        return;
+    }
+    let lines = tracing_subscriber::fmt::layer()
+        .without_time()
+        .with_writer(std::io::stderr)
+        .with_ansi(false)
+        .log_internal_errors(false);
+    let wanted =
+        Targets::new().with_default(LevelFilter::INFO).with_target("formwork::inference", LevelFilter::DEBUG);
+    let _ = tracing_subscriber::registry().with(lines).with(wanted).try_init();
 }

@@ -40,6 +40,11 @@ impl<'a> Takeover<'a> {
             takeovers.retain(|_, takeover| {
                 let is_part = takeover.is_part_of(parent);
                 if is_part {
+                    tracing::debug!(
+                        target: "formwork::inference",
+                        part = %takeover.row.label, parent = %parent.label,
+                        "an object is named after a new one, and so is new too"
+                    );
                     new.push(takeover.row);
                 }
                 !is_part

@@ -173,6 +173,9 @@ impl Launch {
             // stops the plugin gracefully.
             .process_group(0)
             .kill_on_drop(true);
+        if self.subcommand.is_some() && tracing::enabled!(tracing::Level::DEBUG) {
+            command.env("FORMWORK_LOG", "debug");
+        }
         let spawned = command.spawn();
         let failed =
             |source: io::Error| LaunchError::Spawn { path: self.program.clone(), source: Arc::new(source) };

@@ -134,7 +134,11 @@ impl Module {
 
     /// Whether its configuration, or that of a module that it calls, has one of these words.
     pub(super) fn mentions(&self, words: &[&str]) -> bool {
-        self.sources.iter().any(|source| words.iter().any(|word| source.text.contains(word)))
+        let found = self.sources.iter().find(|source| words.iter().any(|word| source.text.contains(word)));
+        if let Some(source) = found {
+            tracing::debug!(target: "formwork::inference", file = ?source.name, ?words, "a module may use a feature");
+        }
+        found.is_some()
     }
 
     /// The relative path of its files, from the root module and from where providers run.

@@ -315,6 +315,7 @@ impl Runner {
         }
         let module = Module::open(&self.0.modules, sent, call).ok()?;
         let is_self_contained = !module.manifest.is_root && outside::is_self_contained(&module);
+        tracing::debug!(target: "formwork::inference", checksum, is_self_contained, "searched a module for outside reads");
         let found = Arc::new(ModuleTraits { is_self_contained, on_destroy: OnDestroy::of(&module) });
         lock(&self.0.traits).insert(checksum.to_owned(), Arc::clone(&found));
         Some(found)

@@ -129,7 +129,10 @@ fn collect_credentials(value: &Expr, path: &Path, found: &mut Vec<Path>) {
     for (name, member) in value.members().into_iter().flatten() {
         let path = path.key(name.clone());
         match member.as_plain() {
-            Some(Json::String(_) | Json::Number(_)) if is_sealed_in_targets(&name) => found.push(path),
+            Some(Json::String(_) | Json::Number(_)) if is_sealed_in_targets(&name) => {
+                tracing::debug!(target: "formwork::inference", %path, "a setting is named like a credential");
+                found.push(path);
+            }
             _ => collect_credentials(&member, &path, found),
         }
     }

@@ -338,6 +338,11 @@ impl OwnerSearch {
         let is_there = is_one_place
             || relation == PlaceRelation::Overlapping && plans && !has_synthetic_id(own) && has_same_id;
         let is_certain = likeness == Likeness::Alike && is_there;
+        tracing::debug!(
+            target: "formwork::inference",
+            deleted = %own.row.label, other = %other.row.label, has_same_id, ?relation, ?likeness, is_certain,
+            "judged whether another resource has a deleted object"
+        );
         let owner =
             || OtherOwner { is_one_place, ..self.other_owner(own, other, record.as_ref(), is_certain) };
         Ok((likeness != Likeness::Different).then(owner))

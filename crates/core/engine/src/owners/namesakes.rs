@@ -424,6 +424,11 @@ impl OwnerSearch {
         }
         let Some(extent) = self.extent_of_name(other, properties, name).await? else { return Ok(None) };
         let mut likeness = self.compare_places(pinned, side, other, name.extent).await?;
+        tracing::debug!(
+            target: "formwork::inference",
+            created = %step.label, other = %row.label, ?likeness,
+            "compared the places of two objects with one name"
+        );
         // Another stack's relative path was read in this command's directory. If the plan replaces or deletes a file
         // there, the read has found that one.
         if likeness == Likeness::Alike
@@ -540,6 +545,11 @@ impl OwnerSearch {
                     continue;
                 }
                 let likeness = self.compare_places(deleted.pinned, &side, other, name.extent).await?;
+                tracing::debug!(
+                    target: "formwork::inference",
+                    deleted = %own.row.label, other = %row.label, ?likeness,
+                    "compared the places of two objects with one name and different types"
+                );
                 if likeness != Likeness::Different {
                     let record = reader.object(row.stack.as_str()).await?;
                     owners.push(self.other_owner(own, other, record.as_ref(), likeness == Likeness::Alike));

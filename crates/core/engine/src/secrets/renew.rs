@@ -55,7 +55,9 @@ impl Setting {
     }
 
     fn role(&self) -> SettingRole {
-        SettingRole::of(&self.path, matches!(self.origin, SettingOrigin::Held(_)))
+        let role = SettingRole::of(&self.path, matches!(self.origin, SettingOrigin::Held(_)));
+        tracing::debug!(target: "formwork::inference", path = %self.path, ?role, "judged a setting by its name");
+        role
     }
 
     /// The one of the rows that it refers to; `None` if that is not certain.

@@ -46,6 +46,7 @@ impl StackSecrets {
         let earlier = texts_of(&object.echo);
         for text in new_texts(row, live) {
             if !self.public.contains(&text) && !earlier.iter().any(|old| is_small_edit(old, &text)) {
+                tracing::debug!(target: "formwork::inference", label = %row.label, "a new string may be a changed secret");
                 self.suspects.push(Secret::new(text));
             }
         }
@@ -90,7 +91,12 @@ impl StackSecrets {
             return true;
         }
         let mut recognised = self.digests.iter().flat_map(|digests| digests.secrets_in(text));
-        self.plaintexts.redact(text) != text || recognised.any(|secret| !self.public.contains(secret))
+        let by_value = self.plaintexts.redact(text) != text;
+        let has_secret = by_value || recognised.any(|secret| !self.public.contains(secret));
+        if has_secret {
+            tracing::debug!(target: "formwork::inference", by_value, "a live value repeats a secret");
+        }
+        has_secret
     }
 
     /// The paths of the strings that contain a secret, and of the objects that have one in a key.
