@@ -20,6 +20,8 @@ const CREDENTIAL_WORDS: &[&str] = &[
 ];
 /// The last words of settings that only describe a credential. `id` is not one: Vault's `secret_id` is a password.
 const DESCRIPTIONS: &[&str] = &["algorithm", "file", "name", "path", "ttl", "type", "version"];
+/// The last words of settings that hold a method or a path more often than a credential.
+const METHODS: &[&str] = &["auth", "authentication", "authn", "authz", "bypass", "kubeconfig", "oauth"];
 /// Frozen: the endings of the words that make a provider's setting a secret in its generated schema.
 const SECRET_IN_SCHEMAS: &[&str] = &["credentials", "key", "passphrase", "password", "secret", "token"];
 
@@ -89,8 +91,12 @@ pub fn mentions_credential(name: &str) -> bool {
 
 /// Whether a target's setting is stored as a secret, although nothing marks it.
 pub fn is_sealed_in_targets(name: &str) -> bool {
+    // An address stays readable, since it tells two targets apart.
+    let is_likely = holds_credential(name) && !has_last_word(name, METHODS) && !selects_server(name);
     let name = folded(name);
-    contains_any(&name, CREDENTIALS) || contains_any(&name, &["apikey", "credential", "privatekey"])
+    is_likely
+        || contains_any(&name, CREDENTIALS)
+        || contains_any(&name, &["apikey", "credential", "privatekey"])
 }
 
 /// Frozen: whether a string in a provider's configuration is a secret in its generated schema.
@@ -100,7 +106,8 @@ pub fn is_secret_in_schemas(name: &str) -> bool {
 
 /// Whether a provider's setting is kept out of the code that an import or an export writes. `key_name` is not.
 pub fn is_secret_in_code(name: &str) -> bool {
-    holds_credential(name) || is_secret_in_schemas(name) && !has_last_word(name, DESCRIPTIONS)
+    holds_credential(name) && !has_last_word(name, METHODS)
+        || is_secret_in_schemas(name) && !has_last_word(name, DESCRIPTIONS)
 }
 
 /// Whether a setting changes with each login, unless it [is an address](may_be_address). `key_vault_id` does not.
@@ -265,8 +272,9 @@ mod tests {
 
     #[test]
     fn a_secret_that_may_hold_an_address_is_hidden_but_not_renewed() {
-        let names = "dsn connection_string kubeconfig";
-        check(is_secret_in_code, names, "region");
+        let names = "dsn connection_string";
+        check(is_secret_in_code, names, "region auth kubeconfig proxy_bypass");
+        check(is_sealed_in_targets, "jwt db_pass Authorization", "Auth Kubeconfig");
         check(is_only_credential, "token", names);
         check(
             may_be_address,

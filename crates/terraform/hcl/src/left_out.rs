@@ -1,12 +1,15 @@
 //! Takes the private files out of a local module's packages, and finds those that its code may need.
 
 use crate::{Configuration, Dialect, Package, PrivateFile, ignored_by_git, lexical};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The file that settles the private paths below its directory, one on each line. `PATH` includes one, and `!PATH` says that the
 /// module does not read it.
 pub const INCLUDE_FILE: &str = ".formwork-include";
+
+/// The directories that git often ignores, and that no module needs.
+const CACHES: [&str; 5] = [".idea", ".mypy_cache", ".pytest_cache", ".vscode", "__pycache__"];
 
 /// A private file or directory that a package lacks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,7 +61,9 @@ pub fn leave_out_private(directories: &[PathBuf], packages: &mut [Package]) -> B
             continue;
         }
         let has_start = statements.starts.iter().any(|start| path.to_string_lossy().starts_with(start));
-        let may_be_read = !is_unread && (has_start || is_among(&statements.named));
+        let is_cache = name.split('/').any(|part| CACHES.contains(&part));
+        let may_be_read =
+            !is_unread && !is_cache && (has_start || statements.may_read_all || is_among(&statements.named));
         tracing::debug!(target: "formwork::inference", ?path, is_private, may_be_read, "a module leaves out a file");
         packages[package].files.remove(&name);
         left_out.insert(LeftOut { directory, name: top, may_be_read });
@@ -84,28 +89,30 @@ struct Statements {
     named: Vec<PathBuf>,
     /// The starts of the paths that it computes.
     starts: Vec<String>,
+    /// Whether it may compute a path that leads upwards from one of those.
+    may_read_all: bool,
 }
 
 impl Statements {
     fn of(directories: &[PathBuf], packages: &[Package]) -> Self {
         let mut statements = Self::default();
-        let mut modules = BTreeSet::new();
+        let mut modules = BTreeMap::<PathBuf, bool>::new();
         for (directory, package) in directories.iter().zip(packages) {
             for (name, file) in package.files.iter().filter(|(name, _)| is_code(name)) {
                 let parent = directory.join(name).with_file_name("");
                 if name.ends_with(INCLUDE_FILE) {
                     statements.add_list(&parent, &String::from_utf8_lossy(&file.content));
                 } else {
-                    modules.insert(parent);
+                    *modules.entry(parent).or_default() |= may_climb(&String::from_utf8_lossy(&file.content));
                 }
             }
         }
-        for module in modules {
+        for (module, climbs) in modules {
             // Code that cannot be parsed does not run either.
             let configurations = [Dialect::OpenTofu, Dialect::Terraform]
                 .map(|dialect| Configuration::read_as(&module, dialect));
             for configuration in configurations.into_iter().flatten() {
-                statements.add_code(&module, &configuration);
+                statements.add_code(&module, &configuration, climbs);
             }
         }
         statements
@@ -120,12 +127,13 @@ impl Statements {
         }
     }
 
-    fn add_code(&mut self, module: &Path, configuration: &Configuration) {
+    fn add_code(&mut self, module: &Path, configuration: &Configuration, climbs: bool) {
         // Any other path starts at the call's working directory, which is not in the package.
         for path in configuration.named_paths().into_iter().filter(|path| path.is_in_module) {
+            self.may_read_all |= climbs && (path.is_partial || module.join(&path.start).is_dir());
             match path.start.rsplit_once('/').filter(|_| path.is_partial) {
                 Some((inner, start)) => {
-                    self.starts.push(format!("{}/{start}", lexical(&module.join(inner)).display()))
+                    self.starts.push(format!("{}/{start}", lexical(&module.join(inner)).display()));
                 }
                 None => self.named.push(lexical(&module.join(&path.start))),
             }
@@ -137,4 +145,13 @@ impl Statements {
 fn is_code(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or_default();
     name == INCLUDE_FILE || Configuration::is_file(name)
+}
+
+/// Whether code may go up from a directory, other than in a call's `source` or right after `path.module`.
+fn may_climb(code: &str) -> bool {
+    let is_call = |line: &str| line.replace(' ', "").starts_with("source=\"../");
+    code.lines().filter(|line| !is_call(line)).any(|line| {
+        let rest = line.replace("${path.module}/..", "");
+        ["\"..", "/..", "dirname("].iter().any(|sign| rest.contains(sign))
+    })
 }

@@ -1,4 +1,5 @@
-//! The one rule for the files that may hold secrets. Packages of roots and of local modules leave them out, and exports hide them.
+//! The one rule for the files that may hold secrets. A local module's package leaves them out, and an export hides them.
+//! A root's package takes only the kind [`PrivateFile::Credential`] unasked.
 
 use crate::Configuration;
 use formwork_secret::has_private_key;
@@ -28,6 +29,10 @@ const CREDENTIALS: [&str; 3] = [".npmrc", "credentials", "kubeconfig"];
 const EXTENSIONS: [&str; 8] = ["env", "jks", "key", "p12", "pem", "pfx", "tfstate", "tfvars"];
 /// The last extensions of the files that only resemble those.
 const PUBLIC_EXTENSIONS: [&str; 6] = ["example", "pub", "sample", "tftpl", "tmpl", "tpl"];
+/// Those of source code, as in `cache.key.ts`.
+const SOURCE_EXTENSIONS: [&str; 7] = ["go", "js", "map", "md", "py", "rb", "ts"];
+/// The extensions of the documents that are searched for a key. Source code may only quote its first line.
+const SEARCHED_EXTENSIONS: [&str; 4] = ["json", "pem", "yaml", "yml"];
 /// The most bytes of a file that are searched for a key.
 const MAX_SEARCHED_BYTES: u64 = 1 << 20;
 
@@ -58,7 +63,8 @@ impl PrivateFile {
         {
             Some(Self::OfTool)
         } else {
-            let has_extension = name.split('.').skip(1).any(|extension| EXTENSIONS.contains(&extension));
+            let has_extension = !SOURCE_EXTENSIONS.contains(&last)
+                && name.split('.').skip(1).any(|extension| EXTENSIONS.contains(&extension));
             (has_extension || CREDENTIALS.contains(&name.as_str())).then_some(Self::Credential)
         }
     }
@@ -73,14 +79,18 @@ impl PrivateFile {
             _ if !target.is_file() || Configuration::is_file(name) => None,
             _ => {
                 let start = start_of(&target, 256);
+                let is_document =
+                    name.rsplit_once('.').is_some_and(|(_, last)| SEARCHED_EXTENSIONS.contains(&last));
                 if is_state_or_plan(&start) {
                     Some(Self::Values)
-                } else if start.starts_with(b"-----BEGIN ") {
+                } else if is_document || start.starts_with(b"-----BEGIN ") {
                     let content = start_of(&target, MAX_SEARCHED_BYTES);
-                    let is_public = start.starts_with(b"-----BEGIN CERTIFICATE")
-                        || start.starts_with(b"-----BEGIN PUBLIC");
-                    let has_key = has_private_key(&String::from_utf8_lossy(&content));
-                    if has_key { Some(Self::Credential) } else { named.filter(|_| !is_public) }
+                    let text = String::from_utf8_lossy(&content);
+                    let is_public = Path::new(name)
+                        .extension()
+                        .is_some_and(|last| last == "pem" || last == "key")
+                        && (text.contains("-----BEGIN CERTIFICATE") || text.contains("-----BEGIN PUBLIC"));
+                    if has_private_key(&text) { Some(Self::Credential) } else { named.filter(|_| !is_public) }
                 } else {
                     named
                 }
@@ -115,6 +125,14 @@ pub fn ignored_by_git(directory: &Path) -> BTreeSet<PathBuf> {
     // A repository's configuration could name any program in `core.fsmonitor`.
     git.args(["-c", "core.fsmonitor=false", "ls-files", "-z"]);
     git.args(["--others", "--ignored", "--exclude-standard", "--directory"]);
-    let Ok(output) = git.current_dir(directory).output() else { return BTreeSet::new() };
+    let Some(output) = git.current_dir(directory).output().ok().filter(|output| output.status.success())
+    else {
+        // The listing also fails inside an ignored directory, whose files all count.
+        let opened = Command::new("git").arg("rev-parse").current_dir(directory).output();
+        if !opened.is_ok_and(|output| output.status.success()) {
+            tracing::warn!(?directory, "git cannot read the repository, so ignored files are not left out");
+        }
+        return BTreeSet::new();
+    };
     String::from_utf8_lossy(&output.stdout).split_terminator('\0').map(|name| directory.join(name)).collect()
 }

@@ -100,7 +100,9 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
             if below.any(|name| name.to_str().is_none_or(is_leftover)) || left_out.contains(&found) {
                 continue;
             }
-            if path.is_partial && chosen.withholds(&found, false) {
+            if path.is_partial
+                && chosen.withholds(&found, !path.start.ends_with('/') || !is_beside_configuration(&found))
+            {
                 continue;
             }
             if !chosen.add(&found, &options.excluded) {
@@ -158,13 +160,17 @@ struct Chosen {
 
 impl Chosen {
     /// Whether a path is private, and so is taken only if the code spells out its name. It is noted if the code may miss it.
-    /// `is_data` says that it was found in a directory without configuration, where tools keep no files.
+    /// `is_data` says that it was found by the start of its name, or in a directory without configuration.
     fn withholds(&mut self, path: &Path, is_data: bool) -> bool {
         if is_never_packaged(name_of(path)) {
             return true;
         }
-        let Some(kind) = PrivateFile::at(path) else { return false };
-        if kind == PrivateFile::Credential || kind == PrivateFile::OfTool && is_data {
+        // A key that git does not ignore stays: a root can read it in ways that no check of its copy would notice.
+        if PrivateFile::named(name_of(path)) != Some(PrivateFile::OfTool) {
+            return false;
+        }
+        let is_plan = path.extension().is_some_and(|extension| extension == "plan");
+        if is_data || is_plan && !is_beside_configuration(path) {
             self.withheld.insert(path.to_owned());
         }
         true
@@ -218,6 +224,10 @@ impl Chosen {
         self.bytes = bytes;
         true
     }
+}
+
+fn is_beside_configuration(path: &Path) -> bool {
+    entries(&path.with_file_name("")).any(|other| Configuration::is_file(name_of(&other)))
 }
 
 fn configuration_files(modules: &[(PathBuf, Configuration)]) -> BTreeSet<PathBuf> {

@@ -158,6 +158,7 @@ impl Bridge {
         let origin = Origin::new(operation, &request.target_config);
         let parents = &self.0.jobs.new_parents;
         if existed == Some(false) || parents.has_parent_of(&origin, provider_type, &object.state) {
+            tracing::debug!(target: "formwork::inference", provider_type, ?existed, "an object or its parent is new");
             parents.add(origin, provider_type, &object.state);
         } else if existed == Some(true) {
             object.notes.taken_over_in.clone_from(&job.step);

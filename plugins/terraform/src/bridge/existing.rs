@@ -52,6 +52,13 @@ impl Bridge {
         // A session of its own, so that the probe's warnings are not shown.
         let mut session = session.clone();
         match probe {
+            // An import looks only in the provider's own namespace.
+            ExistenceProbe::Import(_) | ExistenceProbe::LikelyId
+                if planned.config.get("namespace").as_str().is_some()
+                    && FACTS.namespaced.has(&session.kind.name) =>
+            {
+                None
+            }
             ExistenceProbe::File => self.is_file(planned, target_config),
             ExistenceProbe::Read => Some(session.read(&declared_object(planned, None)).await.ok()?.is_some()),
             ExistenceProbe::Privileges => {
@@ -59,7 +66,7 @@ impl Bridge {
                 Some(found.is_some_and(|object| !object.state.get(PRIVILEGES).is_zero()))
             }
             ExistenceProbe::DataSource(argument) => {
-                Some(self.is_found_by_data_source(&session.kind.name, argument, planned, target_config).await)
+                self.is_found_by_data_source(&session.kind.name, argument, planned, target_config).await
             }
             ExistenceProbe::Import(template) => {
                 match import_id(planned, template) {
@@ -89,26 +96,26 @@ impl Bridge {
         }
     }
 
-    /// Whether a data source finds the object of a planned create. Any error counts as not found, since the error for a
-    /// missing object cannot be told from others.
+    /// Whether a data source finds the object of a planned create; `None` if it fails for another reason than a missing object.
     async fn is_found_by_data_source(
         &self,
         provider_type: &str,
         argument: &str,
         planned: &Planned,
         target_config: &Secret<Json>,
-    ) -> bool {
-        let Some(entry) = self.0.installed.provider_entry(TypeKind::DataSource, provider_type) else {
-            return false;
-        };
-        let Some(name) = planned.config.get("name").as_str() else { return false };
+    ) -> Option<bool> {
+        let entry = self.0.installed.provider_entry(TypeKind::DataSource, provider_type)?;
+        let Some(name) = planned.config.get("name").as_str() else { return Some(false) };
         let mut arguments = serde_json::json!({ argument: name });
         if let Some(region) = planned.config.get("region").as_str() {
             arguments["region"] = region.into();
         }
         let type_name = entry.names.type_name.as_str().into();
         let request = DataRequest::new(type_name, target_config.clone(), Secret::new(arguments));
-        self.read_data_source(&request).await.is_ok()
+        let Err(failure) = self.read_data_source(&request).await else { return Some(true) };
+        let answer = failure.to_string().to_lowercase();
+        let missing = FACTS.missing_objects.of(provider_type)?;
+        missing.words.iter().any(|words| answer.contains(words)).then_some(false)
     }
 }
 

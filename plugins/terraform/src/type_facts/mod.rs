@@ -1,4 +1,5 @@
-//! Facts about particular providers' types that the protocol cannot state. All of them are in `facts.json`.
+//! Facts about particular providers' types that the protocol cannot state. They are in `facts.json`, apart from the few that
+//! crates below this one need: the host's default hints, `is_state_only`, and the writers of files in `formwork_hcl`.
 //!
 //! The file has a [`Section`] for each field of [`TypeFacts`]. Every entry has the `types` that it holds for, and the `reason`
 //! why it holds. Types have their provider's names, and may start or end with `*`.
@@ -43,6 +44,10 @@ pub(crate) struct TypeFacts {
     pub(crate) links: Section,
     /// The types whose create takes over an object that exists.
     pub(crate) takeovers: Section<Takeover>,
+    /// The errors with which a data source says that there is no such object.
+    pub(crate) missing_objects: Section<ErrorWords>,
+    /// The types whose `namespace` is not part of their ids.
+    pub(crate) namespaced: Section,
     /// The providers that can name the account or cluster behind a target.
     pub(crate) scopes: Section<ScopeRecipe>,
     /// The attributes that identify an object of a module.
@@ -143,6 +148,12 @@ pub(crate) struct LinkList {
 pub(crate) struct Takeover {
     /// `None` makes an exception to a later entry.
     pub(crate) probe: Option<ExistenceProbe>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct ErrorWords {
+    /// In lower case.
+    pub(crate) words: Vec<String>,
 }
 
 /// The way to find out whether the object of a create exists.

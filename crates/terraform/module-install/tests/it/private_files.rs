@@ -12,23 +12,29 @@ async fn files(project: &Path) -> Vec<String> {
 async fn private_files_are_named_and_do_not_change_the_checksum() {
     let project = directory(&[
         ("app/main.tf", r#"locals { ca = file("${path.module}/ca.pem") }"#),
-        ("app/ca.pem", "-----BEGIN CERTIFICATE-----"),
+        ("app/ca.pem", "# Issuer\n-----BEGIN CERTIFICATE-----"),
         ("app/.env.example", ""),
-        ("app/credentials/index.js", ""),
+        ("app/credentials/cache.key.js", ""),
     ]);
     let before = of_project(project.path(), "./app").await.expect("a bundle");
     assert_eq!(before.files.files.len(), 4);
     let app = project.path().join("app");
     write(
         &app,
-        &[(".env", ""), (".ssh/a", ""), ("a.tfvars", ""), ("deploy", "-----BEGIN EC PRIVATE KEY-----")],
+        &[
+            (".env", ""),
+            (".ssh/a", ""),
+            ("a.tfvars", ""),
+            ("b.json", r#"{"key": "-----BEGIN PRIVATE KEY-----"}"#),
+            ("deploy", "-----BEGIN EC PRIVATE KEY-----"),
+        ],
     );
     std::os::unix::fs::symlink(".env", app.join("link")).expect("linked");
 
     let after = of_project(project.path(), "./app").await.expect("a bundle");
 
     assert_eq!(after.checksum(), before.checksum());
-    let names = [".env", ".ssh", "a.tfvars", "deploy", "link"].map(|name| format!("./app/{name}"));
+    let names = [".env", ".ssh", "a.tfvars", "b.json", "deploy", "link"].map(|name| format!("./app/{name}"));
     assert_eq!(after.local.expect("local").left_out, names);
 }
 
@@ -38,6 +44,8 @@ async fn a_module_that_may_read_a_private_file_is_refused_until_that_is_settled(
         r#"file("${path.module}/../keys/a.key")"#,
         r#"file("${path.module}/../keys/${var.name}.key")"#,
         r#"fileset("${path.module}/..", "**")"#,
+        r#"fileset(path.module, "../keys/*")"#,
+        r#"fileset("${dirname(path.module)}/keys", "*")"#,
     ] {
         let project = directory(&[
             ("app/main.tf", &call("inner", "./inner")),

@@ -134,10 +134,10 @@ async fn a_listed_directory_that_lacks_likely_credentials_is_marked_incomplete()
 }
 
 #[tokio::test]
-async fn keys_and_files_that_are_named_like_plans_are_never_dropped_silently() {
+async fn a_private_file_among_data_is_noted_as_missing_until_the_code_names_it() {
     for (expression, name) in [
-        (r#"fileset(path.module, "*.key")"#, "server.key"),
-        (r#"fileexists("keys/${var.name}.key")"#, "keys/server.key"),
+        (r#"fileset(path.module, "floors/*")"#, "floors/first.plan"),
+        (r#"fileexists("env/.env.${var.name}")"#, "env/.env.prod"),
         (r#"fileset("floors", "*")"#, "floors/first.plan"),
     ] {
         let top = directory(&[("main.tf", &format!("locals {{ a = {expression} }}")), (name, "")]);
