@@ -11,7 +11,8 @@ use crate::shape::{Field, Setter};
 use crate::term::{Gap, Translated};
 use crate::translator::Translator;
 use crate::{Cause, provider_of};
-use formwork_core_model::setting_names::selects_server;
+use formwork_core_model::setting_names::{is_secret_in_code, is_secret_in_schemas, selects_server};
+use formwork_hcl::hcl::edit::structure::Attribute;
 use formwork_hcl::{Configuration, TopLevelBlock};
 use std::ops::Range;
 
@@ -25,6 +26,24 @@ pub(crate) fn is_dispensable(key: &str, field: &Field, text: &str) -> bool {
     let is_url = text.contains("://") && !key.contains("credentials");
     let is_address = is_url || selects_server(key);
     !is_address && field.setter != Setter::Required && field.shape.fields().is_none()
+}
+
+/// The settings that stand beside the description of a credential, as `key_secret` does beside `key_name`. A provider may reject
+/// one without the other. A key that occurs twice is left out, since it cannot name a variable.
+pub(crate) fn described_settings(provider: &TopLevelBlock) -> Vec<&Attribute> {
+    let own = &provider.block.body;
+    let bodies: Vec<_> = own.blocks().map(|block| &block.body).chain([own]).collect();
+    let mut found = Vec::new();
+    for body in &bodies {
+        let keys = body.attributes().map(|setting| setting.key.as_str());
+        let descriptions = keys.filter(|key| is_secret_in_schemas(key) && !is_secret_in_code(key));
+        for (stem, _) in descriptions.filter_map(|key| key.rsplit_once('_')) {
+            found.extend(body.attributes().filter(|setting| setting.key.as_str().starts_with(stem)));
+        }
+    }
+    found
+        .retain(|setting| bodies.iter().filter(|body| body.has_attribute(setting.key.as_str())).count() == 1);
+    found
 }
 
 impl Translator<'_> {
@@ -43,11 +62,15 @@ impl Translator<'_> {
         let source = self.source;
         let value = Literals::new(source.configuration, source.variables).exact(expression);
         let text = value.as_ref().map_or_else(|| expression.to_string(), |value| strings(value).concat());
-        if is_dispensable(member.key, field, &text) {
+        let is_described = value.is_some()
+            && described_settings(provider)
+                .iter()
+                .any(|setting| setting.has_key(member.key) && setting.value == *expression);
+        if !is_described && is_dispensable(member.key, field, &text) {
             return Ok(vec![self.leave_out_setting(member.span(), member.key)]);
         }
-        // The import finds the values of such variables among the block's own arguments.
-        if value.is_none() || provider.attribute(member.key) != Some(expression) {
+        // The import finds the values of such variables among the block's own arguments, and the described ones.
+        if value.is_none() || !is_described && provider.attribute(member.key) != Some(expression) {
             return Err(gap);
         }
         let name = setting_property(source.configuration, provider, member.key);

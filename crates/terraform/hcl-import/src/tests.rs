@@ -22,7 +22,11 @@ fn class() -> Class {
 
 /// The provider has the attributes of a box, also in the block `login`.
 fn settings() -> Block {
-    let login = NestedBlock { nesting: Nesting::List, block: class().block, min_items: 0, max_items: 1 };
+    let mut block = class().block;
+    for key in ["key_name", "key_secret"] {
+        block.attributes.insert(key.to_owned(), block.attributes["name"].clone());
+    }
+    let login = NestedBlock { nesting: Nesting::List, block, min_items: 0, max_items: 1 };
     Block { blocks: [("login".to_owned(), login)].into(), ..class().block }
 }
 
@@ -363,6 +367,11 @@ fn a_providers_address_is_not_dropped_with_its_secret() {
         ("login {\nname = \"db.example\"\npassword = \"hunter2\"\n}", "name = \"db.example\""),
         ("password = \"db://app:hunter2@db.example\"", "password = properties.provider_x_password"),
         ("login { password = \"db://app:hunter2@db.example\" }", "login = throw("),
+        ("login {\nkey_name = \"a\"\nkey_secret = \"hunter2\"\n}", "keyName = \"a\""),
+        (
+            "login {\nkey_name = \"a\"\nkey_secret = \"hunter2\"\n}",
+            "keySecret = properties.provider_x_key_secret",
+        ),
     ] {
         let hcl = format!("provider \"x\" {{\n{setting}\n}}\nresource \"x_box\" \"a\" {{}}\n");
         let draft = first(&hcl, &json!({"a": [{"attributes": {}}]}));

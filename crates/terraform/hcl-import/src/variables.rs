@@ -2,7 +2,7 @@
 
 use crate::literals::{Literals, elements};
 use crate::names::{comment, string};
-use crate::secret_settings::setting_property;
+use crate::secret_settings::{described_settings, setting_property};
 use crate::secrets::Secrecy;
 use crate::term::{Gap, Term, Translated};
 use crate::translator::{Section, Translator, site};
@@ -96,7 +96,7 @@ pub fn secret_candidates(configuration: &Configuration, variables: &Json) -> BTr
         }
     }
     for provider in configuration.of_kind("provider") {
-        for setting in provider.block.body.attributes() {
+        for setting in provider.block.body.attributes().chain(described_settings(provider)) {
             let name = setting_property(configuration, provider, setting.key.as_str());
             all.extend(literals.exact(&setting.value).map(|value| (name, value)));
         }
