@@ -49,6 +49,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("crates/hosting/plugin-host/src/hosted.rs", "tonic reports a timeout as a cancellation"),
     ("plugins/kubernetes/src/failure.rs", "the API server has one status for many causes"),
     ("plugins/postgres/src/failure.rs", "the server has one SQLSTATE for many causes"),
+    ("plugins/terraform/src/bridge/existing.rs", "a data source reports a missing object only in words"),
     ("plugins/terraform/src/confinement.rs", "a provider's error is only a text, and it only adds a hint"),
     ("plugins/terraform/src/provider/process.rs", "gRPC has no status for a message that is too large"),
 ];

@@ -48,6 +48,7 @@ impl<'a> VaultStack<'a> {
 import "@tfvault/tfvault.pkl"
 import "@tfvault/auth/backend.pkl" as auth
 import "@tfvault/approle/auth_backend_role.pkl" as role
+import "@tfvault/token/auth_backend_role.pkl" as token
 import "@tfvault/policy/policy.pkl" as acl
 import "@tfvault/mount/mount.pkl"
 import "@tfvault/kv/secret.pkl" as kv
@@ -294,18 +295,21 @@ fn one_id_is_imported_once_on_each_server() {
 #[test]
 fn a_rollback_deletes_a_new_role_but_not_one_that_its_create_took_over() {
     let Some((project, server)) = project_with_vault() else { return };
+    let role = r#"new token.AuthBackendRole { label = "ci"; roleName = "ci" }"#;
     let stack = VaultStack::new(&project, "access", &server);
     stack.apply("approle", &[]);
-    stack.apply("approle", &[ROLE]);
-    run(&project, "rollback --stack access --yes");
-    assert_eq!(roles(&server, "approle"), [""; 0]);
+    let history = run(&project, "history");
+    let first = history.split_whitespace().find(|word| word.starts_with("op_")).expect("an operation");
+    let rollback = format!("rollback --stack access --to {first} --yes");
+    stack.apply("approle", &[role]);
+    run(&project, &rollback);
+    assert_eq!(server.list("auth/token/roles").unwrap(), [""; 0]);
 
-    stack.apply("approle", &[ROLE]);
-    run(&project, "state rm shop --yes");
-    stack.apply("approle", &[POLICY]);
-    stack.apply("approle", &[POLICY, ROLE]);
+    stack.apply("approle", &[role]);
+    run(&project, "state rm ci --yes");
+    stack.apply("approle", &[role]);
 
-    let error = project.run("rollback --stack access --yes").expect_err("it is refused").to_string();
+    let error = project.run(&rollback).expect_err("it is refused").to_string();
     assert!(error.contains("took over an existing object"), "{error}");
-    assert_eq!(roles(&server, "approle"), ["shop"]);
+    assert_eq!(server.list("auth/token/roles").unwrap(), ["ci"]);
 }
