@@ -5,7 +5,7 @@
 use crate::PlanRequest;
 use formwork_core_model::{
     Json, Label, Operand, Path, Ref, RefPath, Row, RowId, Segment, StackId, StackKey, Stored, TargetName,
-    Visibility, omits_secret,
+    TypeName, Visibility, omits_secret,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,6 +21,11 @@ pub struct MoveFacts {
     /// Pairs of old and new targets that have the same scope but different addresses, with the configuration
     /// keys that differ. The two names are equal if a target changes its address in place.
     pub other_addresses: BTreeMap<(TargetName, TargetName), Vec<String>>,
+    /// If the request has only a part of a source: all resources that the source declares, by stack.
+    pub whole_source: BTreeMap<StackId, BTreeSet<(TypeName, Label)>>,
+    /// Whether the declarations are earlier ones, whose aliases come from the history. A new label without one is then
+    /// in no doubt.
+    pub is_from_history: bool,
 }
 
 /// A declared resource whose row has another stack, label or target.

@@ -5,7 +5,7 @@ use crate::common::{Home, Ran};
 
 const FILE: &str = r#"new fs.File { label = "conf"; path = "conf"; content = "one" }"#;
 
-fn with_files() -> Home {
+pub(super) fn with_files() -> Home {
     let home = Home::new();
     crate::plugins::real::install(&home, "local");
     home.run(&["project", "init", ".", "--include", "local", "--yes"]).ok();

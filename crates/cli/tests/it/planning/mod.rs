@@ -9,6 +9,7 @@ mod imports_on_new_targets;
 mod in_the_way;
 mod lifecycle;
 mod moves;
+mod new_labels;
 mod nobodys_change;
 mod overwriting;
 mod patches;

@@ -89,7 +89,7 @@ impl RequestIndex<'_> {
     }
 
     /// An `AmbiguousRename` error at a resource's declaration.
-    fn ambiguity(&self, node: usize, message: String, hint: String) -> Diagnostic {
+    pub(super) fn ambiguity(&self, node: usize, message: String, hint: String) -> Diagnostic {
         let resource = self.nodes[node].resource;
         Diagnostic::error(DiagnosticCode::LooksRenamed, resource.path.clone(), message)
             .refined(ErrorCode::AmbiguousRename)
@@ -104,7 +104,7 @@ impl RequestIndex<'_> {
     }
 
     /// The alias that names a row: `stack/label`.
-    fn full_alias(&self, row: usize) -> String {
+    pub(super) fn full_alias(&self, row: usize) -> String {
         let row = &self.request.rows[row];
         format!("{}/{}", stack_key(self, row).map_or("", |key| &*key.name), row.label)
     }

@@ -75,9 +75,13 @@ impl RequestIndex<'_> {
             && (row.label != resource.label || row.stack != self.stack(node.stack).id);
         let stays = is_aliased || self.has_aliased_row(index) || self.staying.contains(&index);
         let may_leave = self.removes(node.stack) && !stays && row.type_name == resource.type_name;
-        let name = if may_leave { node.row.and_then(|row| self.name_of(row)) } else { None };
-        name.is_some_and(|name| {
-            self.declared_name(index, &name.paths).is_some_and(|declared| declared != name.values)
+        may_leave && node.row.is_some_and(|row| self.names_another_object(index, row))
+    }
+
+    /// Whether a declaration is known to have another name than a row's object.
+    pub(super) fn names_another_object(&self, node: usize, row: usize) -> bool {
+        self.name_of(row).is_some_and(|name| {
+            self.declared_name(node, &name.paths).is_some_and(|declared| declared != name.values)
         })
     }
 

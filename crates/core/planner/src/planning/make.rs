@@ -32,6 +32,7 @@ pub(crate) fn make(
     let request = &PlanRequest { imports: imports.as_ref().unwrap_or(request.imports), ..*request };
     let mut found = Diagnostics::default();
     let mut world = RequestIndex::new(request, &mut found);
+    world.report_new_labels(&mut found);
     // Hide the changes at `ignoreChanges` paths from everything that follows.
     let quiet = observations_without_ignored(&world);
     world.use_observations(&quiet);

@@ -5,7 +5,7 @@
 //! 1. Its `alias` names the row, as `label` or as `stack/label`.
 //! 2. It declares the id of the row's object, or the properties that name it (`by_name.rs`).
 //! 3. It has the row's label, and no property that is fixed at creation differs.
-//! 4. Only its label differs (`by_properties.rs`).
+//! 4. Only its label differs, and its users agree (`new_labels`).
 //!
 //! Only an alias can claim a row whose object would otherwise stay. A rule that matches several rows claims none. Where the
 //! labels and the names allow two readings, `ambiguity.rs` rejects the plan.
@@ -13,6 +13,7 @@
 use super::ambiguity::Parting;
 use super::in_place::name_paths;
 use super::move_step::stack_key;
+use super::new_labels::Pair;
 use super::request_index::RequestIndex;
 use crate::graph::narrow;
 use crate::moves::{in_clear, referred_operand, referred_value};
@@ -87,14 +88,12 @@ impl<'a> RequestIndex<'a> {
         }
         // Remember the rows that labels and aliases give, to detect where the names decide otherwise.
         let labelled: Vec<Option<usize>> = self.nodes.iter().map(|node| node.row).collect();
-        self.match_names();
-        if !candidates.is_empty() && self.match_identities(&candidates) {
-            self.match_names();
-        }
-        // A pair gives values to the references of other resources.
-        while self.match_properties() {
-            self.match_names();
-        }
+        self.match_new_labels(|world| {
+            world.match_names();
+            if !candidates.is_empty() && world.match_identities(&candidates) {
+                world.match_names();
+            }
+        });
         for (node, row) in labelled.into_iter().enumerate() {
             match row.filter(|row| self.request.rows[*row].is_live()) {
                 Some(row) if self.nodes[node].row != Some(row) => self.partings.push(Parting { node, row }),
@@ -274,8 +273,10 @@ impl<'a> RequestIndex<'a> {
             // identify an object.
             let label = RowKey::Label(resource.label.to_string());
             let mut likely = rules.identity().first().and_then(id).into_iter().chain([label]);
-            likely
-                .find_map(|key| self.only_match(node, find(key).filter(|row| self.agrees(node, rules, *row))))
+            let is_likely = |&row: &usize| {
+                self.agrees(node, rules, row) && !self.new_labels.rejected.contains(&Pair { node, row })
+            };
+            likely.find_map(|key| self.only_match(node, find(key).filter(is_likely)))
         })
     }
 

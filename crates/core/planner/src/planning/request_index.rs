@@ -6,6 +6,7 @@
 
 use super::ambiguity::Parting;
 use super::matching::UncheckedMove;
+use super::new_labels::NewLabels;
 use crate::change::{IgnoredChanges, is_private};
 use crate::graph::narrow;
 use crate::{Import, ImportKey, PlanRequest};
@@ -119,6 +120,7 @@ pub(crate) struct RequestIndex<'a> {
     pub(super) partings: Vec<Parting>,
     /// The declarations that have a moved row although they give its object another name, each with that row.
     pub(super) guessed_moves: Vec<(usize, usize)>,
+    pub(super) new_labels: NewLabels,
     types: Vec<TypeEntry>,
     type_index: FxHashMap<TypeName, usize>,
     stack_index: FxHashMap<&'a StackKey, usize>,
@@ -213,6 +215,7 @@ impl<'a> RequestIndex<'a> {
             staying,
             partings: Vec::new(),
             guessed_moves: Vec::new(),
+            new_labels: NewLabels::default(),
             types: Vec::new(),
             type_index: FxHashMap::default(),
             stack_index: known()

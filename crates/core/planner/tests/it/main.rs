@@ -8,6 +8,7 @@ mod edges;
 mod golden_plans;
 mod graph;
 mod nested_hints;
+mod new_labels;
 mod properties;
 mod readings;
 mod stacks;

@@ -564,8 +564,9 @@ impl Formations {
         let incomplete = !plan_input.strict && !missing.is_empty();
         // Read the live objects, and those to import.
         let mut consultation = self.consultation(plan_input, checked.template.raw(), &desired, incomplete)?;
-        let (relocations, mut observed) =
+        let (mut relocations, mut observed) =
             self.observe_formation(plan_input, &mut desired, &rows, &mut consultation).await?;
+        relocations.facts.is_from_history = plan_input.template_source != TemplateSource::Request;
         let imports = self
             .pipeline
             .importer

@@ -1,4 +1,4 @@
-//! A generator with a new label keeps its value.
+//! A generator with a new label keeps its value if its users agree.
 
 use super::*;
 
@@ -69,4 +69,58 @@ async fn a_new_label_with_new_settings_reaches_the_users_of_other_stacks() {
     world.apply(edited).await.unwrap();
     assert_ne!(password(&world), before);
     assert_eq!(value(&world, "far"), password(&world));
+}
+
+/// The stack `a`, with a generator that no resource uses.
+fn unused(generator: &str) -> Json {
+    let mut declared = pairs(&[("role", generator)]);
+    declared["Resources"][0]["Properties"]["value"] = json!("literal");
+    declared
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_generator_without_users_needs_a_decision_except_in_a_rollback() {
+    let (world, _) = world_with_store().await;
+    let formae = world.control.formae();
+    let first = formae.apply(&world.admin, world.request(unused("p"))).await.unwrap().operation.unwrap();
+    world.succeeds(&first).await;
+    let mut edited = unused("q");
+    let refused = world.apply(edited.clone()).await.unwrap_err();
+    assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::AmbiguousRename));
+
+    edited["Resources"][1]["Distinct"] = json!(true);
+    world.apply(edited).await.unwrap();
+    let plan = formae.roll_back(&world.admin, &rollback_to(first)).await.unwrap().planned.plan;
+    assert!(plan.steps.iter().any(|step| step.action == Action::Create && step.label.as_str() == "p"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_partial_apply_takes_only_a_generator_that_has_left_the_forma() {
+    let (world, _) = world_with_store().await;
+    world.apply(pairs(&[("one", "p"), ("two", "q")])).await.unwrap();
+    let mut edited = pairs(&[("one", "renamed"), ("two", "q"), ("three", "r")]);
+    edited["Selection"] = json!({ "Only": ["one", "three"] });
+    world.apply(edited).await.unwrap();
+    assert_eq!(world.provider.calls(Operation::Update), 0);
+    assert_ne!(value(&world, "three"), value(&world, "two"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_generator_changes_its_stack_only_with_its_users() {
+    for (user, generator, is_kept) in [("old", "p", true), ("old", "q", true), ("new", "p", false)] {
+        let (world, _) = world_with_store().await;
+        let mut first = pairs(&[("old", "p")]);
+        let anchor = stack("a", &[("anchor", json!(1))])["Resources"][0].clone();
+        first["Resources"].as_array_mut().unwrap().push(anchor.clone());
+        world.apply(first).await.unwrap();
+        let before = value(&world, "old");
+
+        let mut edited = pairs(&[(user, generator)]);
+        edited["Stacks"] = json!([{ "Label": "a" }, { "Label": "b" }]);
+        edited["Resources"][0]["Properties"]["value"]["$stack"] = json!("b");
+        edited["Resources"][1]["Stack"] = json!("b");
+        edited["Resources"].as_array_mut().unwrap().push(anchor);
+        world.apply(edited).await.unwrap();
+        assert_eq!(value(&world, user) == before, is_kept, "{user} with {generator}");
+    }
 }

@@ -201,7 +201,7 @@ async fn a_relabelled_resource_is_moved_if_the_match_is_unique() {
     let twins =
         |one: &str, other: &str| shop(&json!({ one: { "members": ["t"] }, other: { "members": ["t"] } }));
     scene.apply(twins("e", "f")).await;
-    assert_eq!(scene.apply(twins("g", "h")).await.len(), 4);
+    assert!(scene.refusal(twins("g", "h")).await.contains("several resources are alike"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -207,6 +207,7 @@ impl TestCatalog {
                     ..ordinary()
                 },
             ),
+            rules("key", TypeCapabilities { credential_outputs: vec!["result".into()], ..ordinary() }),
             rules("stiff", TypeCapabilities { on_immutable: refuse, ..ordinary() }),
             rules(
                 "custom",

@@ -11,7 +11,6 @@ mod new_bindings;
 mod obstacles;
 mod own_login;
 mod pending;
-mod relabelled;
 mod replacements;
 mod rotating;
 mod stand_ins;
@@ -82,7 +81,6 @@ pub(super) fn check(
     versions::check_values_taken(input, &planning.plan, catalog)?;
     own_login::check_no_lockout(input, &planning.plan)?;
     planning.warnings.extend(keepers::keeper_warnings(&input.desired, &planning.plan));
-    planning.warnings.extend(relabelled::warnings(&planning.plan));
     Ok(())
 }
 

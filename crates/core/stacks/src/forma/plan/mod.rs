@@ -344,14 +344,12 @@ impl FormaPlanner {
         // Load the rows, pair them with the declarations, and read their objects.
         let mut input = FormaPlanInput { scope, ..FormaPlanInput::new(desired) };
         input.consultation = self.consultation(p, project, whole);
+        moves::add_whole_source(whole, &mut input);
         self.allow_moves(p, request, &stacks, &mut input).await?;
         warnings.extend(super::stacks::stack_alias::check_origins(request, &renames)?);
         self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
         warnings.extend(self.exclude(&request.forma.selection, &mut input).await?);
         self.load_with_former_rows(p, &whole.forma, &stacks, &mut input).await?;
-        if mode == Mode::Reconcile && self.alias_relabelled_generators(&whole.forma, &mut input) {
-            self.load(p, &mut input).await?;
-        }
         delete_first::apply(&request.forma.selection.delete_first, &input.rows, &mut input.desired)?;
         // Complete `protect` and `retain`, and the properties that a patch omits, from the state.
         safeguards::extend_gained(request, &stacks, &mut input)?;

@@ -101,6 +101,18 @@ impl FormaPlanner {
     }
 }
 
+/// Tells the planner of the resources that `--only` leaves out, so that it knows which rows have left the forma.
+pub(super) fn add_whole_source(whole: &ApplyForma, input: &mut FormaPlanInput) {
+    if whole.mode != Mode::Reconcile || whole.forma.selection.only.is_empty() {
+        return;
+    }
+    for resource in &whole.forma.resources {
+        let stack = stack_id(&input.desired.project, &resource.stack);
+        let declared = input.relocations.facts.whole_source.entry(stack).or_default();
+        declared.insert((resource.type_name.clone(), resource.label.clone()));
+    }
+}
+
 /// The id that a create will give its object, where the declaration chooses it.
 fn chosen_id(plan: &Plan, step: &Step) -> Option<NativeId> {
     let LookupRule::ByNativeId(path) = &plan.types.get(&step.type_name)?.capabilities.lookup else {

@@ -153,6 +153,7 @@ impl Formae {
         input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
         input.consultation.is_approved = request.options.review_id.is_some();
         input.exclusion.unread = excluded;
+        input.relocations.facts.is_from_history = true;
         input.scope.stacks.insert(stack.id.clone());
         input.sources.add_whole_stack(&stack.id, &now);
         self.planner.load(p, &mut input).await?;

@@ -1,11 +1,14 @@
-//! Moves a resource of which only the label has changed: its stack, type, target and properties are those of a removed one.
+//! Finds the new declarations and removed rows that are alike: they have the same stack, type, target and properties.
 
-use super::matching::MatchValue;
-use super::request_index::RequestIndex;
+use super::Pair;
+use super::object_kind::ObjectKind;
+use crate::planning::matching::MatchValue;
+use crate::planning::request_index::RequestIndex;
+use formwork_core_model::generator::{GENERATION, ROTATION, is_generator};
 use formwork_core_model::{
-    Expr, ExprLeaf, Json, Part, Path, Ref, Row, Segment, Stored, StoredLeaf, Tree, canonical, digest_of, same,
+    Expr, ExprLeaf, Json, Part, Path, Ref, Row, Segment, Stored, StoredLeaf, TargetName, Tree, TypeName,
+    canonical, digest_of, same,
 };
-use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -14,49 +17,80 @@ const MAX_PAIRS: usize = 250_000;
 
 /// New declarations, and the removed rows that they may have come from.
 #[derive(Default)]
-struct Candidates {
+pub(super) struct Candidates {
     nodes: Vec<usize>,
     rows: Vec<usize>,
 }
 
 impl RequestIndex<'_> {
-    /// Pairs new declarations with removed rows where each equals only the other. Returns whether it found a pair.
-    pub(super) fn match_properties(&mut self) -> bool {
-        let groups = self.by_type_and_target().into_iter().flat_map(|group| self.by_literals(&group));
-        let pairs: Vec<(usize, usize)> = groups.flat_map(|group| self.unique_pairs(&group)).collect();
-        for (node, row) in &pairs {
-            self.claim(*node, Some(*row));
+    /// The pairs that are worth comparing.
+    pub(super) fn candidate_pairs(&self) -> Vec<Pair> {
+        let mut pairs = Vec::new();
+        for group in self.candidate_groups() {
+            let are_generators = self.is_generator(group.rows[0]);
+            let parts = if are_generators { vec![group] } else { self.by_literals(&group) };
+            for Candidates { nodes, rows } in parts {
+                pairs.extend(nodes.iter().flat_map(|&node| rows.iter().map(move |&row| Pair { node, row })));
+            }
         }
-        !pairs.is_empty()
+        // A secret's users are better evidence than an outdated alias, and enough to lift a safeguard.
+        pairs.retain(|&Pair { node, row }| {
+            self.nodes[node].resource.alias.is_none() && !self.would_lift_safeguard(node, row)
+                || self.object_kind(row) == ObjectKind::Secret
+        });
+        pairs
     }
 
-    /// The candidates of each stack, type and target. The types without targets are known by their labels alone.
-    fn by_type_and_target(&self) -> Vec<Candidates> {
+    /// The candidates of each [`group_key`]. Each group has declarations and rows.
+    pub(super) fn candidate_groups(&self) -> Vec<Candidates> {
         let mut groups: BTreeMap<_, Candidates> = BTreeMap::new();
         for (at, row) in self.request.rows.iter().enumerate() {
-            if self.row_nodes[at].is_none()
-                && row.intent.is_none()
-                && let Some((stack, object)) = self.row_stacks[at].zip(row.current.as_ref())
-                && self.removes(stack)
+            if self.has_left_source(at)
+                && (row.intent.is_none() || self.is_generator(at))
+                && let Some(object) = &row.current
+                && let Some(key) =
+                    group_key(&object.type_name, self.row_stacks[at], Some(&object.target.name))
             {
-                groups.entry((stack, &object.type_name, &object.target.name)).or_default().rows.push(at);
+                groups.entry(key).or_default().rows.push(at);
             }
         }
         for (at, node) in self.nodes.iter().enumerate() {
             let resource = node.resource;
-            let is_new = !node.row.is_some_and(|row| self.request.rows[row].is_live());
-            if is_new
+            if self.is_new(at)
                 && resource.import.is_none()
-                && resource.alias.is_none()
                 && !resource.metadata.is_distinct()
                 && !node.abilities.data_source
-                && let Some(target) = &resource.target
-                && let Some(group) = groups.get_mut(&(node.stack, &resource.type_name, target))
+                && let Some(key) = group_key(&resource.type_name, Some(node.stack), resource.target.as_ref())
+                && let Some(group) = groups.get_mut(&key)
             {
                 group.nodes.push(at);
             }
         }
         groups.into_values().filter(|group| !group.nodes.is_empty()).collect()
+    }
+
+    pub(super) fn is_new(&self, node: usize) -> bool {
+        !self.nodes[node].row.is_some_and(|row| self.request.rows[row].is_live())
+    }
+
+    /// Whether the source declares the whole stack of a row, although the request may have only a part of it.
+    pub(super) fn is_in_source_stack(&self, row: usize) -> bool {
+        let stack = &self.request.rows[row].stack;
+        self.row_stacks[row].is_some_and(|stack| self.removes(stack))
+            || self.request.moves.sources.contains(stack)
+            || self.request.moves.whole_source.contains_key(stack)
+    }
+
+    /// Whether a row is no longer declared. A partial plan deletes nothing, but would give a secret's users a new value.
+    fn has_left_source(&self, at: usize) -> bool {
+        let row = &self.request.rows[at];
+        let Some(declared) = self.request.moves.whole_source.get(&row.stack) else {
+            return self.is_claimable(at);
+        };
+        self.row_nodes[at].is_none()
+            && self.row_stacks[at].is_some()
+            && !declared.contains(&(row.type_name.clone(), row.label.clone()))
+            && self.object_kind(at) == ObjectKind::Secret
     }
 
     /// Splits candidates by the properties that are literals in all of them, so that few pairs remain to be compared.
@@ -78,23 +112,38 @@ impl RequestIndex<'_> {
         parts.into_values().filter(|part| part.nodes.len() * part.rows.len() <= MAX_PAIRS).collect()
     }
 
-    fn unique_pairs(&self, group: &Candidates) -> Vec<(usize, usize)> {
-        let mut pairs = Vec::new();
-        let mut claims: FxHashMap<usize, usize> = FxHashMap::default();
-        for &node in &group.nodes {
-            let is_equal =
-                |row: &usize| Comparison { world: self, node, row: &self.request.rows[*row] }.is_equal();
-            let equal: Vec<usize> = group.rows.iter().copied().filter(is_equal).collect();
-            for row in &equal {
-                *claims.entry(*row).or_default() += 1;
-            }
-            if let [row] = equal[..] {
-                pairs.push((node, row));
-            }
+    /// Whether a declaration has the type and the properties of a row. Of a generator, only the settings count.
+    pub(super) fn is_equal(&self, pair: Pair) -> bool {
+        let resource = self.nodes[pair.node].resource;
+        let row = &self.request.rows[pair.row];
+        let Some(object) = row.current.as_ref().filter(|object| object.type_name == resource.type_name)
+        else {
+            return false;
+        };
+        if self.is_generator(pair.row) {
+            let others = [GENERATION, ROTATION].map(Arc::from).into();
+            return literals(&resource.properties, &others) == literals(&object.sent, &others);
         }
-        pairs.retain(|(node, row)| claims[row] == 1 && !self.would_lift_safeguard(*node, *row));
-        pairs
+        Comparison { world: self, node: pair.node, row }.equals(
+            &Path::root(),
+            &resource.properties,
+            &object.sent,
+        )
     }
+}
+
+/// A type, with a stack and a target.
+type GroupKey<'a> = (&'a TypeName, Option<(usize, &'a TargetName)>);
+
+/// The key that alike resources share. A generator may also change its stack. The other types without targets are known
+/// by their labels alone.
+fn group_key<'a>(
+    type_name: &'a TypeName,
+    stack: Option<usize>,
+    target: Option<&'a TargetName>,
+) -> Option<GroupKey<'a>> {
+    let place = if is_generator(type_name) { None } else { Some((stack?, target?)) };
+    Some((type_name, place))
 }
 
 /// Compares a declaration with the properties that were sent for a row.
@@ -105,11 +154,6 @@ struct Comparison<'w, 'a> {
 }
 
 impl Comparison<'_, '_> {
-    fn is_equal(&self) -> bool {
-        let declared = &self.world.nodes[self.node].resource.properties;
-        self.row.current.as_ref().is_some_and(|object| self.equals(&Path::root(), declared, &object.sent))
-    }
-
     fn equals(&self, path: &Path, declared: &Expr, sent: &Stored) -> bool {
         let digest = if let Stored::Leaf(leaf) = sent { leaf.digest() } else { None };
         match (self.value(path, declared), digest) {

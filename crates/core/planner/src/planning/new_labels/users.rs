@@ -1,0 +1,210 @@
+//! Finds out what a plan does with the users of a removed resource.
+//!
+//! Only the source's own stacks count. The references of other stacks follow a move, and prevent a delete.
+
+use super::Pair;
+use crate::moves::referred_value;
+use crate::planning::links::for_each_ref;
+use crate::planning::request_index::{Referent, RequestIndex};
+use formwork_core_model::{DeletionPolicy, Expr, Path, RefTarget, Row, Segment, Stored, StoredLeaf, same};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The evidence for or against a pair. A number is the index of a user's row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Evidence {
+    NoUsers,
+    /// Every user remains or is moved, and uses the new label.
+    UsersFollow,
+    UsersDeleted,
+    /// This user is deleted, and another is not.
+    UserDeleted(usize),
+    /// This user remains, and the plan does not give it the new label.
+    UserStaysBehind(usize),
+    /// This user would have the secret under another name, or in another property.
+    UserChanges(usize),
+    SeveralFit,
+}
+
+/// The direct users of each row and of each declaration.
+pub(super) struct Users {
+    of_rows: Vec<Vec<usize>>,
+    /// With the paths of their references.
+    of_nodes: Vec<BTreeMap<usize, Vec<Path>>>,
+}
+
+impl Users {
+    pub(super) fn new(world: &RequestIndex<'_>) -> Self {
+        let rows = world.request.rows;
+        let mut of_rows = vec![Vec::new(); rows.len()];
+        for (user, row) in rows.iter().enumerate() {
+            if !row.is_live() || !world.is_in_source_stack(user) {
+                continue;
+            }
+            for &used in row.references.iter().filter_map(|id| world.row_index.get(id)) {
+                let mut dependencies = row.declared_metadata().lifecycle().depends_on.iter();
+                if !dependencies.any(|on| names(on, &rows[used])) || has_value_of(row, &rows[used]) {
+                    of_rows[used].push(user);
+                }
+            }
+        }
+        let mut of_nodes = vec![BTreeMap::<usize, Vec<Path>>::new(); world.nodes.len()];
+        for (user, node) in world.nodes.iter().enumerate() {
+            node.resource.properties.for_each_leaf(&mut |path, leaf| {
+                for_each_ref(&Expr::Leaf(leaf.clone()), &mut |reference| {
+                    if let Referent::Node(used) = world.find(node.stack, &reference.to) {
+                        of_nodes[used as usize].entry(user).or_default().push(path.clone());
+                    }
+                });
+            });
+        }
+        Self { of_rows, of_nodes }
+    }
+
+    pub(super) fn evidence(&self, world: &RequestIndex<'_>, pair: Pair) -> Evidence {
+        let present = self.of_node(world, pair.node);
+        let mut deleted = None;
+        let mut has_follower = false;
+        for row in self.of_row(world, pair.row) {
+            let Some(node) = world.row_nodes[row] else {
+                if !is_deleted(world, row) {
+                    return Evidence::UserStaysBehind(row);
+                }
+                deleted = Some(row);
+                continue;
+            };
+            let user = Pair { node: node as usize, row };
+            if !present.contains(&user.node) {
+                if only_waits(world, user, pair) {
+                    continue;
+                }
+                return Evidence::UserStaysBehind(row);
+            }
+            let is_unchanged = || self.keeps_binding(world, user, pair) && !is_renamed(world, user);
+            if world.object_kind(pair.row).has_secret() && !is_unchanged() {
+                return Evidence::UserChanges(row);
+            }
+            has_follower = true;
+        }
+        match (deleted, has_follower) {
+            (None, false) => Evidence::NoUsers,
+            (None, true) => Evidence::UsersFollow,
+            (Some(_), false) => Evidence::UsersDeleted,
+            (Some(row), true) => Evidence::UserDeleted(row),
+        }
+    }
+
+    /// Whether a user of the row has the new label in its place, or equals a new resource that has.
+    pub(super) fn is_any_shared(&self, world: &RequestIndex<'_>, pair: Pair) -> bool {
+        let present = self.of_node(world, pair.node);
+        self.of_row(world, pair.row).into_iter().any(|row| match world.row_nodes[row] {
+            Some(node) => {
+                let user = Pair { node: node as usize, row };
+                present.contains(&user.node) && self.keeps_binding(world, user, pair)
+            }
+            None => present.iter().any(|&node| world.is_new(node) && world.is_equal(Pair { node, row })),
+        })
+    }
+
+    fn of_row(&self, world: &RequestIndex<'_>, row: usize) -> BTreeSet<usize> {
+        let is_data_source = |row: usize| {
+            let rules = world.request.catalog.get(&world.request.rows[row].type_name);
+            rules.is_some_and(|rules| rules.abilities().data_source)
+        };
+        through_data_sources(row, |row| self.of_rows[row].clone(), is_data_source)
+    }
+
+    fn of_node(&self, world: &RequestIndex<'_>, node: usize) -> BTreeSet<usize> {
+        let direct = |node: usize| self.of_nodes[node].keys().copied().collect();
+        through_data_sources(node, direct, |node| world.nodes[node].abilities.data_source)
+    }
+
+    /// Whether a user refers to the new label in a property that had the row's value.
+    fn keeps_binding(&self, world: &RequestIndex<'_>, user: Pair, pair: Pair) -> bool {
+        // Behind a data source, or before a create has succeeded, there is no property to compare.
+        let Some(paths) = self.of_nodes[pair.node].get(&user.node) else { return true };
+        let Some(object) = &world.request.rows[user.row].current else { return true };
+        let declared = &world.nodes[user.node].resource.properties;
+        let source = &world.request.rows[pair.row];
+        paths.iter().any(|path| was_bound(declared, &object.sent, path.segments(), source))
+    }
+}
+
+/// The users of a row or a declaration. A data source only passes a value on, so its own users take its place.
+fn through_data_sources(
+    used: usize,
+    direct_users: impl Fn(usize) -> Vec<usize>,
+    is_data_source: impl Fn(usize) -> bool,
+) -> BTreeSet<usize> {
+    let mut users = BTreeSet::new();
+    let mut followed = BTreeSet::new();
+    let mut open = direct_users(used);
+    while let Some(user) = open.pop() {
+        if !is_data_source(user) {
+            users.insert(user);
+        } else if followed.insert(user) {
+            open.extend(direct_users(user));
+        }
+    }
+    users
+}
+
+/// Whether the value that was sent at a path may have come from `source`. A text does not record where its parts came from.
+fn was_bound(declared: &Expr, sent: &Stored, path: &[Segment], source: &Row) -> bool {
+    match (sent, path) {
+        (Stored::Leaf(StoredLeaf::Held { row, .. }), _) => *row == source.id,
+        (Stored::Leaf(StoredLeaf::Resolved { reference, sent }), _) => {
+            referred_value(source, reference).is_none_or(|value| same(&value, sent))
+        }
+        (Stored::Leaf(_), _) | (_, []) => true,
+        (_, [step, rest @ ..]) => {
+            let Some((declared, sent)) = declared.child(step).zip(sent.child(step)) else { return false };
+            // In a list of accounts, the values beside a password say whose it is.
+            let is_account = matches!(path, [Segment::Index(_), Segment::Key(_)]);
+            (!is_account || has_same_strings(&declared, &sent)) && was_bound(&declared, &sent, rest, source)
+        }
+    }
+}
+
+/// Whether no member that is a literal string has changed.
+fn has_same_strings(declared: &Expr, sent: &Stored) -> bool {
+    declared.members().unwrap_or_default().into_iter().all(|(key, member)| {
+        let before = sent.child(&Segment::Key(key)).and_then(Stored::into_plain);
+        member.into_plain().zip(before).is_none_or(|(now, before)| !now.is_string() || now == before)
+    })
+}
+
+fn is_deleted(world: &RequestIndex<'_>, row: usize) -> bool {
+    let object = world.request.rows[row].current.as_ref();
+    world.is_claimable(row) && object.is_none_or(|object| object.deletion_policy != DeletionPolicy::Retain)
+}
+
+/// Whether a user gives its object another name, and no alias says that it is the same.
+fn is_renamed(world: &RequestIndex<'_>, user: Pair) -> bool {
+    world.names_another_object(user.node, user.row) && !world.has_aliased_row(user.node)
+}
+
+/// Whether a resource only has an explicit dependency on a pair. The row of a template's resource does not record that.
+fn only_waits(world: &RequestIndex<'_>, user: Pair, pair: Pair) -> bool {
+    let rows = world.request.rows;
+    let node = &world.nodes[user.node];
+    let mut awaited = node.resource.dependencies().map(|(on, _)| world.find(node.stack, &on));
+    awaited.any(|found| matches!(found, Referent::Node(on) if on as usize == pair.node))
+        && !has_value_of(&rows[user.row], &rows[pair.row])
+}
+
+/// Whether one of a row's properties is a reference to `source`.
+fn has_value_of(user: &Row, source: &Row) -> bool {
+    let Some(object) = &user.current else { return false };
+    let mut has_value = false;
+    object.sent.for_each_leaf(&mut |_, leaf| match leaf {
+        StoredLeaf::Held { row, .. } => has_value |= *row == source.id,
+        StoredLeaf::Resolved { reference, .. } => has_value |= names(&reference.to, source),
+        StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) => {}
+    });
+    has_value
+}
+
+fn names(target: &RefTarget, row: &Row) -> bool {
+    let RefTarget::Resource { type_name, label, .. } = target else { return false };
+    *label == row.label && type_name.as_ref().is_none_or(|name| *name == row.type_name)
+}
