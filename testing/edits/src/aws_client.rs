@@ -63,9 +63,16 @@ impl AwsClient {
     }
 
     pub(crate) fn ssm(&self, action: &str, input: &Value) -> Result<Value, Error> {
-        let headers =
-            format!("Content-Type: application/x-amz-json-1.1\r\nX-Amz-Target: AmazonSSM.{action}\r\n");
-        Ok(serde_json::from_str(body(&self.request("ssm", "POST /", &headers, &input.to_string())?))?)
+        self.json("ssm", &format!("AmazonSSM.{action}"), input)
+    }
+
+    pub(crate) fn logs(&self, action: &str, input: &Value) -> Result<Value, Error> {
+        self.json("logs", &format!("Logs_20140328.{action}"), input)
+    }
+
+    fn json(&self, service: &str, target: &str, input: &Value) -> Result<Value, Error> {
+        let headers = format!("Content-Type: application/x-amz-json-1.1\r\nX-Amz-Target: {target}\r\n");
+        Ok(serde_json::from_str(body(&self.request(service, "POST /", &headers, &input.to_string())?))?)
     }
 
     pub(crate) fn topic_arns(&self) -> Result<Vec<String>, Error> {

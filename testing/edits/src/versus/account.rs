@@ -1,7 +1,7 @@
 //! One tool's objects in an AWS emulator.
 //!
 //! A parameter's marker is a label of one of its versions, and a topic's is a subscription. An S3 object has no update,
-//! so its time identifies it.
+//! so its time identifies it. Log groups and streams have the times of their creation.
 
 use super::config::BUCKET;
 use super::judge::{Listing, Object};
@@ -46,6 +46,25 @@ impl Account {
             let value = body(&self.client.s3(&format!("GET /{BUCKET}/{key}"))?).to_owned();
             let identity = format!("{key} {}", first(entry, "LastModified"));
             listing.insert(key.to_owned(), Object { value, identity });
+        }
+        listing.extend(self.log_groups_and_streams()?);
+        Ok(listing)
+    }
+
+    fn log_groups_and_streams(&self) -> Result<Listing, Error> {
+        let mut listing = Listing::new();
+        let mut add = |name: String, described: &Value| {
+            let identity = format!("{name} {}", described["creationTime"]);
+            listing.insert(name, Object { value: described["retentionInDays"].to_string(), identity });
+        };
+        let groups = self.client.logs("DescribeLogGroups", &json!({}))?;
+        for group in groups["logGroups"].as_array().into_iter().flatten() {
+            let name = text(&group["logGroupName"])?;
+            add(name.to_owned(), group);
+            let streams = self.client.logs("DescribeLogStreams", &json!({ "logGroupName": name }))?;
+            for stream in streams["logStreams"].as_array().into_iter().flatten() {
+                add(format!("{name}/{}", text(&stream["logStreamName"])?), stream);
+            }
         }
         Ok(listing)
     }

@@ -17,6 +17,9 @@ pub(super) enum Kind {
     Object,
     /// The older type for the same S3 object.
     BucketObject,
+    LogGroup,
+    /// Each log group has one, which is lost with it.
+    LogStream,
     /// The data sources. Each belongs to the resource that has its result as a [value](Value::Read).
     FileData,
     PolicyDocument,
@@ -39,6 +42,8 @@ impl Kind {
             Self::Topic => "aws_sns_topic",
             Self::Object => "aws_s3_object",
             Self::BucketObject => "aws_s3_bucket_object",
+            Self::LogGroup => "aws_cloudwatch_log_group",
+            Self::LogStream => "aws_cloudwatch_log_stream",
         }
     }
 
@@ -61,6 +66,7 @@ impl Kind {
         match self {
             Self::File | Self::SensitiveFile => Some("filename"),
             Self::Parameter | Self::Topic => Some("arn"),
+            Self::LogGroup => Some("name"),
             _ => None,
         }
     }
@@ -83,6 +89,8 @@ impl Kind {
             Self::PrivateKey => "ecdsa_curve",
             Self::Parameter => "value",
             Self::Topic => "display_name",
+            Self::LogGroup => "retention_in_days",
+            Self::LogStream => "name",
             Self::FileData => "filename",
             Self::PolicyDocument => "json",
         }
@@ -221,6 +229,19 @@ impl Config {
                 options: options.clone(),
                 value_attribute: kind.value_attribute(),
             });
+            if *kind == Kind::LogGroup {
+                let moved_from = options.moved_from.as_ref().map(|old| format!("{old}_stream"));
+                blocks.push(Block {
+                    kind: Kind::LogStream,
+                    label: format!("{label}_stream"),
+                    attributes: vec![
+                        ("log_group_name", self.reference(resource.id)),
+                        ("name", Expression::text("main")),
+                    ],
+                    options: Options { moved_from, ..Options::default() },
+                    value_attribute: Kind::LogStream.value_attribute(),
+                });
+            }
             if let Some(attribute) = kind.generated_attribute() {
                 let content = Expression::Reference { kind: *kind, label: label.clone(), attribute };
                 let moved_from = options.moved_from.as_ref().map(|old| format!("{old}_file"));
@@ -246,8 +267,10 @@ impl Config {
             Kind::Password => vec![("length", Expression::Number(20))],
             Kind::PrivateKey => vec![("algorithm", Expression::text("ECDSA"))],
             Kind::Parameter => vec![("name", name_in("/", resource)), ("type", Expression::text("String"))],
-            Kind::FileData | Kind::PolicyDocument => unreachable!("a data source is no resource"),
-            Kind::Topic => vec![("name", name_in("", resource))],
+            Kind::FileData | Kind::PolicyDocument | Kind::LogStream => {
+                unreachable!("it belongs to another resource")
+            }
+            Kind::Topic | Kind::LogGroup => vec![("name", name_in("", resource))],
             Kind::Object | Kind::BucketObject => {
                 vec![("bucket", Expression::text(BUCKET)), ("key", name_in("", resource))]
             }
@@ -262,6 +285,7 @@ impl Config {
             (Kind::PrivateKey, Value::Literal(number)) => {
                 Expression::text(["P256", "P384"][number as usize % 2])
             }
+            (Kind::LogGroup, Value::Literal(number)) => Expression::Number([1, 3, 5, 7][number as usize % 4]),
             (_, Value::Literal(number)) => Expression::text(format!("value-{number}")),
             (_, Value::Secret(number)) => Expression::Secret(number),
             (_, Value::OwnName) => name_in("", resource),

@@ -3,7 +3,7 @@
 use super::config::{Config, Kind, Name, Options, Resource, Value};
 use crate::dice::Dice;
 
-const FIRST_RESOURCES: usize = 5;
+const FIRST_RESOURCES: usize = 6;
 const MOST_EDITS_A_ROUND: usize = 3;
 
 #[derive(Clone, Copy, Debug)]
@@ -21,13 +21,15 @@ enum Edit {
     ChangeType,
     Add,
     Drop,
+    /// A resource is removed, and one that differs only in its label and its name is added.
+    Substitute,
     ToggleProtection,
     ToggleIgnoring,
     ToggleOrder,
     NextGeneration,
 }
 
-const WEIGHTED: [Edit; 16] = [
+const WEIGHTED: [Edit; 19] = [
     Edit::Change,
     Edit::Change,
     Edit::Change,
@@ -40,6 +42,9 @@ const WEIGHTED: [Edit; 16] = [
     Edit::ChangeType,
     Edit::Add,
     Edit::Drop,
+    Edit::Substitute,
+    Edit::Substitute,
+    Edit::Substitute,
     Edit::ToggleProtection,
     Edit::ToggleIgnoring,
     Edit::ToggleOrder,
@@ -67,6 +72,12 @@ impl Editor {
             let policy = Value::Read { id: editor.config.resources[0].id, number: editor.number() };
             editor.declare(Kind::Object, policy);
         }
+        // Each sequence has a secret, and an object that another only names.
+        let named = Value::Literal(editor.number());
+        editor.declare(if uses_aws { Kind::LogGroup } else { Kind::File }, named);
+        editor.declare(Kind::File, Value::Reference(editor.last_number));
+        let keeper = Value::Literal(editor.number());
+        editor.declare(Kind::Password, keeper);
         while editor.config.resources.len() < FIRST_RESOURCES {
             editor.add();
         }
@@ -84,6 +95,20 @@ impl Editor {
             described.extend(self.make(edit));
         }
         described
+    }
+
+    /// A resource to replace under its name, which another refers to.
+    pub(super) fn choose_replaced(&mut self) -> Option<Resource> {
+        let resources = &self.config.resources;
+        // Two objects cannot have one name, and OpenTofu spreads that order to dependencies.
+        if resources.iter().any(|resource| resource.options.creates_first) {
+            return None;
+        }
+        let has_dependent = |resource: &&Resource| {
+            resource.kind == Kind::LogGroup
+                || resources.iter().any(|other| other.value.dependency() == Some(resource.id))
+        };
+        self.dice.pick(resources.iter().filter(has_dependent)).cloned()
     }
 
     /// Records that both tools have applied the configuration.
@@ -137,6 +162,10 @@ impl Editor {
             }
             Edit::Add => return Some(format!("Add `{}`", self.add())),
             Edit::Drop => drop(self.config.resources.remove(index)),
+            Edit::Substitute => {
+                let Resource { kind, value, .. } = self.config.resources.remove(index);
+                return Some(format!("Substitute `{}` for `{label}`", self.declare(kind, value)));
+            }
             Edit::ToggleProtection => self.config.resources[index].options.is_protected ^= true,
             Edit::ToggleIgnoring => self.config.resources[index].options.ignores_value ^= true,
             Edit::ToggleOrder => self.config.resources[index].options.creates_first ^= true,
@@ -151,18 +180,22 @@ impl Editor {
     /// The index of a random resource that suits an edit.
     fn choose(&mut self, edit: Edit) -> Option<usize> {
         let resources = &self.config.resources;
+        let wants_generated = matches!(edit, Edit::Substitute) && !self.dice.one_in(3);
         let suits = |resource: &Resource| {
             let applied = self.applied.get(resource.id);
             // OpenTofu would create the object again with the declared value, where a move keeps the ignored one.
             let may_change_hands = !resource.options.ignores_value && resource.options.moved_from.is_none();
             match edit {
+                // OpenTofu would race a log group's create with its delete, and a stream's with both.
+                Edit::Relabel | Edit::Shift if resource.kind == Kind::LogGroup => false,
+                Edit::Substitute if wants_generated => resource.kind.generated_attribute().is_some(),
                 Edit::Relabel | Edit::SwapNames | Edit::ChainNames | Edit::Shift => may_change_hands,
                 Edit::ChangeType => may_change_hands && resource.kind.counterpart().is_some(),
                 Edit::Move => {
                     applied.is_some_and(|old| old.label == resource.label && old.kind == resource.kind)
                 }
                 Edit::ToggleIgnoring => applied == Some(resource),
-                Edit::Drop => {
+                Edit::Drop | Edit::Substitute => {
                     resources.len() > 2
                         && resources.iter().all(|other| other.value.dependency() != Some(resource.id))
                 }
@@ -227,7 +260,7 @@ impl Editor {
     /// A value for the resource at an index.
     fn any_value(&mut self, kind: Kind, index: usize) -> Value {
         let number = self.number();
-        if kind.generated_attribute().is_some() {
+        if kind.generated_attribute().is_some() || kind == Kind::LogGroup {
             return Value::Literal(number);
         }
         match self.dice.between(1, 6) {

@@ -1,6 +1,6 @@
 //! Compares what the two tools did to their back ends.
 
-use super::config::{Config, GENERATED};
+use super::config::{Config, GENERATED, Kind, Resource};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The refusals that Formwork may make where OpenTofu loses nothing: the error's code, and the reason.
@@ -56,10 +56,9 @@ pub(super) fn differences(tofu: Effect<'_>, formwork: Effect<'_>, relabelled: &[
         (Some(theirs), Some(ours)) if theirs.value != ours.value => {
             Some(format!("{name} is {:?} after OpenTofu, and {:?} after Formwork", theirs.value, ours.value))
         }
-        _ if name.starts_with(GENERATED)
-            && !relabelled.contains(name)
+        _ if name.contains(GENERATED)
             && tofu.origin(name).is_none()
-            && formwork.origin(name).is_some() =>
+            && formwork.origin(name).is_some_and(|origin| origin != name || !relabelled.contains(name)) =>
         {
             Some(format!("only OpenTofu generated {name} again"))
         }
@@ -68,17 +67,30 @@ pub(super) fn differences(tofu: Effect<'_>, formwork: Effect<'_>, relabelled: &[
     names.into_iter().filter_map(difference).collect()
 }
 
-/// The objects of the resources that have a new label, and the arguments of one that is gone. Formwork moves those.
+/// The generated values whose resources have a new label, and the arguments and the file of one that is gone. Formwork
+/// moves those.
 pub(super) fn relabelled(applied: &Config, edited: &Config) -> Vec<String> {
-    let lacks = |config: &Config, label: &str| config.resources.iter().all(|other| other.label != label);
-    let mut names = Vec::new();
-    for new in edited.resources.iter().filter(|new| lacks(applied, &new.label)) {
-        let mut gone = applied.resources.iter().filter(|old| lacks(edited, &old.label));
-        if gone.any(|old| old.kind == new.kind && applied.value(old) == edited.value(new)) {
-            names.push(edited.listed_name(new));
-        }
-    }
-    names
+    let names = alike(applied, edited).map(|(old, new)| (applied.listed_name(old), edited.listed_name(new)));
+    names.filter(|(old, new)| old == new).map(|(_, new)| new).collect()
+}
+
+/// Whether Formwork may ask about a new label: an unnamed object that is not a secret loses its user.
+pub(super) fn has_doubtful_label(applied: &Config, edited: &Config) -> bool {
+    alike(applied, edited)
+        .any(|(old, new)| old.kind == Kind::RandomId && applied.listed_name(old) != edited.listed_name(new))
+}
+
+/// Each removed label's resource, with each new label's that has its kind and its value.
+fn alike<'a>(applied: &'a Config, edited: &'a Config) -> impl Iterator<Item = (&'a Resource, &'a Resource)> {
+    let only_in = |config: &'a Config, other: &'a Config| {
+        config
+            .resources
+            .iter()
+            .filter(move |own| other.resources.iter().all(|other| other.label != own.label))
+    };
+    only_in(applied, edited)
+        .flat_map(move |old| only_in(edited, applied).map(move |new| (old, new)))
+        .filter(move |(old, new)| old.kind == new.kind && applied.value(old) == edited.value(new))
 }
 
 /// The objects that Formwork deleted although the edited configuration protects their resources.
@@ -130,6 +142,16 @@ mod tests {
         assert_eq!(losses(kept, lost), ["OpenTofu kept a, and Formwork lost it"]);
         assert_eq!(losses(lost, kept), [""; 0]);
         assert_eq!(losses(lost, lost), [""; 0]);
+    }
+
+    #[test]
+    fn a_generated_value_may_stay_only_with_its_own_file() {
+        let before = listing(&[("generated-1", "", "x")]);
+        for (name, faults) in [("generated-1", 0), ("generated-2", 1)] {
+            let drawn = Effect { before: &before, after: &listing(&[(name, "", "y")]) };
+            let reused = Effect { before: &before, after: &listing(&[(name, "", "x")]) };
+            assert_eq!(differences(drawn, reused, &[name.to_owned()]).len(), faults);
+        }
     }
 
     #[test]

@@ -54,7 +54,11 @@ impl Player<'_> {
             return Ok(());
         }
         for _ in 0..ROUNDS {
-            let flow = if self.editor.dice.one_in(5) { self.by_hand()? } else { self.edit()? };
+            let flow = match self.editor.dice.between(1, 6) {
+                1 => self.by_hand()?,
+                2 => self.replace()?,
+                _ => self.edit()?,
+            };
             if flow.is_break() {
                 return Ok(());
             }
@@ -65,6 +69,15 @@ impl Player<'_> {
     fn edit(&mut self) -> Result<ControlFlow<()>, Error> {
         self.report.story.extend(self.editor.round().iter().map(|edit| format!("edit: {edit}")));
         self.apply("apply --yes")
+    }
+
+    /// Replaces an object under its name. Its dependents must stay, or be there again if they were lost with it.
+    fn replace(&mut self) -> Result<ControlFlow<()>, Error> {
+        let Some(resource) = self.editor.choose_replaced() else { return self.edit() };
+        self.tofu.replaced.push(format!("{}.{}", resource.kind.type_name(), resource.label));
+        let flow = self.apply(&format!("apply --yes --replace {}", resource.label));
+        self.tofu.replaced.clear();
+        flow
     }
 
     /// Changes the same object in both back ends. Formwork must see whatever OpenTofu sees.
@@ -163,7 +176,14 @@ impl Player<'_> {
         let plan = self.tofu_plan()?;
         let Editor { applied, config, .. } = &self.editor;
         let accepted = ACCEPTED_REFUSALS.iter().find(|(code, _)| ran.printed(&format!("error[{code}]")));
-        let excuse = if plan.is_stopped_by_protection() {
+        let asks_about_label = ran.printed("under a new label");
+        if asks_about_label && !judge::has_doubtful_label(applied, config) {
+            self.report.faults.push("Formwork asked about a new label that is in no doubt".to_owned());
+            return Ok(false);
+        }
+        let excuse = if asks_about_label {
+            "an unnamed object may be new, or may have a new label"
+        } else if plan.is_stopped_by_protection() {
             "OpenTofu refuses it too"
         } else if judge::tofu_loses(applied, config, &plan.destroyed) {
             "OpenTofu would destroy an object that stays declared"
@@ -238,6 +258,7 @@ impl Player<'_> {
         let creates_first = config.resources.iter().any(|resource| resource.options.creates_first);
         let outcome = self.tofu.show_and_apply(|first| {
             judge::tofu_loses(applied, config, &first.destroyed)
+                || !self.tofu.replaced.is_empty()
                 || (creates_first && !first.destroyed.is_empty())
         })?;
         self.report.tell_of_tofu("apply", &outcome);

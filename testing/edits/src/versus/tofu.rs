@@ -18,6 +18,8 @@ pub(super) struct Tofu {
     directory: tempfile::TempDir,
 
     pub(super) variables: Variables,
+    /// The addresses that a plan, or the first of several applies, must replace.
+    pub(super) replaced: Vec<String>,
 }
 
 /// The result of a plan or an apply.
@@ -52,7 +54,7 @@ impl Tofu {
         let installation = format!("dev_overrides {{\n{}\n}}", overrides.join("\n"));
         let settings = format!("disable_checkpoint = true\nprovider_installation {{\n{installation}\n}}\n");
         std::fs::write(directory.path().join(SETTINGS), settings)?;
-        Ok(Self { terraform, directory, variables: Variables::new() })
+        Ok(Self { terraform, directory, variables: Variables::new(), replaced: Vec::new() })
     }
 
     /// The directory of its source and its state.
@@ -65,17 +67,17 @@ impl Tofu {
     }
 
     pub(super) fn plan(&self) -> Result<Outcome, Error> {
-        self.run(&["plan"])
+        self.run_replacing(&["plan"])
     }
 
-    /// Applies once or, if objects may have changed hands, until nothing is left to do. Returns the first outcome.
+    /// Applies once or, if objects may have changed hands or been lost with another, until nothing is left to do. Returns the first outcome.
     pub(super) fn apply(&self, may_race: impl Fn(&Outcome) -> bool) -> Result<Outcome, Error> {
-        self.converge(self.run(&["apply", "-auto-approve"])?, may_race)
+        self.converge(self.run_replacing(&["apply", "-auto-approve"])?, may_race)
     }
 
     /// Like [`apply`](Self::apply), with the values of the first plan.
     pub(super) fn show_and_apply(&self, may_race: impl Fn(&Outcome) -> bool) -> Result<Outcome, Error> {
-        let mut first = self.run(&["plan", "-out", PLAN])?;
+        let mut first = self.run_replacing(&["plan", "-out", PLAN])?;
         if first.errors.is_empty() {
             let shown = self.output(&["show", PLAN])?;
             if !shown.status.success() {
@@ -106,6 +108,12 @@ impl Tofu {
         // Flags must come before the name of a plan file.
         let (verb, rest) = arguments.split_at(1);
         Ok(command.args(verb).arg("-json").args(rest).envs(self.variables.iter().cloned()).output()?)
+    }
+
+    fn run_replacing(&self, arguments: &[&str]) -> Result<Outcome, Error> {
+        let mut arguments = arguments.to_vec();
+        arguments.extend(self.replaced.iter().flat_map(|address| ["-replace", address]));
+        self.run(&arguments)
     }
 
     fn run(&self, arguments: &[&str]) -> Result<Outcome, Error> {

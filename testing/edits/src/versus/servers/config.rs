@@ -38,6 +38,13 @@ impl Stack {
         self.resources.iter().find(|resource| resource.id == id).expect("an edit keeps what is referred to")
     }
 
+    /// The addresses whose replacement needs a flag, since no setting causes it.
+    pub(super) fn replaced_by_flag(&self) -> Vec<String> {
+        let needs_flag =
+            |resource: &&Resource| resource.is_replaced && !resource.identity.kind.has_fixed_setting();
+        self.resources.iter().filter(needs_flag).map(Resource::address).collect()
+    }
+
     pub(super) fn has_settings(&self, stage: Stage) -> bool {
         !self.relies_on_variables || stage != self.in_variables
     }
@@ -51,6 +58,10 @@ pub(super) struct Resource {
     pub(super) identity: Identity,
     pub(super) value: usize,
     pub(super) relabel: Option<Relabel>,
+    /// The value of its kind's [fixed setting](Kind::has_fixed_setting).
+    pub(super) fixed_setting: bool,
+    /// Whether this round replaces its object under the same name.
+    pub(super) is_replaced: bool,
 }
 
 impl Resource {
@@ -99,6 +110,8 @@ pub(super) enum Expression {
     },
     /// An attribute of the resource with this id.
     Reference(usize, &'static str),
+    /// The name in the `metadata` of the resource with this id.
+    MetadataName(usize),
     List(Vec<Expression>),
     Map(Attributes),
     Block(Attributes),

@@ -60,6 +60,7 @@ fn expression(value: &Expression, stack: &Stack) -> String {
             format!(r#""{}${{var.token}}{}""#, escaped(before), escaped(after))
         }
         Expression::Reference(id, attribute) => format!("{}.{attribute}", stack.get(*id).address()),
+        Expression::MetadataName(id) => format!("{}.metadata[0].name", stack.get(*id).address()),
         Expression::List(items) => {
             let items: Vec<String> = items.iter().map(|item| expression(item, stack)).collect();
             format!("[{}]", items.join(", "))

@@ -1,8 +1,11 @@
 //! The types of resources that are drawn, and their attributes.
 
 use super::Provider;
-use super::config::Expression::{Block, Boolean, List, Map, Number, Reference, RepeatableBlock, Secret};
+use super::config::Expression::{
+    Block, Boolean, List, Map, MetadataName, Number, Reference, RepeatableBlock, Secret,
+};
 use super::config::{Attributes, Identity, Resource, Stack, text};
+use crate::versus::config::GENERATED;
 use formwork_rig::Bind;
 
 /// The namespaces of a cluster. The test creates them, since deleting one takes several seconds.
@@ -31,6 +34,10 @@ pub(super) enum Vault {
     Membership,
     /// One policy of a group. It has the group's id.
     Attachment,
+    /// A generated secret. All have equal arguments.
+    Token,
+    /// The entity that has a token, and that token's name. It is added and removed only with the token.
+    Bearer,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +65,8 @@ pub(super) enum Kubernetes {
     ConfigMap,
     /// One key of a config map. It has the map's id.
     Entry,
+    Role,
+    /// It only names its role.
     Binding,
 }
 
@@ -66,8 +75,10 @@ impl Kind {
     pub(super) fn all_of(provider: Provider) -> Vec<Self> {
         match provider {
             Provider::Vault => {
-                use Vault::{Attachment, AuthMethod, Entity, Group, Membership, Mount, Policy, Role, Secret};
-                [Policy, AuthMethod, Role, Mount, Secret, Entity, Group, Membership, Attachment]
+                use Vault::{
+                    Attachment, AuthMethod, Entity, Group, Membership, Mount, Policy, Role, Secret, Token,
+                };
+                [Policy, AuthMethod, Role, Mount, Secret, Entity, Group, Membership, Attachment, Token]
                     .map(Self::Vault)
                     .into()
             }
@@ -77,8 +88,8 @@ impl Kind {
                 [Group, Login, Membership, Database, Schema, Grant].map(Self::Postgresql).into()
             }
             Provider::Kubernetes => {
-                use Kubernetes::{Binding, ConfigMap, Entry, Secret};
-                [Secret, ConfigMap, Entry, Binding].map(Self::Kubernetes).into()
+                use Kubernetes::{Binding, ConfigMap, Entry, Role, Secret};
+                [Secret, ConfigMap, Entry, Role, Binding].map(Self::Kubernetes).into()
             }
         }
     }
@@ -90,7 +101,8 @@ impl Kind {
             Self::Vault(Vault::Role) => "vault_approle_auth_backend_role",
             Self::Vault(Vault::Mount) => "vault_mount",
             Self::Vault(Vault::Secret) => "vault_kv_secret_v2",
-            Self::Vault(Vault::Entity) => "vault_identity_entity",
+            Self::Vault(Vault::Token) => "vault_token",
+            Self::Vault(Vault::Entity | Vault::Bearer) => "vault_identity_entity",
             Self::Vault(Vault::Group) => "vault_identity_group",
             Self::Vault(Vault::Membership) => "vault_identity_group_member_entity_ids",
             Self::Vault(Vault::Attachment) => "vault_identity_group_policies",
@@ -105,6 +117,7 @@ impl Kind {
             Self::Kubernetes(Kubernetes::Secret) => "kubernetes_secret_v1",
             Self::Kubernetes(Kubernetes::ConfigMap) => "kubernetes_config_map_v1",
             Self::Kubernetes(Kubernetes::Entry) => "kubernetes_config_map_v1_data",
+            Self::Kubernetes(Kubernetes::Role) => "kubernetes_role_v1",
             Self::Kubernetes(Kubernetes::Binding) => "kubernetes_role_binding_v1",
         }
     }
@@ -124,6 +137,7 @@ impl Kind {
                 &[Self::Postgresql(Postgresql::Database), Self::Postgresql(Postgresql::Group)]
             }
             Self::Kubernetes(Kubernetes::Entry) => &[Self::Kubernetes(Kubernetes::ConfigMap)],
+            Self::Kubernetes(Kubernetes::Binding) => &[Self::Kubernetes(Kubernetes::Role)],
             _ => &[],
         }
     }
@@ -137,7 +151,7 @@ impl Kind {
     pub(super) fn areas(self) -> &'static [&'static str] {
         match self {
             Self::Dns(_) => &Bind::ZONES,
-            Self::Kubernetes(kind) if kind != Kubernetes::Entry => &NAMESPACES,
+            Self::Kubernetes(_) if self.parents().is_empty() => &NAMESPACES,
             _ => &[],
         }
     }
@@ -146,8 +160,25 @@ impl Kind {
     pub(super) fn has_value(self) -> bool {
         !matches!(
             self,
-            Self::Vault(Vault::Membership | Vault::Attachment) | Self::Postgresql(Postgresql::Schema)
+            Self::Vault(Vault::Membership | Vault::Attachment | Vault::Token | Vault::Bearer)
+                | Self::Postgresql(Postgresql::Schema)
         )
+    }
+
+    /// Whether it is replaced under its name. The children of a policy or a cluster's role survive that, and the others do not.
+    pub(super) fn is_replaceable(self) -> bool {
+        matches!(
+            self,
+            Self::Vault(Vault::Policy | Vault::AuthMethod | Vault::Mount)
+                | Self::Dns(_)
+                | Self::Postgresql(Postgresql::Group | Postgresql::Login | Postgresql::Database)
+                | Self::Kubernetes(Kubernetes::Role)
+        )
+    }
+
+    /// Whether it has a setting, apart from its name, whose change replaces it.
+    pub(super) fn has_fixed_setting(self) -> bool {
+        matches!(self, Self::Vault(Vault::AuthMethod | Vault::Mount))
     }
 
     /// The attribute that other resources manage.
@@ -169,14 +200,16 @@ pub(super) fn explicit_dependency<'a>(resource: &Resource, stack: &'a Stack) -> 
 pub(super) fn attributes(resource: &Resource, stack: &Stack) -> Attributes {
     let Resource { identity, value, .. } = resource;
     match identity.kind {
-        Kind::Vault(kind) => of_vault(kind, identity, *value),
+        Kind::Vault(kind) => of_vault(kind, resource, stack),
         Kind::Dns(kind) => of_dns(kind, identity, *value),
         Kind::Postgresql(kind) => of_postgresql(kind, identity, *value),
         Kind::Kubernetes(kind) => of_kubernetes(kind, identity, *value, stack),
     }
 }
 
-fn of_vault(kind: Vault, identity: &Identity, value: usize) -> Attributes {
+fn of_vault(kind: Vault, resource: &Resource, stack: &Stack) -> Attributes {
+    let Resource { identity, value, .. } = resource;
+    let local = ("local", Boolean(resource.fixed_setting));
     let parent = |index: usize, attribute| Reference(identity.parents[index], attribute);
     let name = text(identity.name);
     let note = text(format!("value-{value}"));
@@ -185,7 +218,7 @@ fn of_vault(kind: Vault, identity: &Identity, value: usize) -> Attributes {
             let rule = format!(r#"path "data-{value}" {{ capabilities = ["read"] }}"#);
             vec![("name", name), ("policy", text(rule))]
         }
-        Vault::AuthMethod => vec![("type", text("approle")), ("path", name), ("description", note)],
+        Vault::AuthMethod => vec![("type", text("approle")), ("path", name), ("description", note), local],
         Vault::Role => {
             vec![("backend", parent(0, "path")), ("role_name", name), ("token_ttl", Number(60 * value))]
         }
@@ -194,6 +227,7 @@ fn of_vault(kind: Vault, identity: &Identity, value: usize) -> Attributes {
             ("options", Map(vec![("version", text("2"))])),
             ("path", name),
             ("description", note),
+            local,
         ],
         Vault::Secret => vec![
             ("mount", parent(0, "path")),
@@ -202,6 +236,15 @@ fn of_vault(kind: Vault, identity: &Identity, value: usize) -> Attributes {
             ("data_json", Secret { before: r#"{"password":""#, after: format!(r#"{value}"}}"#) }),
         ],
         Vault::Entity => vec![("name", name), ("metadata", Map(vec![("note", note)]))],
+        Vault::Token => vec![
+            ("policies", List(vec![text("reader")])),
+            ("no_parent", Boolean(true)),
+            ("ttl", text("24h")),
+        ],
+        Vault::Bearer => vec![
+            ("name", text(format!("{GENERATED}{}", stack.get(identity.parents[0]).identity.name))),
+            ("metadata", Map(vec![("token", parent(0, "client_token"))])),
+        ],
         Vault::Group => vec![
             ("name", name),
             ("metadata", Map(vec![("note", note)])),
@@ -279,13 +322,21 @@ fn of_kubernetes(kind: Kubernetes, identity: &Identity, value: usize, stack: &St
             ("field_manager", text(identity.name)),
             ("data", Map(vec![(identity.name, note)])),
         ],
+        Kubernetes::Role => {
+            let rule = [("api_groups", text("apps")), ("resources", note), ("verbs", text("get"))];
+            let rule = rule.map(|(key, item)| (key, List(vec![item])));
+            vec![("metadata", Block(metadata)), ("rule", RepeatableBlock(rule.into()))]
+        }
         Kubernetes::Binding => {
+            let role = stack.get(identity.parents[0]);
+            let name = text(format!("{}-{}", identity.name, role.identity.name));
+            let metadata = vec![("name", name), ("namespace", text(role.identity.area))];
             let named = |kind, name| {
                 vec![("api_group", text("rbac.authorization.k8s.io")), ("kind", text(kind)), ("name", name)]
             };
             vec![
                 ("metadata", Block(metadata)),
-                ("role_ref", Block(named("ClusterRole", text("view")))),
+                ("role_ref", Block(named("Role", MetadataName(role.id)))),
                 ("subject", RepeatableBlock(named("User", note))),
             ]
         }

@@ -74,6 +74,7 @@ fn expression(value: &Expression, stack: &Stack) -> String {
         Expression::Reference(id, attribute) => {
             format!("{}.res.{}", stack.get(*id).label, property(attribute))
         }
+        Expression::MetadataName(id) => format!(r#"{}.res.metadata.at("name")"#, stack.get(*id).label),
         Expression::List(items) => {
             format!("new {{ {} }}", joined(items.iter().map(|item| expression(item, stack))))
         }

@@ -117,7 +117,11 @@ impl Player<'_> {
         self.declare(stack)?;
         let mut theirs = Effect { before: &precedent.before, after: &precedent.after };
         match command {
-            Command::Apply => self.formwork(stack, &format!("apply {}.pkl --yes", stack.name))?,
+            Command::Apply => {
+                let mut words = vec![format!("apply {}.pkl --yes", stack.name)];
+                words.extend(stack.replaced_by_flag().iter().map(|address| format!("--replace {address}")));
+                self.formwork(stack, &words.join(" "))?;
+            }
             Command::Destroy => self.formwork(stack, &format!("destroy {}.pkl --yes", stack.name))?,
             Command::Plan => self.formwork(stack, &format!("plan {}.pkl --detailed-exitcode", stack.name))?,
             Command::Import => {
@@ -200,7 +204,9 @@ impl Player<'_> {
         // Go then collects garbage less often, which trades memory for processor time.
         tofu.variables.push(("GOGC", "400".to_owned()));
         tofu.declare(&source)?;
-        let outcome = tofu.apply(|_| false)?;
+        tofu.replaced = stack.replaced_by_flag();
+        // OpenTofu notices only in its next apply that an object was lost with a replaced one.
+        let outcome = tofu.apply(|_| stack.resources.iter().any(|resource| resource.is_replaced))?;
         if !outcome.errors.is_empty() {
             return Err(format!("OpenTofu failed after {:?}: {:?}", step.edits, outcome.errors).into());
         }

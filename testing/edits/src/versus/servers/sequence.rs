@@ -2,7 +2,7 @@
 
 use super::Provider;
 use super::config::{Identity, Relabel, Resource, Stack, Stage};
-use super::kinds::{Kind, Kubernetes};
+use super::kinds::{Kind, Kubernetes, Vault};
 use crate::Dice;
 use std::collections::BTreeSet;
 
@@ -119,6 +119,7 @@ impl Editor {
         self.taken = resources.iter().map(|resource| resource.identity.clone()).collect();
         for resource in resources.iter_mut() {
             resource.relabel = None;
+            resource.is_replaced = false;
         }
         (0..MOST_ATTEMPTS).filter_map(|_| self.edit(stages, resources)).take(EDITS_IN_A_ROUND).collect()
     }
@@ -131,14 +132,18 @@ impl Editor {
         }
         let index = self.dice.pick(0..resources.len())?;
         let affected = affected_by(resources[index].id, resources);
-        if !self.touched.is_disjoint(&affected) {
+        if !self.touched.is_disjoint(&affected)
+            || resources[index].identity.kind == Kind::Vault(Vault::Bearer)
+        {
             return None;
         }
-        let edit = match self.dice.between(1, 8) {
+        let edit = match self.dice.between(1, 16) {
             1 => change_value(&mut resources[index])?,
             2 | 3 => self.relabel(&mut resources[index]),
             4..=6 => self.rename(&mut resources[index])?,
-            _ => remove(index, resources)?,
+            7 | 8 => remove(index, resources)?,
+            9..=11 => self.substitute(index, resources)?,
+            _ => replace(&mut resources[index])?,
         };
         self.touched.extend(affected);
         Some(edit)
@@ -162,15 +167,40 @@ impl Editor {
         if lacks_name || self.taken.contains(&identity) {
             return None;
         }
+        let added = self.declare(identity, 1);
+        let edit = format!("add {}", added.address());
+        let parents = vec![added.id];
+        resources.push(added);
+        if kind == Kind::Vault(Vault::Token) {
+            let bearer = Identity { stage, kind: Kind::Vault(Vault::Bearer), parents, area: "", name: "" };
+            resources.push(self.declare(bearer, 1));
+        }
+        Some(edit)
+    }
+
+    fn declare(&mut self, identity: Identity, value: usize) -> Resource {
         self.last_id += 1;
         let id = self.last_id;
         self.touched.insert(id);
         self.touched.extend(&identity.parents);
         self.taken.push(identity.clone());
-        let resource =
-            Resource { id, label: format!("{}_{id}", stage.name()), identity, value: 1, relabel: None };
-        let edit = format!("add {}", resource.address());
-        resources.push(resource);
+        let label = format!("{}_{id}", identity.stage.name());
+        Resource { id, label, identity, value, relabel: None, fixed_setting: false, is_replaced: false }
+    }
+
+    /// Removes a resource with its children, and adds copies of them with new labels, under another name.
+    fn substitute(&mut self, index: usize, resources: &mut Vec<Resource>) -> Option<String> {
+        let identity = self.with_free_name(&resources[index].identity)?;
+        let old = resources.remove(index);
+        let new = self.declare(identity, old.value);
+        for child in resources.iter_mut() {
+            if let Some(parent) = child.identity.parents.iter_mut().find(|parent| **parent == old.id) {
+                *parent = new.id;
+                *child = self.declare(child.identity.clone(), child.value);
+            }
+        }
+        let edit = format!("substitute {} for {}", new.address(), old.address());
+        resources.insert(index, new);
         Some(edit)
     }
 
@@ -206,6 +236,15 @@ fn change_value(resource: &mut Resource) -> Option<String> {
     }
     resource.value += 1;
     Some(format!("change the value of {}", resource.address()))
+}
+
+fn replace(resource: &mut Resource) -> Option<String> {
+    if !resource.identity.kind.is_replaceable() {
+        return None;
+    }
+    resource.is_replaced = true;
+    resource.fixed_setting ^= true;
+    Some(format!("replace {} under its name", resource.address()))
 }
 
 /// Removes a resource with its children, unless they are the last. No child has children of its own.
@@ -252,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn each_layout_is_imported_and_each_kind_is_removed_and_relabelled() {
+    fn each_layout_is_imported_and_each_kind_gets_each_of_its_edits() {
         for provider in Provider::ALL {
             let steps = steps(provider);
             let imports = steps.iter().filter(|step| step.command == Command::Import);
@@ -260,7 +299,14 @@ mod tests {
                 imports.map(|step| (step.stack.stages.len(), step.stack.relies_on_variables)).collect();
             assert_eq!(layouts.len(), 4);
             for kind in Kind::all_of(provider) {
-                for verb in ["remove", "relabel"] {
+                let mut verbs = vec!["remove", "relabel"];
+                if kind.is_replaceable() {
+                    verbs.push("replace");
+                }
+                if !kind.names().is_empty() {
+                    verbs.push("substitute");
+                }
+                for verb in verbs {
                     let wanted = format!("{verb} {}.", kind.type_name());
                     assert!(
                         steps.iter().flat_map(|step| &step.edits).any(|edit| edit.starts_with(&wanted)),

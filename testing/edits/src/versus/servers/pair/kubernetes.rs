@@ -10,7 +10,7 @@ use formwork_rig::Cluster;
 use serde_json::{Value, json};
 
 const MINOR: u8 = 34;
-const KINDS: &str = "secrets,configmaps,rolebindings";
+const KINDS: &str = "secrets,configmaps,roles,rolebindings";
 /// Leaves out the cluster's own objects.
 const SELECTOR: &str = "--field-selector=metadata.name!=kube-root-ca.crt,metadata.namespace!=kube-system,metadata.namespace!=kube-public";
 
@@ -39,7 +39,8 @@ impl Server for Cluster {
             let metadata = &item["metadata"];
             let name = [&item["kind"], &metadata["namespace"], &metadata["name"]];
             let name = name.map(|part| part.as_str().unwrap_or_default()).join("/");
-            let value = json!([metadata["labels"], item["data"], item["roleRef"], item["subjects"]]);
+            let value =
+                json!([metadata["labels"], item["data"], item["rules"], item["roleRef"], item["subjects"]]);
             listing.insert(name, Object { value: value.to_string(), identity: metadata["uid"].to_string() });
         }
         Ok(listing)

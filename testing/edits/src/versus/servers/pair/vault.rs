@@ -54,7 +54,11 @@ impl Server for Vault {
         }
         let entities = below(self, ENTITIES)?;
         for (path, entity) in &entities {
-            add(path, &entity["metadata"], &entity["id"]);
+            // A token differs between the tools, and identifies itself.
+            match entity["metadata"].get("token") {
+                Some(token) => add(path, &Value::Null, token),
+                None => add(path, &entity["metadata"], &entity["id"]),
+            }
         }
         // An entity's id differs between the tools.
         let name_of =
