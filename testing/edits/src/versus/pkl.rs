@@ -82,8 +82,10 @@ fn declaration(block: &Block) -> String {
 
 /// The Pkl name of a provider's attribute.
 pub(super) fn property(attribute: &str) -> String {
-    if attribute == "type" {
-        return "type_".to_owned();
+    match attribute {
+        "type" => return "type_".to_owned(),
+        "local" => return "`local`".to_owned(),
+        _ => {}
     }
     let mut words = attribute.split('_');
     let mut name = words.next().unwrap_or_default().to_owned();
