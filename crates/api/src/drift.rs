@@ -58,6 +58,15 @@ pub struct Coverage {
     pub incomplete: bool,
 }
 
+/// The member of the drift of a stack or a formation that is only information. It is sent in the same object.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ComputedChanges {
+    /// The changes of computed attributes that are not drift.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub computed: Vec<ResourceDrift>,
+}
+
 /// The member that the graph of a forma has if `last_sync` was asked for.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]

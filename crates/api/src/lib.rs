@@ -69,8 +69,9 @@ pub use credentials::{
     UserDetails,
 };
 pub use drift::{
-    Coverage, Divergence, DriftChange, DriftStatus, FormationDrift, LastSync, PolicyActed, ProjectDrift,
-    ResourceDrift, StackDrift, StackReconciled, StackResourceDrift, Synchronize, Synchronized, Unseen,
+    ComputedChanges, Coverage, Divergence, DriftChange, DriftStatus, FormationDrift, LastSync, PolicyActed,
+    ProjectDrift, ResourceDrift, StackDrift, StackReconciled, StackResourceDrift, Synchronize, Synchronized,
+    Unseen,
 };
 pub use error::{ErrorBody, ErrorDetail};
 pub use event::{EventPage, OperationEnd, OperationEvent, WaitingFor};

@@ -212,6 +212,9 @@ pub struct DriftReport {
     /// Those that drifted or could not be read.
     #[serde(default)]
     pub resources: Vec<DriftedResource>,
+    /// The changes of computed attributes that are not drift.
+    #[serde(default)]
+    pub computed: Vec<DriftedResource>,
 }
 
 /// A [`ResourceDrift`](crate::ResourceDrift).

@@ -14,6 +14,7 @@ use formwork_model::{ClientToken, Json, NativeId};
 use formwork_plugin::Private;
 use formwork_rules::{ID_SUFFIX_DIGITS, without_id_suffix};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The version of the layout of [`StoredObject`].
@@ -56,6 +57,19 @@ pub(crate) struct Notes {
     /// The step whose create could not find out whether the object existed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) maybe_taken_over_in: Option<String>,
+    /// When an object with a lifetime was created, in Unix seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) created_at: Option<i64>,
+    /// The attributes that a read just after the write returned differently.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) read_forms: BTreeMap<String, ReadForm>,
+}
+
+/// One value as a write and a read return it, in the JSON form of a state.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct ReadForm {
+    pub(crate) written: Json,
+    pub(crate) read: Json,
 }
 
 /// The content of private bytes.

@@ -9,13 +9,14 @@ use formwork_control::{
     OutsideTypes, PlannedForma, PluginTypes, Principal, RequestOptions, Role,
 };
 use formwork_core_model::{
-    Catalog, InstanceKey, Mode, OnFailure, OperationId, OperationStatus, ProjectId, Row, TARGET_STACK,
+    Catalog, InstanceKey, Mode, OnFailure, OperationId, OperationStatus, PluginHints, ProjectId, Row,
+    TARGET_STACK,
 };
 use formwork_engine::EngineOptions;
 use formwork_forma::Forma;
 use formwork_formation::Limits;
 use formwork_iam::{Layer, Subject};
-use formwork_plugin_fake_cloud::{Cloud, FakeCloudProcess, Line, Rule, Script, State};
+use formwork_plugin_fake_cloud::{Cloud, FakeCloudProcess, Line, NAMESPACE, Rule, Script, State};
 use formwork_store_core::{MemOptions, MemStore, Store};
 use std::fmt;
 use std::path::Path;
@@ -110,10 +111,12 @@ impl<'s> World<'s> {
     fn live(&mut self, runtime: Runtime) -> Result<(), Violation> {
         let served = Arc::new(FakeCloudProcess::default());
         let types = self.stage.catalog.names();
+        let mut hints = PluginHints::default();
+        hints.add_separate_types(NAMESPACE);
         let plugins = PluginTypes {
             installed: Vec::new(),
             catalog: Some(Arc::clone(&self.stage.catalog) as Arc<dyn Catalog>),
-            hints: Arc::default(),
+            hints: Arc::new(hints),
             served: vec![(served, types)],
             namespaces: Vec::new(),
             providers: Vec::new(),

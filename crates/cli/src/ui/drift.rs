@@ -38,13 +38,18 @@ pub(crate) fn print(found: &DriftReport, values: Values) {
 fn render(found: &DriftReport, values: Values, style: Styles) -> String {
     let stacks = found.stacks.as_deref().unwrap_or(std::slice::from_ref(found));
     let mut text = format!("{}   {}\n", "Drift".style(style.strong), summary(stacks));
-    for stack in stacks.iter().filter(|stack| !stack.resources.is_empty()) {
+    for stack in stacks.iter().filter(|stack| !stack.resources.is_empty() || !stack.computed.is_empty()) {
         text.push('\n');
         if found.stacks.is_some() {
             let names: Vec<_> = stack.stack.iter().chain(&stack.formation_id).map(String::as_str).collect();
             let _ = writeln!(text, "{}", clean(&names.join("   ")).style(style.strong));
         }
         text.push_str(&listed(&stack.resources, values, style));
+        if !stack.computed.is_empty() {
+            let _ =
+                writeln!(text, "  {}", "Computed attributes that changed (not drift):".style(style.quiet));
+            text.push_str(&listed(&stack.computed, values, style));
+        }
     }
     for name in &found.busy {
         let warning = "warning".style(style.warning);
@@ -266,6 +271,19 @@ mod tests {
         ]);
         let resource = json!({"logical_id": "a", "resource_type": "t", "physical_resource_id": "1", "status": "changed", "changes": changes});
         insta::assert_snapshot!(plain(&json!({ "drifted": true, "checked": 1, "resources": [resource] })));
+    }
+
+    #[test]
+    fn computed_attributes_are_listed_apart_and_not_counted() {
+        let computed = json!({"logical_id": "web", "resource_type": "server", "physical_resource_id": "i-1",
+            "status": "changed", "changes": [{"path": "/state", "was": "running", "is": "stopped"}]});
+        insta::assert_snapshot!(plain(&json!({ "drifted": false, "checked": 1, "computed": [computed] })), @r#"
+        Drift   none (of 1 checked)
+
+          Computed attributes that changed (not drift):
+          ~ server  web   i-1
+              state  "running" → "stopped"
+        "#);
     }
 
     #[test]

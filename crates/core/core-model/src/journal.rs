@@ -142,6 +142,13 @@ pub enum Entry {
         /// The row and the object.
         object: crate::restore::Reinstatement,
     },
+    /// The writes of other resources have changed a row's object.
+    Affected {
+        /// The row.
+        row: RowId,
+        /// The new values of those properties, which become part of its response.
+        values: crate::Stored,
+    },
     /// The operation is over.
     Finished {
         /// Succeeded or failed.

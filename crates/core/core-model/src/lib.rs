@@ -59,8 +59,8 @@ pub use expr::{Expr, ExprLeaf, Part};
 pub use formula::Formula;
 pub use handover::Handover;
 pub use hints::{
-    ConflictHint, ContentHint, ContentNames, CoverageHint, DependentFate, DependentHint, HostCase,
-    HostSetting, HostSettingKind, HostUse, PluginHints,
+    ConflictHint, ContentAttribute, ContentHint, ContentNames, CoverageHint, DependentFate, DependentHint,
+    HostCase, HostSetting, HostSettingKind, HostUse, PluginHints,
 };
 pub use hooks::{Hook, HookQuery, StepHooks};
 pub use inputs::{BoundRef, InputLeaf, InputPart, Inputs};

@@ -56,6 +56,8 @@ pub enum Act {
     FindOwners(crate::OwnerQuery),
     /// Find out whether the deletes have damaged an object that stays.
     CheckBystanders,
+    /// Find the changes that the writes have made to other resources' objects.
+    ReadSideEffects,
     /// Request a permit to make a call.
     RequestPermit {
         /// The step.

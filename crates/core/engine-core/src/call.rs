@@ -186,7 +186,7 @@ impl Operation {
                     written: still_owned(&object.sent, &prepared.sent, ownership),
                     is_certain: object.certainty == formwork_core_model::Certainty::Certain,
                     schema: Arc::clone(schema),
-                    desired: prepared.sent,
+                    desired: self.with_shared_elements(step, object, prepared.sent),
                     secrets: prepared.fills,
                     kept: prepared.kept,
                 }

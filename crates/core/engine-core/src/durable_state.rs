@@ -223,7 +223,7 @@ impl DurableState {
     pub(crate) fn apply(&mut self, entry: &JournalEntry, plan: &Plan, is_leak: impl Fn(StepId) -> bool) {
         self.sequence = entry.sequence + 1;
         match &entry.entry {
-            Entry::Started { .. } | Entry::Reinstated { .. } => {}
+            Entry::Started { .. } | Entry::Reinstated { .. } | Entry::Affected { .. } => {}
             Entry::Intent { intent, .. } => {
                 let Some(track) = self.begin(TrackKey::of(intent.step, intent.kind), entry.at) else {
                     return;

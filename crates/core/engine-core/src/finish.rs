@@ -17,7 +17,12 @@ impl Operation {
     /// Ends the operation if nothing is left to do or to wait for. Returns whether it did.
     pub(crate) fn finish_if_done(&mut self, now: Timestamp) -> bool {
         let idle = self.live.is_empty() && self.again.is_empty();
-        if self.schedule.open > 0 || !idle || self.undo_is_open() || self.awaits_bystanders() {
+        if self.schedule.open > 0
+            || !idle
+            || self.undo_is_open()
+            || self.awaits_bystanders()
+            || self.awaits_side_effects()
+        {
             return false;
         }
         let (status, failure) = self.final_result();

@@ -4,8 +4,9 @@
 use crate::row_objects::{deposed_position, is_same_object};
 use formwork_core_model::{
     Action, Certainty, EditRole, Entry, Failure, IntentKind, JournalEntry, NativeId, Object,
-    OperationErrorCode, Outcome, Plan, Row, RowId, RowStatus, Step, StepId,
+    OperationErrorCode, Outcome, Path, Plan, Row, RowId, RowStatus, Step, StepId,
 };
+use formwork_planner::with_values;
 
 /// Applies an entry to a row, and returns whether the row changed. The store updates the row's revision.
 /// `minted` holds the ids of the plan's new rows, from the journal's `started` entry.
@@ -41,6 +42,17 @@ pub fn fold(row: &mut Row, entry: &JournalEntry, plan: &Plan, minted: &[RowId]) 
             let settled =
                 SettledStep { entry, step: planned, id: *step, kind: *kind, minted, unreadable, was_waiting };
             settled.fold(row, outcome)
+        }
+        Entry::Affected { row: id, values } if *id == row.id => {
+            let Some(object) = &mut row.current else { return false };
+            let members = values.members().into_iter().flatten();
+            let values: Vec<_> = members.map(|(name, value)| (Path::root().key(name), value)).collect();
+            object.echo = with_values(&object.echo, &values);
+            // The last sync is older, and would now differ from the response.
+            if let Some((seen, _)) = &mut object.observed {
+                *seen = with_values(seen, &values);
+            }
+            true
         }
         Entry::Reinstated { object } if object.row == row.id => {
             object.apply_to(row);

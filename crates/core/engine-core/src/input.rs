@@ -2,7 +2,7 @@
 //!
 //! The driver reports the result of each I/O as an [`Input`].
 
-use formwork_core_model::{Failure, IntentKind, NativeId, OperationErrorCode, StepId, Stored};
+use formwork_core_model::{Failure, IntentKind, NativeId, OperationErrorCode, RowId, StepId, Stored};
 
 /// Identifies one attempt of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -57,6 +57,8 @@ pub enum Input {
     },
     /// The objects that stay have been read after the deletes. Has the failure if one was damaged.
     BystandersChecked(Option<Failure>),
+    /// The new values of the properties that the writes of other resources have changed, by row.
+    SideEffectsRead(Vec<(RowId, Stored)>),
     /// A call may be made: concurrency and rate limit allow it.
     PermitGranted {
         /// The step.

@@ -63,6 +63,7 @@ mod retry;
 mod rollback;
 mod row_objects;
 mod schedule;
+mod side_effects;
 mod spec;
 mod step;
 mod step_properties;

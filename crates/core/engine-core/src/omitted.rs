@@ -8,7 +8,9 @@ use crate::operation::Operation;
 use formwork_core_model::{
     Action, Guard, Object, Outcome, Ownership, Patch, Path, Plan, Schema, Segment, Step, Stored,
 };
-use formwork_planner::{appeared, unset_properties, with_appeared, without_shared};
+use formwork_planner::{
+    appeared, shared_elements, unset_properties, with_appeared, with_values, without_shared,
+};
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -35,12 +37,17 @@ impl Operation {
         if !adds && watched.is_empty() {
             return;
         }
-        // A step that does not own all fields leaves a value that has appeared alone. The value is dropped from the
-        // recorded response, so that it does not become the baseline for drift.
-        if let (Some(before), Some(seen)) = (before, &step.before)
-            && self.ownership(step) != Ownership::Full
-        {
-            let mut left: Vec<&Arc<str>> = appeared(&pinned.schema, before, seen).collect();
+        // A step leaves shared elements alone and, unless it owns all fields, any value that has appeared. Those are dropped
+        // from the recorded response, so that they do not become the baseline for drift.
+        if let (Some(before), Some(seen)) = (before, &step.before) {
+            let mut left: Vec<&Arc<str>> = Vec::new();
+            if self.ownership(step) != Ownership::Full {
+                left.extend(appeared(&pinned.schema, before, seen));
+            } else if let Some(shared) = self.without_shared(step, &pinned.schema, &object.echo) {
+                left.extend(
+                    watched.iter().filter(|name| shared_elements(&pinned.schema, &shared, name).is_some()),
+                );
+            }
             left.retain(|name| object.sent.child(&Segment::Key(Arc::clone(name))).is_none());
             if !left.is_empty()
                 && let Some(mut members) = object.echo.members()
@@ -83,6 +90,21 @@ impl Operation {
         }
     }
 
+    /// The properties that an update sends, with the shared elements of the omitted properties from which it removes others.
+    pub(crate) fn with_shared_elements(&self, step: &Step, object: &Object, mut desired: Stored) -> Stored {
+        let Some((pinned, seen)) = self.pinned(&object.type_name).zip(self.reverted_observation(step)) else {
+            return desired;
+        };
+        let object = &*self.with_planned_unset(step, object);
+        for name in appeared(&pinned.schema, object, seen) {
+            let path = Path::of([name]);
+            if let (None, Some(kept)) = (desired.at(&path), shared_elements(&pinned.schema, object, name)) {
+                desired = with_values(&desired, &[(path, kept)]);
+            }
+        }
+        desired
+    }
+
     /// An omitted property whose value an update was to remove, and that its response still has.
     pub(crate) fn still_set(
         &self,
@@ -102,22 +124,23 @@ impl Operation {
         removed.find(stays).cloned()
     }
 
-    /// An object without the unset properties whose values a step's plan leaves to other resources.
+    /// An object for which only those values have appeared that a step's plan removes.
     fn with_planned_unset<'o>(&self, step: &Step, object: &'o Object) -> Cow<'o, Object> {
         let Some(pinned) = self.pinned(&object.type_name) else { return Cow::Borrowed(object) };
         let Some(seen) = &step.before else { return Cow::Borrowed(object) };
-        let mut planned = Cow::Borrowed(object);
-        if let Patch::Final(patch) = &step.patch {
-            if appeared(&pinned.schema, object, seen).next().is_some() {
-                let is_changed = |name: &Arc<str>| patch.iter().any(|change| change.path == Path::of([name]));
-                planned.to_mut().unset.retain(is_changed);
-            }
-        } else if let Some(row) = self.row_for(&step.row)
-            && let Some(unshared) = without_shared(&pinned.schema, row, seen, self.rows.values())
+        let mut planned =
+            self.without_shared(step, &pinned.schema, seen).map_or(Cow::Borrowed(object), Cow::Owned);
+        if let Patch::Final(patch) = &step.patch
+            && appeared(&pinned.schema, object, seen).next().is_some()
         {
-            planned = Cow::Owned(unshared);
+            let is_changed = |name: &Arc<str>| patch.iter().any(|change| change.path == Path::of([name]));
+            planned.to_mut().unset.retain(is_changed);
         }
         planned
+    }
+
+    fn without_shared(&self, step: &Step, schema: &Schema, seen: &Stored) -> Option<Object> {
+        without_shared(schema, &self.hints, self.row_for(&step.row)?, seen, self.rows.values())
     }
 
     /// The observation of a step's plan, if the step reverts the values that have appeared in it.

@@ -7,13 +7,14 @@ use crate::fold::fold;
 use crate::live::{Activity, Live};
 use crate::rollback::Rollback;
 use crate::schedule::{Consequence, Layout, Schedule, StepState};
+use crate::side_effects::SideEffectReads;
 use crate::withholding::Withholding;
 use crate::{Act, Batch, Input, Limits, Opening, OperationSpec, ReplayError, Timer, TimerKey, TypeLimits};
 use formwork_core_model::group::keep_unselected;
 use formwork_core_model::{
     ActorId, Certainty, Entry, EventStatus, Failure, InstanceKey, IntentKind, JOURNAL_VERSION, JournalEntry,
-    NativeId, OpenIntent, OperationId, OperationStatus, Outcome, PinnedType, Plan, Row, RowId, RowRef,
-    StackId, Step, StepId, Stored, Timestamp, TypeName,
+    NativeId, OpenIntent, OperationId, OperationStatus, Outcome, PinnedType, Plan, PluginHints, Row, RowId,
+    RowRef, StackId, Step, StepId, Stored, Timestamp, TypeName,
 };
 use indexmap::IndexMap;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -64,6 +65,8 @@ pub struct Operation {
     pub(crate) stopped: Vec<bool>,
     pub(crate) undoing: Rollback,
     pub(crate) bystanders: BystanderCheck,
+    pub(crate) side_effects: SideEffectReads,
+    pub(crate) hints: Arc<PluginHints>,
     /// The user's decisions on unknown creates of earlier operations: the object to adopt, or `None` to
     /// discard.
     pub(crate) decisions: FxHashMap<StepId, Option<(NativeId, Stored)>>,
@@ -133,6 +136,8 @@ impl Operation {
             refused: FxHashMap::default(),
             undoing: Rollback::default(),
             bystanders: BystanderCheck::default(),
+            side_effects: SideEffectReads::NotStarted,
+            hints: Arc::default(),
             restored: false,
             withholding: None,
             out: Draft::default(),
@@ -341,6 +346,7 @@ impl Operation {
             Input::LookupDone { step, found } => self.on_found(now, step, found),
             Input::OwnersFound { step, kind, found } => self.on_owners(now, TrackKey::of(step, kind), found),
             Input::BystandersChecked(damage) => self.on_bystanders(damage),
+            Input::SideEffectsRead(effects) => self.on_side_effects(now, effects),
             Input::PermitGranted { step, kind } => self.on_permit(now, TrackKey::of(step, kind)),
             Input::Answered { call, answer } => self.on_answer(now, call, answer),
             Input::TimerDue(timer) => self.on_timer(now, timer),
@@ -418,7 +424,9 @@ impl Operation {
         let layout = &self.layout;
         self.facts.apply(entry, plan, |step| is_leak(plan, layout, step));
         let id = match &entry.entry {
-            Entry::Intent { row, .. } | Entry::Settled { row, .. } => row.clone(),
+            Entry::Intent { row, .. } | Entry::Settled { row, .. } | Entry::Affected { row, .. } => {
+                row.clone()
+            }
             Entry::Reinstated { object } => object.row.clone(),
             Entry::Accepted { attempt, .. } => match self.plan.step(attempt.step) {
                 Some(step) => self.row_id(&step.row),
@@ -447,9 +455,11 @@ impl Operation {
         }
         if let Outcome::Present { object, .. } | Outcome::Recorded { object: Some(object) } = &mut outcome
             && let Some(earlier) = self.row_for(&step.row).and_then(|row| row.current.as_ref())
-            && earlier.certainty == Certainty::Certain
         {
-            keep_unselected(step, &earlier.echo, &mut object.echo);
+            if earlier.certainty == Certainty::Certain {
+                keep_unselected(step, &earlier.echo, &mut object.echo);
+            }
+            formwork_planner::keep_applied_content(&self.hints, step, earlier, &mut object.echo);
         }
         self.follow_marking(step, &mut outcome);
         self.follow_omissions(step, &mut outcome);
@@ -596,6 +606,11 @@ impl Operation {
         self.rows.get(row.id(&self.minted)?)
     }
 
+    /// Gives the operation the plugins' hints, which no plan pins.
+    pub fn set_hints(&mut self, hints: Arc<PluginHints>) {
+        self.hints = hints;
+    }
+
     /// The number of the next journal entry.
     pub fn next_sequence(&self) -> u64 {
         self.facts.sequence
@@ -614,6 +629,7 @@ fn step_of(entry: &Entry) -> Option<StepId> {
         Entry::Started { .. }
         | Entry::CancelRequested { .. }
         | Entry::Reinstated { .. }
+        | Entry::Affected { .. }
         | Entry::Finished { .. } => None,
     }
 }

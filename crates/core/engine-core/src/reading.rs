@@ -12,7 +12,7 @@ use formwork_core_model::{
     Action, Attempt, Entry, Event, Failure, Guard, NativeId, OperationErrorCode as Code, Outcome, Path, Plan,
     RetryRule, Step, StepId, Stored, Timestamp, WireCode,
 };
-use formwork_planner::Reread;
+use formwork_planner::{ContentChange, Reread};
 use std::sync::Arc;
 
 /// The output by which a plugin says that its create took over an object.
@@ -45,7 +45,7 @@ impl Operation {
                 let object = self.row_for(&step.row).and_then(|row| row.current.as_ref());
                 let sent = object.map(|object| &object.sent);
                 let reread = Reread { seen: &properties, mark: &mark, sent, sending: Some(&prepared.sent) };
-                let moved = self.has_drifted(step, reread);
+                let moved = self.has_drifted(step, reread) || self.loses_new_content(step, &properties);
                 self.on_object_present(now, &plan, step, *prepared, properties, moved);
             }
             ReadAnswer::Gone | ReadAnswer::Failed { code: Some(Code::NotFound), .. } => {
@@ -60,6 +60,19 @@ impl Operation {
             }
             ReadAnswer::Failed { code, failure } => self.read_failed(now, step, code, failure),
         }
+    }
+
+    /// Whether a step would overwrite a content that somebody has changed since its plan was made.
+    fn loses_new_content(&self, step: &Step, seen: &Stored) -> bool {
+        let object = self.row_for(&step.row).and_then(|row| row.current.as_ref());
+        let Some((object, planned)) = object.zip(step.before.as_ref()) else { return false };
+        let has_written_type = |other: &Step| {
+            other.type_name == step.type_name && self.facts.steps[other.id.index()].forward.calls > 0
+        };
+        ContentChange::find(&self.hints, object, seen).iter().any(|change| {
+            let may_be_own = change.is_shared() && self.plan.steps.iter().any(has_written_type);
+            !may_be_own && planned.at(&change.path) != seen.at(&change.path) && change.is_lost_by(step)
+        })
     }
 
     /// Continues a step whose object was read as `seen`. `moved` means that it has changed since the plan was made.

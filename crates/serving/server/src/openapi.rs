@@ -323,6 +323,9 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     for report in ["ProjectDrift", "StackDrift", "FormationDrift", "Synchronized", "DiscoverAnswer"] {
         extend::<wire::Coverage>(&mut all, report);
     }
+    for report in ["StackDrift", "FormationDrift"] {
+        extend::<wire::ComputedChanges>(&mut all, report);
+    }
     if let Some(detail) = all.get_mut("Detail") {
         let description = "A code that is more precise than `code`; `formwork explain` describes each.";
         detail["properties"]["precise_code"] = json!({ "type": "string", "description": description });

@@ -7,9 +7,11 @@
 
 use super::Bridge;
 use super::existing::with_takeover;
+use super::expiry::start_of_lifetime;
 use super::jobs::Job;
 use super::new_parents::Origin;
 use super::opinion::plan;
+use super::read_back::note_read_forms;
 use crate::calls::{Applied, Planned, ProviderSession};
 use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
@@ -92,13 +94,14 @@ impl Bridge {
         let existed = exists == Some(true);
         let start =
             ChangeStart { absent: identity, existed, hidden: declared.notes(&planned.object.state).hidden };
+        let created_at = start_of_lifetime(&session.kind.name);
         let (start, answer) = job.apply(&mut session, &nothing, &planned, start).await?;
         let unique = job.token.to_string();
         let (message, is_answered) = match answer {
             Ok(Applied { mut object, errors }) if !object.state.is_null() => {
                 let token = Some(job.token);
                 let sent = object.notes.sent.clone();
-                object.notes = Notes { sent, token, ..declared.notes(&object.state) };
+                object.notes = Notes { sent, token, created_at, ..declared.notes(&object.state) };
                 // A lookup that has failed does not show that there was no object.
                 let is_known = if relies_on_identity {
                     start.existed || start.absent.is_some()
@@ -114,6 +117,7 @@ impl Bridge {
                 );
                 let native_id = session.native_id(&object, &unique);
                 return Ok(if errors.is_empty() {
+                    note_read_forms(&session, &planned, &mut object).await;
                     succeeded(&session, Operation::Create, native_id, &object)
                 } else {
                     tainted(&session, native_id, &object, Failure::Rejected(errors).to_string())
@@ -191,14 +195,8 @@ impl Bridge {
         }
         // The provider plans no change, so nothing is sent and only the notes are refreshed.
         if same(&prior.state, &planned.object.state) {
-            let Notes { sent, write_only, taken_over_in, maybe_taken_over_in, .. } = prior.notes;
-            prior.notes = Notes {
-                sent,
-                write_only,
-                taken_over_in,
-                maybe_taken_over_in,
-                ..declared.notes(&prior.state)
-            };
+            let Notes { hidden, config, .. } = declared.notes(&prior.state);
+            prior.notes = Notes { hidden, config, token: None, ..prior.notes };
             return Ok(succeeded(&session, Operation::Update, native_id, &prior));
         }
         let Applied { mut object, errors } =
@@ -214,6 +212,8 @@ impl Bridge {
             let Notes { taken_over_in, maybe_taken_over_in, .. } = prior.notes;
             object.notes =
                 Notes { sent, token, taken_over_in, maybe_taken_over_in, ..declared.notes(&object.state) };
+            object.notes.created_at = prior.notes.created_at;
+            note_read_forms(&session, &planned, &mut object).await;
             return Ok(succeeded(&session, Operation::Update, native_id, &object));
         }
         let message = if errors.is_empty() {

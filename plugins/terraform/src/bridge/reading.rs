@@ -3,6 +3,7 @@
 use super::Bridge;
 use super::existing::with_takeover;
 use super::expiry::expired_attribute;
+use super::read_back::as_written;
 use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
 use crate::local_files;
@@ -38,8 +39,13 @@ impl Bridge {
             }
             // An expired object counts as present, so that it is replaced and not reported as deleted.
             let fresh = session.read(&earlier).await?.or_else(|| {
-                expired_attribute(&session.kind.schema.block, &earlier.state, jiff::Timestamp::now())
-                    .map(|_| earlier.clone())
+                let attribute = expired_attribute(&session, &earlier)?;
+                tracing::debug!(
+                    target: "formwork::inference",
+                    provider_type = %session.kind.name, attribute,
+                    "a missing object has expired: its time has run out"
+                );
+                Some(earlier.clone())
             });
             (earlier, fresh)
         } else {
@@ -48,6 +54,7 @@ impl Bridge {
         let Some(fresh) = fresh else { return Ok(None) };
         // Keep the stored spelling of equivalent values and tags, so that they are not reported as drift.
         let shown = with_earlier_tags(&earlier.state, with_earlier_spelling(&earlier.state, &fresh.state));
+        let shown = as_written(&session.kind.value_type, &fresh, shown);
         let block = &session.kind.schema.block;
         let hidden = &fresh.notes.hidden;
         let properties = if !request.redact_sensitive {

@@ -188,8 +188,8 @@ impl Runner {
         edited_files::describe(&self.module(resolved, call).ok()?, &before)
     }
 
-    /// A call's state after its objects were read, and the addresses of the files that this checkout never had.
-    /// Its secret outputs need no read: they change only with an apply.
+    /// A call's state after its objects were read, and the addresses of those that nobody has deleted: expired ones, and
+    /// files that this checkout never had. Its secret outputs need no read: they change only with an apply.
     async fn read_call(
         &self,
         context: &CallContext,
@@ -204,8 +204,12 @@ impl Runner {
         let mut resolved = self
             .resolve_call(stored, &request.target_config, Sharing::of(context, &request.target_config))
             .await?;
-        let unwritten = resolved.stored.files_only_in(before.as_ref());
+        let mut unwritten = resolved.stored.files_only_in(before.as_ref());
+        let expired = resolved.stored.expired();
         self.refresh(&mut resolved).await?;
+        unwritten.extend(
+            expired.into_iter().filter(|address| !resolved.stored.attributes().contains_key(address)),
+        );
         // The next plan must see that sent code has lost the grant of its working directory.
         let usual = working_directory(&self.0.directory, &resolved.targets, None);
         if resolved.sent.is_some() && before == Some(Directory::of(&usual)) {

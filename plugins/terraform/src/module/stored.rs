@@ -7,6 +7,7 @@ use super::providers::Providers;
 use super::read_arguments::{Exchange, ReadsOfType};
 use super::root::{IS_SECRET, VALUE};
 use super::targeting::SkippedOutputs;
+use crate::bridge::expiry::ended_lifetime;
 use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::local_files;
@@ -170,6 +171,17 @@ impl CallState {
             path.is_some_and(|path| now.never_had(path, before))
         });
         files.into_iter().map(|object| object.address).collect()
+    }
+
+    /// The addresses of the objects whose known lifetime has ended.
+    pub(super) fn expired(&self) -> Vec<String> {
+        let document = self.document();
+        let has_ended = |object: &StateObject<'_>| {
+            let provider_type = object.resource["type"].as_str().unwrap_or_default();
+            ended_lifetime(provider_type, &object.instance["attributes"], None, jiff::Timestamp::now())
+                .is_some()
+        };
+        objects(&document).into_iter().filter(has_ended).map(|object| object.address).collect()
     }
 
     /// The local files that exist, by address. Relative paths start at `directory`.

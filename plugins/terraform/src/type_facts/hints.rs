@@ -1,4 +1,4 @@
-//! Passes the facts that the planner needs to the host, under Formwork's names for the types.
+//! Passes the facts that the core needs to the host, under Formwork's names for the types.
 
 use super::{FACTS, Patterns};
 use crate::naming::resource_type_name;
@@ -54,6 +54,12 @@ pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
         }
         for in_module in entry.types.iter() {
             hints.add_secret_holder(in_module, None);
+        }
+    }
+    for entry in FACTS.content_attributes.entries() {
+        // The objects of a module have the provider's names of their types.
+        for type_name in own(&entry.types).into_iter().chain(entry.types.iter().map(str::to_owned)) {
+            hints.add_content_attribute(type_name, entry.fact.clone());
         }
     }
     for type_name in FACTS.fully_described.entries().flat_map(|entry| own(&entry.types)) {

@@ -8,6 +8,7 @@ mod containers;
 mod hints;
 
 pub(crate) use containers::ContainerKind;
+use formwork_core_model::ContentAttribute;
 use formwork_model::Json;
 pub use hints::add_hints;
 use serde::Deserialize;
@@ -54,6 +55,12 @@ pub(crate) struct TypeFacts {
     pub(crate) identifying: Section<Identifying>,
     /// The attributes that hold random values.
     pub(crate) random_values: Section<Attributes>,
+    /// The attributes that may state when an object ends.
+    pub(crate) expiry_dates: Section<Attributes>,
+    /// The types whose objects are known to end by themselves.
+    pub(crate) lifetimes: Section<Lifetime>,
+    /// The computed attributes that stand for content.
+    content_attributes: Section<ContentAttribute>,
     /// The types that must be read before a delete if they have stages other than the standard one.
     pub(crate) movable_stages: Section<Stages>,
     /// The attributes that let a delete take an object's contents along.
@@ -208,6 +215,20 @@ pub(crate) enum IdentifyingRole {
     Name,
     Id,
     Parent,
+}
+
+/// The attributes that state how long an object lasts.
+#[derive(Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Lifetime {
+    Date {
+        until: String,
+    },
+    /// Without `from`, the seconds count from the create.
+    Lease {
+        from: Option<String>,
+        seconds: String,
+    },
 }
 
 #[derive(Deserialize)]

@@ -1,7 +1,7 @@
 //! What somebody does to an object behind our back, and what of that matters.
 
 use formwork_core_model::{Json, canonical};
-use formwork_plugin_fake_cloud::{CHILD, GRAND_CHILD, NAMED, Object, RESOURCE};
+use formwork_plugin_fake_cloud::{CHILD, GRAND_CHILD, NAMED, RESOURCE};
 use formwork_sim::Chance;
 use serde_json::{Map, json};
 
@@ -126,24 +126,6 @@ pub(super) fn leave_unwatched(
     }
     for key in appeared(type_name, applied, properties).filter(is_omitted) {
         properties.shift_remove(key);
-    }
-}
-
-/// Takes back the values that have appeared with a text that an object of another type has. Formwork may assume that
-/// this object manages them, and then reports no drift.
-pub(super) fn leave_shared<'a>(
-    applied: &Object,
-    all: impl Iterator<Item = &'a Object>,
-    properties: &mut Map<String, Json>,
-) {
-    let others = all.filter(|other| other.type_name != applied.type_name);
-    let others: String = others.map(|other| json!(other.properties).to_string()).collect();
-    let texts = TEXTS.map(|text| json!(text).to_string());
-    for key in appeared(&applied.type_name, &applied.properties, properties) {
-        let value = properties[key].to_string();
-        if texts.iter().any(|text| value.contains(text) && others.contains(text)) {
-            properties.shift_remove(key);
-        }
     }
 }
 

@@ -128,7 +128,6 @@ impl Sequence<'_> {
                     &applied.properties,
                     &mut properties,
                 );
-                hand::leave_shared(applied, self.applied.values(), &mut properties);
             }
             hand::respell(&mut self.chance, &mut properties);
             self.world.cloud.rewrite(&id, |there| *there = properties).map_err(Violation::stuck)?;

@@ -27,7 +27,9 @@ impl World {
                 let Some(backend) = Backend::of(&read.type_name) else { return };
                 self.send(at, Purpose::Read(read.step), Ask::Read(backend, read.native_id), read.deadline);
             }
-            Act::Ask(_) | Act::CheckBystanders => unreachable!("no simulated provider plans"),
+            Act::Ask(_) | Act::CheckBystanders | Act::ReadSideEffects => {
+                unreachable!("no simulated provider plans")
+            }
             Act::Find(lookup) => {
                 let Some(backend) = Backend::of(&lookup.type_name) else { return };
                 let deadline = lookup.deadline;

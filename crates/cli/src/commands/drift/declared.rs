@@ -83,6 +83,9 @@ fn without_undeclared(mut report: Value, declared: &DeclaredLabels<'_>) -> Value
     };
     let resources: Vec<Value> =
         items(&mut report, "resources").map(Value::take).filter(is_declared).collect();
+    if let Some(Value::Array(computed)) = report.get_mut("computed") {
+        computed.retain(is_declared);
+    }
     // The summary members must describe only the resources that remain.
     if let Some(members) = report.as_object_mut() {
         if resources.iter().all(|resource| resource["status"] != "unreadable") {

@@ -3,6 +3,8 @@
 mod absorb;
 mod environments;
 pub(crate) mod policies;
+#[cfg(feature = "terraform")]
+mod providers;
 mod refresh;
 mod storm;
 mod unread;

@@ -1,4 +1,5 @@
-//! A grant on all tables stops an apply for a revoked privilege, but not for a new table.
+//! A grant on all tables stops an apply for a revoked privilege, but not for a new table. A membership that is granted
+//! by hand is somebody's change too.
 
 use super::containment::Project;
 
@@ -86,4 +87,22 @@ fn a_revoke_beside_other_grants_is_drift_once_an_apply_has_seen_the_table() {
     project.server.execute("postgres", "REVOKE SELECT ON wages FROM reader");
     project.apply("shop", &[GRANT], &[]).exits(3);
     assert!(!may_read(&project, "wages"));
+}
+
+#[test]
+fn a_membership_is_drift_although_another_resource_names_both_roles() {
+    let Some(project) = Project::new() else { return };
+    project.server.execute("postgres", "CREATE ROLE keeper");
+    let role = r#"new server.Role { label = "reader"; name = "reader" }"#;
+    let defaults = r#"new database.DefaultPrivileges { label = "new"; database = "postgres"; owner = "keeper"
+role = "reader"; objectType = "TABLES"; privileges { "SELECT" } }"#;
+    project.apply("shop", &[role], &[]).ok();
+    project.apply("shop", &[role, defaults], &[]).ok();
+    project.server.execute("postgres", "GRANT keeper TO reader");
+    project.apply("shop", &[role, defaults], &[]).exits(3);
+    project.apply("shop", &[role, defaults], &["--force=reader"]).ok();
+    assert_eq!(
+        project.server.ask("postgres", "SELECT pg_has_role('reader', 'keeper', 'member')::text"),
+        "false"
+    );
 }

@@ -47,6 +47,8 @@ pub struct FormationDrift {
     pub checked: usize,
     /// Those that differ or could not be compared, in the order of the template.
     pub resources: Vec<ResourceDrift>,
+    /// The changes of computed attributes that are not drift.
+    pub computed: Vec<ResourceDrift>,
 }
 
 impl FormationDrift {
@@ -72,6 +74,8 @@ pub struct StackDrift {
     pub checked: usize,
     /// Those that differ or could not be compared, by type and label.
     pub resources: Vec<ResourceDrift>,
+    /// The changes of computed attributes that are not drift.
+    pub computed: Vec<ResourceDrift>,
 }
 
 impl StackDrift {
@@ -161,7 +165,12 @@ impl DriftReports {
                 &self.pipeline.authoriser.authorise(p, &record.project, Purpose::Plan, effect.into()).await?;
             self.pipeline.locks.ensure_idle(p, &record.id).await?;
             let found = self.drift_of(p, &record.project, id, &record.doc.name).await?;
-            Ok(FormationDrift { formation: id.clone(), checked: found.checked, resources: found.resources })
+            Ok(FormationDrift {
+                formation: id.clone(),
+                checked: found.checked,
+                resources: found.resources,
+                computed: found.computed,
+            })
         })
     }
 
@@ -237,15 +246,19 @@ impl DriftReports {
         if is_forma_stack(id) {
             rows.sort_by(|left, right| (&left.type_name, &left.label).cmp(&(&right.type_name, &right.label)));
         }
+        let computed_in = |row: &Row| {
+            self.pipeline.describer.computed_changes(row, observed.get(&row.id)?, drift.get(&row.id))
+        };
+        let mut computed: Vec<_> = rows.iter().filter_map(computed_in).collect();
         let mut resources: Vec<_> = rows.iter().filter_map(|row| drift.remove(&row.id)).collect();
-        let shown = resources.iter_mut().collect();
+        let shown = resources.iter_mut().chain(&mut computed).collect();
         self.pipeline
             .observer
             .conceal_pasted(p, project, id, shown, SecretSources::StateAndProviders(p, &observed))
             .await?;
         self.add_history(id, &mut resources).await?;
         let formation = (!is_forma_stack(id)).then(|| id.clone());
-        Ok(StackDrift { stack: name.to_owned(), formation, checked: observed.len(), resources })
+        Ok(StackDrift { stack: name.to_owned(), formation, checked: observed.len(), resources, computed })
     }
 
     /// The stored resources of a stack. Fails while an operation holds it.

@@ -200,17 +200,41 @@ async fn a_value_that_appears_in_an_omitted_property_is_drift() {
     assert_eq!(world.sync().await.changed, 0);
 }
 
+/// A forma with a box, and the reader `carol` that names it.
+fn with_reader(properties: Json) -> Json {
+    let mut forma = forma(properties);
+    let mut reader = forma["Resources"][0].clone();
+    reader["Label"] = "reader".into();
+    reader["Type"] = READER.into();
+    reader["Properties"] = json!({ "name": "carol", "zone": "box", "tags": "read" });
+    forma["Resources"].as_array_mut().unwrap().push(reader);
+    forma
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_element_that_another_resource_manages_is_exempt_and_stays() {
+    let grant = |name: &str| json!({ "name": name, "access": "read" });
+    for (managed, mixed) in [
+        (json!(["carol"]), json!(["mallory", "carol"])),
+        (json!({ "carol": 1 }), json!({ "carol": 1, "mallory": 1 })),
+        (json!([grant("carol")]), json!([grant("carol"), grant("mallory")])),
+    ] {
+        let world = world().await;
+        world.apply(with_reader(json!({}))).await.unwrap();
+        // The property is still watched after the update.
+        for _ in 0..2 {
+            set(&world, "readers", mixed.clone());
+            assert_eq!(world.sync().await.changed, 1, "{mixed}");
+            assert_eq!(world.apply(with_reader(json!({}))).await.unwrap_err().code, WireCode::Drifted);
+            world.apply(forcing(with_reader(json!({})))).await.unwrap();
+            assert_eq!(live(&world)["readers"], managed);
+            assert_eq!(world.sync().await.changed, 0);
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_value_that_another_resource_manages_is_no_drift() {
-    let with_reader = |properties: Json| {
-        let mut forma = forma(properties);
-        let mut reader = forma["Resources"][0].clone();
-        reader["Label"] = "reader".into();
-        reader["Type"] = READER.into();
-        reader["Properties"] = json!({ "name": "carol", "zone": "box" });
-        forma["Resources"].as_array_mut().unwrap().push(reader);
-        forma
-    };
     let world = world().await;
     world.apply(with_reader(json!({}))).await.unwrap();
     set(&world, "readers", json!(["mallory"]));

@@ -9,12 +9,14 @@
 
 mod conflict;
 mod content;
+mod content_attribute;
 mod coverage;
 mod dependents;
 mod host;
 
 pub use conflict::ConflictHint;
 pub use content::{ContentHint, ContentNames};
+pub use content_attribute::ContentAttribute;
 pub use coverage::CoverageHint;
 pub use dependents::{DependentFate, DependentHint};
 pub use host::{HostCase, HostSetting, HostSettingKind, HostUse};
@@ -27,12 +29,14 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct PluginHints {
     contents: BTreeMap<TypeName, Vec<ContentHint>>,
     content_names: Vec<ContentNames>,
+    content_attributes: BTreeMap<String, ContentAttribute>,
     conflicts: Vec<ConflictHint>,
     coverage: BTreeMap<TypeName, Vec<CoverageHint>>,
     /// By namespace, in upper case.
     host_settings: BTreeMap<String, Vec<HostSetting>>,
     confined: BTreeSet<String>,
     nesting: BTreeSet<String>,
+    separate_types: BTreeSet<String>,
     complete_reads: BTreeSet<String>,
     clone_settings: BTreeMap<String, String>,
     dependents: Vec<DependentHint>,
@@ -48,6 +52,16 @@ impl PluginHints {
         if !contents.contains(&content) {
             contents.push(content);
         }
+    }
+
+    /// Records the attribute that stands for a type's content. The name may also be that of an inner object's type.
+    pub fn add_content_attribute(&mut self, type_name: String, attribute: ContentAttribute) {
+        self.content_attributes.entry(type_name).or_insert(attribute);
+    }
+
+    /// The [attribute that stands for a type's content](Self::add_content_attribute), if it has one.
+    pub fn content_attribute(&self, type_name: &str) -> Option<&ContentAttribute> {
+        self.content_attributes.get(type_name)
     }
 
     /// Adds names by which a content is guessed in any type.
@@ -102,6 +116,16 @@ impl PluginHints {
     /// Records that a namespace's reads return every value that its writes do, so that a missing secret has been removed.
     pub fn add_complete_reads(&mut self, namespace: &str) {
         self.complete_reads.insert(namespace.to_ascii_uppercase());
+    }
+
+    /// Records that no type of a namespace manages a value in a property of another.
+    pub fn add_separate_types(&mut self, namespace: &str) {
+        self.separate_types.insert(namespace.to_ascii_uppercase());
+    }
+
+    /// Whether a namespace has [separate types](Self::add_separate_types).
+    pub fn has_separate_types(&self, namespace: &str) -> bool {
+        self.separate_types.contains(&namespace.to_ascii_uppercase())
     }
 
     /// Adds the setting with which a namespace's target says that its server is a copy of another.

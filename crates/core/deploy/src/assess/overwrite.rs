@@ -100,11 +100,22 @@ impl Assessor {
         let replacing = steps.iter().position(|step| step.action == Action::Replace);
         let steps = replacing.map_or(steps, |at| &steps[at..=at]);
         let first = steps.first()?;
+        let contents = match seen {
+            Observation::Present { properties, .. } => {
+                self.describer
+                    .content_drift(row, properties, |change| steps.iter().any(|step| change.is_lost_by(step)))
+            }
+            _ => Vec::new(),
+        };
         // Changes that the resource ignores are not drift.
         let seen = &*self.describer.without_changes_ignored_by(first, row, seen);
         let undeclared: Vec<_> =
             self.describer.reverted(first, row, seen).into_iter().map(|property| property.name).collect();
-        let mut drift = self.describer.row_drift(row, seen, &undeclared)?;
+        let mut drift = match self.describer.row_drift(row, seen, &undeclared) {
+            Some(drift) => drift,
+            None if contents.is_empty() => return None,
+            None => self.describer.describe_drift(row, DriftFound::Changed(Vec::new()), &[])?,
+        };
         let mut is_undeclared = false;
         match &mut drift.found {
             DriftFound::Gone if is_expected_to_be_gone(row) => return None,
@@ -116,17 +127,20 @@ impl Assessor {
                     is_group || undeclared.iter().any(|name| Path::of([name]) == change.path)
                 };
                 let is_lost = |change: &DriftChange| {
-                    steps.iter().any(|step| !self.keeps_live_value(step, row, seen, change))
+                    !self.stands_for_content(row, &change.path)
+                        && steps.iter().any(|step| !self.keeps_live_value(step, row, seen, change))
                 };
                 let is_own = |change: &DriftChange| {
                     is_own_change(row, seen, &change.path)
                         || self.is_attempted(row, seen, &change.path, attempts)
                 };
                 changes.retain(|change| !is_own(change) && (is_reverted(change) || is_lost(change)));
+                is_undeclared = !contents.is_empty() || changes.iter().any(is_reverted);
+                changes.retain(|change| contents.iter().all(|content| content.path != change.path));
+                changes.extend(contents);
                 if changes.is_empty() {
                     return None;
                 }
-                is_undeclared = changes.iter().any(is_reverted);
             }
             DriftFound::Gone | DriftFound::Unreadable(_) => {}
         }
@@ -139,6 +153,13 @@ impl Assessor {
             mixed_parts: Vec::new(),
             may_be_stale: false,
         })
+    }
+
+    /// Whether a path is that of an undeclared content attribute, which has its own rule for a loss.
+    fn stands_for_content(&self, row: &Row, path: &Path) -> bool {
+        let content = self.catalog.hints().content_attribute(row.type_name.as_str());
+        content.is_some_and(|content| Path::of([content.attribute.as_str()]) == *path)
+            && row.current.as_ref().is_some_and(|object| object.sent.at(path).is_none())
     }
 
     /// Corrects an overwrite by the marks of the object's read, or by its remains. Returns whether any of it is left.

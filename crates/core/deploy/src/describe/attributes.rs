@@ -17,6 +17,7 @@ pub fn shown_attributes(object: &Object, catalog: &TypeCatalog) -> Json {
     if let Some(members) = attributes.as_object_mut() {
         members.shift_remove(OMITTED_SECRETS);
         members.shift_remove(UNDECLARABLE);
+        members.shift_remove(formwork_planner::APPLIED_CONTENT);
         members.shift_remove(TargetAddress::OUTPUT);
         if formwork_core_model::group::may_borrow_target(&object.type_name) {
             // These keys of a module's call are marks for the planner.

@@ -3,7 +3,7 @@
 //! Drift is *absorbed* once the declaration contains it.
 
 use super::attributes::shown_inner_attributes;
-use super::read_marks::mixed_parts;
+use super::read_marks::{is_unwritten, mixed_parts};
 use crate::stages::Describer;
 use formwork_core_model::group::{RESOURCES, inner_path, is_group, type_in};
 use formwork_core_model::{
@@ -123,7 +123,9 @@ impl Describer {
             return Cow::Borrowed(row);
         };
         let rules = if object.unset.is_empty() { None } else { self.catalog.get(&object.type_name) };
-        match rules.and_then(|rules| without_shared(rules.schema(), row, properties, rows)) {
+        match rules
+            .and_then(|rules| without_shared(rules.schema(), self.catalog.hints(), row, properties, rows))
+        {
             Some(object) => Cow::Owned(Row { current: Some(object), ..row.clone() }),
             None => Cow::Borrowed(row),
         }
@@ -258,6 +260,10 @@ impl Describer {
             let changes = inner_drift(&object.echo, live, reverted, self.catalog.hints());
             return (!changes.is_empty()).then_some(DriftFound::Changed(changes));
         }
+        let mut contents = self.content_drift(row, live, |change| {
+            !change.is_ignored(row.declared_metadata(), &object.sent.masked())
+        });
+        contents.retain(|change| reverted.iter().all(|name| Path::of([name]) != change.path));
         let ignored = IgnoredChanges::of(row.declared_metadata());
         let quiet = ignored.map(|ignored| ignored.as_answered(Some(&**rules.schema()), live, &object.echo));
         let live = quiet.as_ref().unwrap_or(live);
@@ -276,7 +282,8 @@ impl Describer {
             (was != is).then_some(DriftChange { path, was, is })
         });
         let secrets = changed_secrets(rules.schema(), object, live);
-        let changes: Vec<_> = declared.into_iter().chain(secrets).map(shown).chain(undeclared).collect();
+        let changes: Vec<_> =
+            declared.into_iter().chain(secrets).map(shown).chain(undeclared).chain(contents).collect();
         (!changes.is_empty()).then_some(DriftFound::Changed(changes))
     }
 }
@@ -336,6 +343,9 @@ fn inner_drift(
     let secrets = changed_inner_secrets(echo, live);
     for address in addresses {
         let path = Path::of([RESOURCES, &**address]);
+        if is_unwritten(live, &path) {
+            continue;
+        }
         match [echo, live].map(|response| shown_inner_attributes(response, address, hints)) {
             [Some(Json::Object(was)), Some(Json::Object(is))] => {
                 let names = was.keys().chain(is.keys().filter(|name| !was.contains_key(*name)));

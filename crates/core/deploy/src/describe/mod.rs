@@ -2,6 +2,7 @@
 
 pub mod attributes;
 pub mod changes;
+mod computed;
 pub(crate) mod contents;
 pub mod details;
 pub mod drift;

@@ -97,7 +97,7 @@ pub(super) fn mark(pinned: &PinnedType, properties: &Json) -> Option<String> {
             .is_some_and(|property| !(property.hint.required || property.hint.required_on_create))
     };
     let counts = |key: &str| {
-        ![EXISTED, TargetAddress::OUTPUT].contains(&key)
+        ![EXISTED, TargetAddress::OUTPUT, formwork_planner::APPLIED_CONTENT].contains(&key)
             && (!has_id || key == "id" || is_place_key(key) || !is_optional(key))
     };
     let members = properties.as_object()?.iter().filter(|(key, _)| counts(key));

@@ -18,6 +18,7 @@ mod parts;
 mod places;
 mod reach;
 mod retyped;
+mod side_effects;
 
 use crate::Hooks;
 use crate::reads::observe::Observer;
@@ -42,6 +43,7 @@ pub use places::addresses_differ;
 use places::{KnownTargets, PlaceRelation};
 pub use reach::Reach;
 pub(crate) use reach::{Asker, OUTSIDER};
+pub(crate) use side_effects::SideEffects;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::OnceCell;

@@ -8,7 +8,7 @@ use crate::calls::place::PlaceChecks;
 use crate::calls::receipts::Receipts;
 use crate::calls::{Calls, Poll};
 use crate::concurrency::Requester;
-use crate::owners::{Asker, Bystanders, OwnerSearch};
+use crate::owners::{Asker, Bystanders, OwnerSearch, SideEffects};
 use crate::private::{PendingPrivate, PrivateSlots};
 use crate::run::handle::TaskChannels;
 use crate::run::hooks::Ending;
@@ -50,6 +50,7 @@ pub(crate) struct Driver {
     receipts: Receipts,
     owners: Arc<OwnerSearch>,
     bystanders: Arc<Bystanders>,
+    side_effects: SideEffects,
     work: Work,
     start_mode: StartMode,
     /// A cache of the rows of the targets used so far.
@@ -141,6 +142,7 @@ impl Driver {
             start_mode,
             requester,
         } = parts;
+        operation.set_hints(Arc::clone(shared.registry.hints()));
         for (step, object) in &handover.edited {
             operation.set_edited(*step, object.clone());
         }
@@ -176,6 +178,7 @@ impl Driver {
             private_slots: PrivateSlots::of(operation.rows(), &shared.registry),
             receipts: Receipts::of(operation.rows(), Arc::clone(&shared.registry)),
             bystanders: Arc::new(Bystanders::new(Arc::clone(&owners), resumed)),
+            side_effects: SideEffects::new(Arc::clone(&owners), Arc::clone(&calls), &operation),
             owners,
             plan,
             operation,
@@ -396,6 +399,7 @@ impl Driver {
                 | Act::Find(_)
                 | Act::FindOwners(_)
                 | Act::CheckBystanders
+                | Act::ReadSideEffects
                     if !open => {}
                 Act::Call(call) => {
                     let location = self.locate(Some(&call.stack), &call.target);
@@ -405,6 +409,11 @@ impl Driver {
                     tracing::debug!(step = %call.id.step, label = %call.label, attempt = call.id.attempt, "calling");
                     // A create may first need a check that it will not overwrite another resource's object.
                     let check = self.owners.before_create(&call, self.start_mode);
+                    let reads = self.side_effects.before_write(&self.operation, &call);
+                    let check = Box::pin(async move {
+                        futures_util::future::join_all(reads).await;
+                        check?.await
+                    });
                     self.work.call(*call, fence, row, location, sources, check);
                 }
                 Act::Poll { call, type_name, target, request_id, native_id, deadline } => {
@@ -448,6 +457,7 @@ impl Driver {
                     self.work.find_owners(query, row, Arc::clone(&self.owners), reads);
                 }
                 Act::CheckBystanders => self.work.check_bystanders(self.bystanders.check(&self.operation)),
+                Act::ReadSideEffects => self.work.read_side_effects(self.side_effects.find(&self.operation)),
                 // Permit requests were removed from the batch before the commit.
                 Act::RequestPermit { .. } => {}
             }

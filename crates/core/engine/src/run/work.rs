@@ -22,7 +22,8 @@ use crate::targets::TargetLocation;
 use crate::versions::VersionChoice;
 use formwork_core_model::group::GroupChanges;
 use formwork_core_model::{
-    Action, Failure, Fence, IntentKind, Plan, Row, RowRef, StepId, Timestamp, TypeName, WireCode,
+    Action, Failure, Fence, IntentKind, Plan, Row, RowId, RowRef, StepId, Stored, Timestamp, TypeName,
+    WireCode,
 };
 use formwork_engine_core::{
     Answer, AskAnswer, AskCall, Call, CallId, Input, LookupCall, LookupResult, Operation, OwnerQuery,
@@ -83,6 +84,7 @@ enum TaskKind {
     Find(StepId),
     Owners(StepId, IntentKind),
     Bystanders,
+    SideEffects,
     /// Waits for a turn, for the rate limit or for a plugin.
     Wait,
 }
@@ -212,7 +214,7 @@ impl Work {
         row: Option<&Row>,
         location: TargetLocation,
         sources: SecretSources,
-        check: Option<BoxFuture<'static, Option<Answer>>>,
+        check: BoxFuture<'static, Option<Answer>>,
     ) {
         let calls = Arc::clone(&self.calls);
         let places = row.map(|row| places_after_write(row, calls.registry.hints())).unwrap_or_default();
@@ -228,9 +230,7 @@ impl Work {
         // may become ready only through the steps that follow it, so it frees the turn for them.
         let keeps_turn = !self.plan.types.get(&call.type_name).is_some_and(|pinned| pinned.has_tiers);
         self.spawn(TaskKind::Call(id), async move {
-            if let Some(check) = check
-                && let Some(answer) = check.await
-            {
+            if let Some(answer) = check.await {
                 return TaskOutput::Answered(id, (answer, None), None);
             }
             let answer = match calls.prepare(call, &location, sources, fence, places).await {
@@ -316,6 +316,15 @@ impl Work {
         self.spawn(TaskKind::Bystanders, async move {
             let _turn = requester.acquire(1).await;
             TaskOutput::Input(Input::BystandersChecked(check.await))
+        });
+    }
+
+    /// Starts the reads of the objects that an operation's writes may have changed too.
+    pub(crate) fn read_side_effects(&mut self, reads: BoxFuture<'static, Vec<(RowId, Stored)>>) {
+        let requester = self.requester.clone();
+        self.spawn(TaskKind::SideEffects, async move {
+            let _turn = requester.acquire(1).await;
+            TaskOutput::Input(Input::SideEffectsRead(reads.await))
         });
     }
 
@@ -607,7 +616,7 @@ impl Work {
             TaskKind::Read(step) | TaskKind::Ask(step) | TaskKind::Find(step) | TaskKind::Owners(step, _) => {
                 Some(*step)
             }
-            TaskKind::Bystanders | TaskKind::Wait => None,
+            TaskKind::Bystanders | TaskKind::SideEffects | TaskKind::Wait => None,
         };
         let task = self.versions_of(step).scope(task);
         let abort = self.tasks.spawn(self.requester.within_turn().scope(task));
@@ -686,6 +695,7 @@ fn panic_input(task_kind: TaskKind) -> Option<Input> {
         TaskKind::Find(step) => Some(Input::LookupDone { step, found: LookupResult::Failed { failure } }),
         TaskKind::Owners(step, kind) => Some(Input::OwnersFound { step, kind, found: Err(failure) }),
         TaskKind::Bystanders => Some(Input::BystandersChecked(Some(failure))),
+        TaskKind::SideEffects => Some(Input::SideEffectsRead(Vec::new())),
         TaskKind::Wait => None,
     }
 }

@@ -8,6 +8,7 @@
 
 use super::declared::is_empty;
 use super::grow::{lift, property_of};
+use super::ignored::items;
 use super::rule::is_private;
 use super::view::View;
 use formwork_core_model::{
@@ -34,7 +35,8 @@ pub fn unset_properties(pinned: &PinnedType, sent: &Stored, response: &Stored) -
     unset.map(|(name, _)| Arc::clone(name)).collect()
 }
 
-/// The [unset](Object::unset) properties of an object that have a value in an observation.
+/// The [unset](Object::unset) properties of an object that have a value in an observation, beyond the
+/// [shared](super::without_shared) elements in its response.
 pub fn appeared<'a>(
     schema: &'a Schema,
     object: &'a Object,
@@ -45,10 +47,46 @@ pub fn appeared<'a>(
             let within = property.within.as_deref();
             has_value(observed, name, within)
                 && is_watched(&property.hint)
-                && !has_value(&object.echo, name, within)
+                && has_new_element(&object.echo, observed, name, within)
                 && View::of(&object.sent).member(name).is_none()
         })
     })
+}
+
+/// Whether the observed value of a property has an element that the response lacks.
+fn has_new_element(echo: &Stored, observed: &Stored, name: &str, within: Option<&NestedHints>) -> bool {
+    if !has_value(echo, name, within) {
+        return true;
+    }
+    let [known, seen] = [echo, observed].map(|state| property_of(state, name).unwrap_or_default());
+    let within = within.unwrap_or(&NestedKey::plain().within);
+    let is_new = |key: Option<&str>, element: &Stored| {
+        selected_elements(&known, |other_key, other| other_key == key && other == element).is_none()
+    };
+    selected_elements(&seen, is_new).is_some_and(|new| !is_blank(View::of(&new), within))
+}
+
+/// A list or an object with only the selected elements; `None` if there are none. Any other value is its own only element.
+pub(super) fn selected_elements(
+    value: &Stored,
+    selects: impl Fn(Option<&str>, &Stored) -> bool,
+) -> Option<Stored> {
+    if let Some(mut members) = value.members() {
+        members.retain(|(key, member)| selects(Some(key), member));
+        return (!members.is_empty()).then(|| Stored::object(members.into_iter().collect()));
+    }
+    if View::of(value).item_count().is_none() {
+        return selects(None, value).then(|| value.clone());
+    }
+    let mut elements = items(value.clone());
+    elements.retain(|element| selects(None, element));
+    (!elements.is_empty()).then(|| Stored::array(elements))
+}
+
+/// The [shared](super::without_shared) elements of a property, which stay when those that have [`appeared`] are removed.
+pub fn shared_elements(schema: &Schema, object: &Object, name: &str) -> Option<Stored> {
+    let within = schema.property(name)?.within.as_deref();
+    property_of(&object.echo, name).filter(|_| has_value(&object.echo, name, within))
 }
 
 /// The values that have [`appeared`], as drift.

@@ -171,6 +171,27 @@ impl<'a> UndeclaredChanges<'a> {
     }
 }
 
+/// The paths of all attributes that have changed since an object's last write, whether or not they are drift.
+pub fn changed_attributes(object: &Object, observed: &Stored) -> Vec<Path> {
+    let mut paths = Vec::new();
+    if let Some([before, live]) = states(object, observed) {
+        add_changed_attributes(&before, &live, Path::root(), &mut paths);
+    }
+    paths
+}
+
+fn add_changed_attributes(before: &Json, live: &Json, path: Path, paths: &mut Vec<Path>) {
+    if let (Some(Json::Object(was)), Some(Json::Object(is))) = (path.get(before), path.get(live)) {
+        let names = was.keys().chain(is.keys().filter(|name| !was.contains_key(*name)));
+        // The other keys are marks for Formwork.
+        for name in names.filter(|name| !name.starts_with('$')) {
+            add_changed_attributes(before, live, path.key(name.as_str()), paths);
+        }
+    } else if differs(before, live, &path) {
+        paths.push(path);
+    }
+}
+
 /// The provider's response to the last write and the live state, without the ignored paths; `None` if nothing changed.
 fn states(object: &Object, observed: &Stored) -> Option<[Json; 2]> {
     if *observed == object.echo {

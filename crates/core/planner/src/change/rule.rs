@@ -9,9 +9,9 @@ use super::changed_secrets::changed_secrets;
 use super::compare::{Sameness, Secrets, compare_property};
 use super::compare_hinted::{CompareOptions, DeclaredKeys, Hints, Operands, compare_hinted, declared_keys};
 use super::create_only::{CreateOnlyChange, find_create_only_changes, is_fixed, same_private_parts};
-use super::grow::{MergeRules, grow, property_of};
+use super::grow::{MergeRules, grow, lift, property_of};
 use super::ignored::co_owned::{own_parts, without_foreign};
-use super::omitted::appeared;
+use super::omitted::{appeared, shared_elements};
 use super::unread::WithoutUnread;
 use super::view::View;
 use super::{ChangeDecision, Comparison};
@@ -336,7 +336,8 @@ impl PropertyFindings {
         let Some(observed) = subject.observed else { return };
         for name in appeared(subject.schema, subject.object, observed) {
             if bag.0.iter().all(|(declared, _)| **declared != **name) {
-                self.add_definite(operation(subject, name, None, true));
+                let after = shared_elements(subject.schema, subject.object, name).map(|kept| lift(&kept));
+                self.add_definite(PatchOp { after, ..operation(subject, name, None, true) });
             }
         }
     }

@@ -149,7 +149,9 @@ impl<'a> PlanDraft<'_, 'a> {
         self.warn_unread(case);
         let rows = self.world.request.rows;
         // A value that another resource of the stack manages must not be removed as undeclared.
-        let unshared = case.observed().and_then(|seen| crate::without_shared(case.schema, row, seen, rows));
+        let hints = self.world.request.hints;
+        let unshared =
+            case.observed().and_then(|seen| crate::without_shared(case.schema, hints, row, seen, rows));
         let subject = ExistingObject {
             schema: case.schema,
             capabilities: case.capabilities,

@@ -70,6 +70,7 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
     for (namespace, setting) in [(LOCAL, root()), (K8S, kubeconfig()), (POSTGRES, socket())] {
         hints.trust_as_confined(namespace);
         hints.add_complete_reads(namespace);
+        hints.add_separate_types(namespace);
         if !is_built_in(namespace) {
             hints.add_host_setting(namespace, setting);
         }

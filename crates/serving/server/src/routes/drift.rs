@@ -113,7 +113,7 @@ fn stack_view(drift: control::StackDrift) -> Json {
         stack: drift.stack,
         formation_id: drift.formation.map(|id| id.to_string()),
     };
-    covering(&view, is_incomplete)
+    with_computed(covering(&view, is_incomplete), drift.computed)
 }
 
 fn view(drift: control::FormationDrift) -> Json {
@@ -124,7 +124,14 @@ fn view(drift: control::FormationDrift) -> Json {
         checked: drift.checked as u64,
         resources: drift.resources.into_iter().map(resource).collect(),
     };
-    covering(&view, is_incomplete)
+    with_computed(covering(&view, is_incomplete), drift.computed)
+}
+
+fn with_computed(mut report: Json, computed: Vec<control::ResourceDrift>) -> Json {
+    let mut changes = wire::ComputedChanges::default();
+    changes.computed = computed.into_iter().map(resource).collect();
+    crate::plan_views::merge(&mut report, &changes);
+    report
 }
 
 /// Converts one resource's drift to its form in a response.

@@ -1,5 +1,6 @@
 //! Types whose provider takes part in planning: opinions, private bytes, data sources, dry runs and receipts.
 
+mod content;
 mod export;
 mod lookups;
 mod provider;
@@ -16,7 +17,7 @@ use formwork_control::{
     Control, ControlError, DestroyForma, DestroySelector, MoveResource, PlannedForma, PluginTypes, Principal,
     RequestOptions,
 };
-use formwork_core_model::{Catalog as _, Json, OperationId, ProjectId, Row};
+use formwork_core_model::{Catalog as _, Json, OperationId, PluginHints, ProjectId, Row};
 use formwork_forma_model::stack_id;
 use formwork_store::{MemOptions, MemStore, Store as _};
 use provider::{DATA, Provider, THING, TRIED, Types};
@@ -62,12 +63,17 @@ fn to(label: &str, property: &str) -> Json {
 
 impl Scene {
     async fn with(resources: &Json) -> Self {
+        Self::with_hints(resources, PluginHints::default()).await
+    }
+
+    async fn with_hints(resources: &Json, hints: PluginHints) -> Self {
         let clock = Arc::new(Paused(tokio::time::Instant::now()));
         let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
         let provider = Arc::new(Provider::default());
         let plugins = PluginTypes {
             catalog: Some(Arc::new(Types)),
             served: vec![(provider.clone(), Types.names())],
+            hints: Arc::new(hints),
             ..PluginTypes::default()
         };
         let (control, admin, project) = open("things", store.clone(), clock, plugins).await;

@@ -461,6 +461,7 @@ impl Run {
                 let found = Ok(self.rows.values().filter(has_it).map(owner).collect());
                 self.later(0, Input::OwnersFound { step, kind, found });
             }
+            Act::ReadSideEffects => self.later(0, Input::SideEffectsRead(Vec::new())),
             Act::CheckBystanders => self.later(0, Input::BystandersChecked(None)),
             Act::SetTimer(timer) => self.at(timer.at, Input::TimerDue(timer.key)),
             Act::Ask(_) | Act::CancelCall(_) | Act::Finish { .. } => {}

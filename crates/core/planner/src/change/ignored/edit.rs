@@ -70,7 +70,7 @@ pub(super) fn members<L: ComparableLeaf>(tree: Tree<L>) -> IndexMap<Arc<str>, Tr
 }
 
 /// The elements of an array; none for any other value.
-pub(super) fn items<L: ComparableLeaf>(tree: Tree<L>) -> Vec<Tree<L>> {
+pub(in crate::change) fn items<L: ComparableLeaf>(tree: Tree<L>) -> Vec<Tree<L>> {
     match opened(tree) {
         Tree::Array(items) => items,
         Tree::Plain(Json::Array(items)) => items.into_iter().map(Tree::Plain).collect(),

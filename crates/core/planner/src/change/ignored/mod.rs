@@ -19,7 +19,7 @@ use super::view::{ComparableLeaf, View};
 use crate::moves::in_clear;
 use crate::unabsorbed;
 use edit::at;
-pub(super) use edit::edited;
+pub(super) use edit::{edited, items};
 use formwork_core_model::{
     Digest, DriftedProperty, Guard, InstanceKey, Json, Metadata, Object, Path, PathPattern, Planned,
     PlannedLeaf, Schema, Segment, Stored, StoredLeaf, Tree, TypeCapabilities, digest_of, same,
@@ -275,7 +275,7 @@ fn position(value: &Stored, path: &[Segment], digest: Digest, key: &InstanceKey)
     match first {
         Segment::Key(name) => within(Path::of([name]), &at(value, &Path::of([name]))?),
         Segment::Index(_) => {
-            let items = edit::items(value.clone());
+            let items = items(value.clone());
             items.iter().enumerate().find_map(|(index, item)| within(Path::root().index(index), item))
         }
     }

@@ -1,0 +1,115 @@
+//! With real providers, drift is somebody else's change, and all of it.
+
+use formwork_rig::{Moto, Project, Vault, or_skip};
+use std::path::Path;
+use std::time::Duration;
+
+const CHECK: &str = "drift --detailed-exitcode";
+
+struct Stack {
+    project: Project,
+    /// The imports, and the target's `settings`.
+    header: &'static str,
+}
+
+impl Stack {
+    fn new(provider: &str, variables: &[(&'static str, String)], header: &'static str) -> Option<Self> {
+        let project =
+            or_skip(Project::new(Path::new(env!("CARGO_BIN_EXE_formwork")), &[provider], variables))?;
+        Some(Self { project, header })
+    }
+
+    fn on_vault() -> Option<(Self, Vault)> {
+        let vault = or_skip(Vault::start())?;
+        let header = r#"import "@tfvault/tfvault.pkl"
+import "@tfvault/token/token.pkl"
+import "@tfvault/mount/mount.pkl"
+import "@tfvault/generic/endpoint.pkl"
+local settings = new tfvault.Config {}
+local store = new mount.Mount { label = "store"; path = "store"; type_ = "kv" }"#;
+        Some((Self::new("vault", &vault.variables(), header)?, vault))
+    }
+
+    #[track_caller]
+    fn run(&self, code: i32, line: &str) -> String {
+        self.project.run_to(code, line).unwrap_or_else(|error| panic!("{error}"))
+    }
+
+    #[track_caller]
+    fn apply(&self, code: i32, resources: &str) -> String {
+        let forma = format!(
+            r#"extends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+{}
+forma {{
+  new formae.Stack {{ label = "shop" }}
+  new formae.Target {{ label = "here"; config = settings }}
+  {resources}
+}}"#,
+            self.header
+        );
+        self.project.declare(&forma).expect("a forma");
+        self.run(code, "apply --yes")
+    }
+}
+
+#[test]
+fn a_token_that_has_run_out_is_issued_again() {
+    let Some((stack, _vault)) = Stack::on_vault() else { return };
+    let token = r#"new token.Token { label = "ci"; policies { "deploy" }; noParent = true; ttl = "5s" }"#;
+    stack.apply(0, token);
+    std::thread::sleep(Duration::from_secs(6));
+    stack.run(0, CHECK);
+    let said = stack.apply(0, token);
+    assert!(said.contains("1 to replace"), "{said}");
+}
+
+#[test]
+fn an_element_that_no_read_returns_is_not_drift() {
+    let Some((stack, vault)) = Stack::on_vault() else { return };
+    let token =
+        r#"new token.Token { label = "ci"; policies { "default"; "deploy" }; noParent = true; ttl = "24h" }"#;
+    stack.apply(0, token);
+    stack.run(0, CHECK);
+    stack.apply(0, &format!("{token}; store"));
+    assert!(vault.read("sys/mounts").unwrap()["store/"].is_object());
+}
+
+#[test]
+fn a_setting_that_another_resource_of_the_apply_writes_is_not_drift() {
+    let tuned = |order: &str| {
+        format!(
+            r##"store; new endpoint.Endpoint {{ label = "tune"; path = "sys/mounts/store/tune"; {order}
+  disableRead = true; disableDelete = true; dataJson = #"{{"listing_visibility": "unauth"}}"# }}"##
+        )
+    };
+    let Some((stack, vault)) = Stack::on_vault() else { return };
+    // First the mount is new. Then it exists, and only the path names it.
+    for order in ["formwork { dependsOn { store.res } }", ""] {
+        stack.apply(0, &tuned(order));
+        assert_eq!(vault.read("sys/mounts/store/tune").unwrap()["listing_visibility"], "unauth");
+        stack.run(0, CHECK);
+        stack.apply(0, r#"(store) { type_ = "transit" }"#);
+        stack.apply(0, "store");
+    }
+}
+
+#[test]
+fn a_new_value_of_a_secret_is_drift_unless_it_is_ignored_or_our_own() {
+    let Some(moto) = or_skip(Moto::start()) else { return };
+    let header = r#"import "@tfaws/tfaws.pkl"
+import "@tfaws/secretsmanager/secret_version.pkl"
+local settings = new tfaws.Config { region = "us-east-1" }
+local function version(name, text) = new secret_version.SecretVersion { label = name; secretId = "db"; secretString = text }"#;
+    let Some(stack) = Stack::new("aws", &moto.variables(), header) else { return };
+    moto.python("aws('secretsmanager').create_secret(Name='db')").unwrap();
+    let old = r#"version("old", "first-value")"#;
+    stack.apply(0, old);
+    stack.apply(0, &format!(r#"{old}; version("new", "second-value")"#));
+    stack.run(0, CHECK);
+
+    moto.python("aws('secretsmanager').put_secret_value(SecretId='db', SecretString='by-hand')").unwrap();
+    let said = stack.apply(3, &format!(r#"{old}; version("new", "third-value")"#));
+    assert!(said.contains("`new.version_stages"), "{said}");
+    stack.apply(0, &format!(r#"{old}; (version("new", "third-value")) {{ formwork {{ ignoreChanges {{ "versionStages" }} }} }}"#));
+}

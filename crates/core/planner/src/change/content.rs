@@ -1,0 +1,131 @@
+//! Drift of content that no read returns, such as a function's code. A [`ContentAttribute`] stands for it.
+//!
+//! A provider plans nothing for such a change, so it lasts until a step writes the content for another reason.
+
+use super::declared::{is_empty, without_ignored};
+use super::{IgnoredChanges, with_values};
+use crate::opinion::overlap;
+use formwork_core_model::group::{RESOURCES, type_in};
+use formwork_core_model::{
+    Action, Certainty, ContentAttribute, Json, Metadata, Object, Patch, Path, Planned, PluginHints, Step,
+    Stored, same,
+};
+
+/// The member of a stored response that has the applied value of each drifted content attribute, by its JSON pointer.
+/// The attribute itself has the live value, since references are resolved from it.
+pub const APPLIED_CONTENT: &str = "$appliedContent";
+
+/// A content that differs from the one that Formwork wrote.
+#[derive(Debug)]
+pub struct ContentChange<'a> {
+    /// The path of the attribute that stands for it.
+    pub path: Path,
+    /// The attribute's value after that write.
+    pub applied: Json,
+    /// Its live value.
+    pub live: Json,
+    /// The path of a group's object, or else the root.
+    owner: Path,
+    hint: &'a ContentAttribute,
+    object: &'a Object,
+}
+
+impl<'a> ContentChange<'a> {
+    /// The changed contents of an object, or of the objects of a group.
+    pub fn find(hints: &'a PluginHints, object: &'a Object, observed: &Stored) -> Vec<Self> {
+        let change = |type_name: &str, owner: Path| {
+            let hint = hints.content_attribute(type_name)?;
+            let path = owner.key(hint.attribute.as_str());
+            let applied = object.echo.at(&mark_of(&path)).or_else(|| object.echo.at(&path))?.masked();
+            let live = observed.at(&path).unwrap_or_default().masked();
+            // A declared attribute drifts as any property does.
+            let is_changed = object.sent.at(&path).is_none() && !is_empty(&applied) && !same(&applied, &live);
+            is_changed.then_some(Self { path, applied, live, owner, hint, object })
+        };
+        let mut changes = Vec::from_iter(change(object.type_name.as_str(), Path::root()));
+        let inner = observed.at(&Path::of([RESOURCES])).and_then(|objects| objects.members());
+        for (address, _) in inner.unwrap_or_default() {
+            changes.extend(change(type_in(&address), Path::of([RESOURCES, &*address])));
+        }
+        changes
+    }
+
+    /// Whether a write of another object of its type may be the cause.
+    pub fn is_shared(&self) -> bool {
+        self.hint.shared_by.is_some()
+    }
+
+    /// Whether a declaration ignores the attribute, or the source that changes with each new content. Ignoring a later
+    /// source, such as the name of a file that also has a checksum, does not leave the content to others.
+    pub fn is_ignored(&self, metadata: &Metadata, declared: &Json) -> bool {
+        let ignored = IgnoredChanges::of(metadata);
+        for path in self.sources() {
+            let probe = with_values(&Stored::empty_object(), &[(path.clone(), Stored::Plain(true.into()))]);
+            let left = ignored.as_ref().map(|ignored| ignored.removed_from(&probe)).unwrap_or(probe);
+            if path.get(&without_ignored(left.masked(), declared)).is_none() {
+                return true;
+            }
+            if path.get(declared).is_some() {
+                break;
+            }
+        }
+        false
+    }
+
+    /// Whether a step would lose the live content. It does not if it declares the live checksum.
+    pub fn is_lost_by(&self, step: &Step) -> bool {
+        let declared = step.after.as_ref().map_or_else(|| self.object.sent.masked(), Planned::masked);
+        let patch = if let Patch::Final(patch) = &step.patch { patch.as_slice() } else { &[] };
+        let is_live = |path: Path| {
+            let planned = patch.iter().find(|change| change.path == path);
+            let value = planned.and_then(|change| change.after.as_ref()?.as_plain());
+            !is_empty(&self.live) && value.or(path.get(&declared)) == Some(&self.live)
+        };
+        self.is_written_by(step)
+            && !self.sources().any(is_live)
+            && !self.is_ignored(&step.metadata, &declared)
+    }
+
+    /// Whether a step writes or deletes the content.
+    fn is_written_by(&self, step: &Step) -> bool {
+        if matches!(step.action, Action::Create | Action::Replace | Action::Delete { .. }) {
+            return true;
+        }
+        let others = self.hint.rewritten_by.iter().map(|name| self.owner.key(name.as_str()));
+        let is_edited = |path: &Path| {
+            let sent = self.object.sent.at(path).map(|value| value.comparable());
+            step.after
+                .as_ref()
+                .is_some_and(|after| after.at(path).and_then(|value| value.comparable()) != sent)
+        };
+        // An update with an unknown outcome may have made the edit already, so that no patch has it.
+        let is_uncertain = self.object.certainty != Certainty::Certain;
+        self.sources().chain(others).any(|path| match &step.patch {
+            Patch::Final(patch) if patch.iter().any(|change| overlap(&change.path, &path)) => true,
+            Patch::AtRuntime => is_edited(&path),
+            _ => is_uncertain && is_edited(&path),
+        })
+    }
+
+    /// The paths of the attribute and of the properties that declare the content.
+    fn sources(&self) -> impl Iterator<Item = Path> {
+        let names = std::iter::once(&self.hint.attribute).chain(&self.hint.sources);
+        names.map(|name| self.owner.key(name.as_str()))
+    }
+}
+
+/// Notes the drifted contents that a step has left alone in its response, which would otherwise become their baseline.
+pub fn keep_applied_content(hints: &PluginHints, step: &Step, earlier: &Object, response: &mut Stored) {
+    if !matches!(step.action, Action::Update | Action::Record) {
+        return;
+    }
+    for change in ContentChange::find(hints, earlier, response) {
+        if !change.is_written_by(step) {
+            *response = with_values(response, &[(mark_of(&change.path), change.applied.into())]);
+        }
+    }
+}
+
+fn mark_of(attribute: &Path) -> Path {
+    Path::of([APPLIED_CONTENT, attribute.pointer().as_str()])
+}
