@@ -459,7 +459,7 @@ impl Operation {
             if earlier.certainty == Certainty::Certain {
                 keep_unselected(step, &earlier.echo, &mut object.echo);
             }
-            formwork_planner::keep_applied_content(&self.hints, step, earlier, &mut object.echo);
+            formwork_planner::keep_applied_content(&self.hints, step, earlier, object);
         }
         self.follow_marking(step, &mut outcome);
         self.follow_omissions(step, &mut outcome);

@@ -65,7 +65,17 @@ impl Operation {
     /// Whether a step would overwrite a content that somebody has changed since its plan was made.
     fn loses_new_content(&self, step: &Step, seen: &Stored) -> bool {
         let object = self.row_for(&step.row).and_then(|row| row.current.as_ref());
+        // The delete of a replacement has neither the plan's read nor the declaration.
+        let step = if step.action == (Action::Delete { replacing: true }) {
+            let replaces = |other: &&Step| other.row == step.row && other.action == Action::Replace;
+            self.plan.steps.iter().skip(step.id.index()).find(replaces).unwrap_or(step)
+        } else {
+            step
+        };
         let Some((object, planned)) = object.zip(step.before.as_ref()) else { return false };
+        if *planned == object.sent {
+            return false;
+        }
         let has_written_type = |other: &Step| {
             other.type_name == step.type_name && self.facts.steps[other.id.index()].forward.calls > 0
         };

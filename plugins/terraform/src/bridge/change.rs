@@ -117,7 +117,7 @@ impl Bridge {
                 );
                 let native_id = session.native_id(&object, &unique);
                 return Ok(if errors.is_empty() {
-                    note_read_forms(&session, &planned, &mut object).await;
+                    note_read_forms(&session, &planned, None, &mut object).await;
                     succeeded(&session, Operation::Create, native_id, &object)
                 } else {
                     tainted(&session, native_id, &object, Failure::Rejected(errors).to_string())
@@ -209,11 +209,12 @@ impl Bridge {
         if errors.is_empty() && !object.state.is_null() {
             let token = Some(job.token);
             let sent = object.notes.sent.clone();
-            let Notes { taken_over_in, maybe_taken_over_in, .. } = prior.notes;
+            let taken_over_in = prior.notes.taken_over_in.take();
+            let maybe_taken_over_in = prior.notes.maybe_taken_over_in.take();
             object.notes =
                 Notes { sent, token, taken_over_in, maybe_taken_over_in, ..declared.notes(&object.state) };
             object.notes.created_at = prior.notes.created_at;
-            note_read_forms(&session, &planned, &mut object).await;
+            note_read_forms(&session, &planned, Some(&prior), &mut object).await;
             return Ok(succeeded(&session, Operation::Update, native_id, &object));
         }
         let message = if errors.is_empty() {

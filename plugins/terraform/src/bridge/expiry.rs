@@ -32,7 +32,14 @@ pub(crate) fn ended_lifetime(
     let time = |name: &str| Some(state[name].as_str()?.parse::<Timestamp>().ok()?.as_second());
     let (name, end) = match FACTS.lifetimes.of(provider_type)? {
         Lifetime::Date { until } => (until, time(until)?),
-        Lifetime::Lease { from, seconds } => {
+        Lifetime::Lease { from, seconds, unless } => {
+            let is_set = |value: &Json| {
+                value.as_i64().is_some_and(|number| number > 0)
+                    || value.as_str().is_some_and(|text| !text.is_empty())
+            };
+            if unless.iter().any(|name| is_set(&state[name])) {
+                return None;
+            }
             // A lease of zero seconds never ends.
             let length = state[seconds].as_i64().filter(|length| *length > 0)?;
             (seconds, from.as_deref().map_or(created_at, time)?.checked_add(length)?)
@@ -85,6 +92,8 @@ mod tests {
             ended_lifetime("vault_token", &state, None, now)
         };
         assert_eq!([60, 61, 0].map(token), [Some("lease_duration"), None, None]);
+        let periodic = json!({"lease_started": "2030-01-01T00:00:00Z", "lease_duration": 60, "period": "1m"});
+        assert_eq!(ended_lifetime("vault_token", &periodic, None, now), None);
         let secret_id = |age: Option<i64>| {
             let created_at = age.map(|age| now.as_second() - age);
             ended_lifetime("vault_approle_auth_backend_role_secret_id", &json!({"ttl": 60}), created_at, now)

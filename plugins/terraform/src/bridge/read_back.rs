@@ -8,13 +8,19 @@ use crate::object::{Object, ReadForm};
 use crate::schema::Type;
 use crate::value::changes::alike;
 use crate::value::{Value, state_json};
+use formwork_model::Json;
 use std::time::Duration;
 
 /// The time for the read. It is short, because the write is not recorded until it ends.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Notes the declared sets of a written object that a read returns differently. If the read fails, nothing is noted.
-pub(super) async fn note_read_forms(session: &ProviderSession, planned: &Planned, object: &mut Object) {
+pub(super) async fn note_read_forms(
+    session: &ProviderSession,
+    planned: &Planned,
+    prior: Option<&Object>,
+    object: &mut Object,
+) {
     let Type::Object(types) = &session.kind.value_type else { return };
     if !planned.is_legacy || !has_set(&planned.config) {
         return;
@@ -24,7 +30,9 @@ pub(super) async fn note_read_forms(session: &ProviderSession, planned: &Planned
     let Ok(Ok(Some(fresh))) = tokio::time::timeout(TIMEOUT, probe.read(object)).await else { return };
     for (name, _) in planned.config.members().filter(|(_, declared)| has_set(declared)) {
         let [written, read] = [&object.state, &fresh.state].map(|state| state.get(name));
-        if let Some(value_type) = types.get(name).filter(|_| !alike(written, read)) {
+        if let Some(value_type) = types.get(name).filter(|_| !alike(written, read))
+            && !may_be_stale(prior, name, value_type, written, read)
+        {
             tracing::debug!(
                 target: "formwork::inference",
                 provider_type = %session.kind.name, attribute = %name,
@@ -33,6 +41,24 @@ pub(super) async fn note_read_forms(session: &ProviderSession, planned: &Planned
             let [written, read] = [written, read].map(|value| state_json::encode(value, value_type));
             object.notes.read_forms.insert(name.clone(), ReadForm { written, read });
         }
+    }
+}
+
+/// Whether a read may show an attribute as it was before the write. Noting that would hide a later revert by hand.
+fn may_be_stale(
+    prior: Option<&Object>,
+    name: &str,
+    value_type: &Type,
+    written: &Value,
+    read: &Value,
+) -> bool {
+    let Some(prior) = prior else { return !has_set(read) };
+    let is_form_of = |form: &Json, value: &Value| {
+        state_json::decode(form, value_type).is_ok_and(|decoded| alike(&decoded, value))
+    };
+    match prior.notes.read_forms.get(name) {
+        Some(form) if is_form_of(&form.read, read) => !is_form_of(&form.written, written),
+        _ => alike(prior.state.get(name), read),
     }
 }
 

@@ -228,6 +228,9 @@ pub(crate) enum Lifetime {
     Lease {
         from: Option<String>,
         seconds: String,
+        /// The attributes that ask for renewals, after which the stored lease says nothing.
+        #[serde(default)]
+        unless: Vec<String>,
     },
 }
 

@@ -217,6 +217,7 @@ async fn only_the_element_that_another_resource_manages_is_exempt_and_stays() {
     for (managed, mixed) in [
         (json!(["carol"]), json!(["mallory", "carol"])),
         (json!({ "carol": 1 }), json!({ "carol": 1, "mallory": 1 })),
+        (json!({ "users": ["carol"] }), json!({ "users": ["carol", "mallory"] })),
         (json!([grant("carol")]), json!([grant("carol"), grant("mallory")])),
     ] {
         let world = world().await;

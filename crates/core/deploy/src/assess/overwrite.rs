@@ -10,6 +10,7 @@ use crate::describe::read_marks::{has_declared_checksum, is_unwritten, may_be_st
 use crate::observe::remains;
 use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
+use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{
     Action, Catalog as _, Certainty, DeletionPolicy, IntentKind, Json, Label, Observation, Patch, PatchOp,
     Path, Plan, Planned, Row, RowId, RowRef, RowStatus, StackId, Step, Stored, StoredLeaf, TypeName,
@@ -124,10 +125,17 @@ impl Assessor {
             DriftFound::Changed(changes) => {
                 let is_group = self.catalog.is_group(&first.type_name);
                 let is_reverted = |change: &DriftChange| {
-                    is_group || undeclared.iter().any(|name| Path::of([name]) == change.path)
+                    undeclared.iter().any(|name| {
+                        if is_group {
+                            Path::of([RESOURCES, &**name]).contains(&change.path)
+                        } else {
+                            Path::of([name]) == change.path
+                        }
+                    })
                 };
                 let is_lost = |change: &DriftChange| {
-                    !self.stands_for_content(row, &change.path)
+                    !is_group
+                        && !self.stands_for_content(row, &change.path)
                         && steps.iter().any(|step| !self.keeps_live_value(step, row, seen, change))
                 };
                 let is_own = |change: &DriftChange| {

@@ -256,13 +256,15 @@ impl Describer {
         let Some(rules) = self.catalog.get(&object.type_name) else {
             return Some(DriftFound::Unreadable(format!("The type '{}' is not known.", object.type_name)));
         };
-        if is_group(&object.type_name, rules.abilities()) {
-            let changes = inner_drift(&object.echo, live, reverted, self.catalog.hints());
-            return (!changes.is_empty()).then_some(DriftFound::Changed(changes));
-        }
         let mut contents = self.content_drift(row, live, |change| {
             !change.is_ignored(row.declared_metadata(), &object.sent.masked())
         });
+        if is_group(&object.type_name, rules.abilities()) {
+            let mut changes = inner_drift(&object.echo, live, reverted, self.catalog.hints());
+            contents.retain(|content| changes.iter().all(|change| !change.path.contains(&content.path)));
+            changes.extend(contents);
+            return (!changes.is_empty()).then_some(DriftFound::Changed(changes));
+        }
         contents.retain(|change| reverted.iter().all(|name| Path::of([name]) != change.path));
         let ignored = IgnoredChanges::of(row.declared_metadata());
         let quiet = ignored.map(|ignored| ignored.as_answered(Some(&**rules.schema()), live, &object.echo));

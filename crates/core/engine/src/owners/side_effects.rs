@@ -10,7 +10,7 @@ use crate::calls::Calls;
 use formwork_core_model::{Action, Certainty, Json, Observation, Path, Row, RowId, SlotId, Stored, TypeName};
 use formwork_engine_core::{Call, CallKind, Operation, SecretPiece, may_overlap, namespace_of};
 use formwork_planner::WrittenValues;
-use formwork_secret::for_each_text;
+use formwork_secret::{confidential_parts, for_each_text};
 use futures_util::future::{BoxFuture, FutureExt as _, Shared};
 use futures_util::stream::{self, StreamExt as _};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +23,8 @@ const PARALLEL: usize = 16;
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// The longest string that may name an object, in bytes.
 const LONGEST_NAME: usize = 400;
+/// The most segments of a name within a longer path, such as `team/store` in `sys/mounts/team/store/tune`.
+const MOST_SEGMENTS: usize = 4;
 
 type Read = Shared<BoxFuture<'static, Option<Stored>>>;
 
@@ -203,7 +205,10 @@ impl Writer {
         for value in self.earlier.iter().chain(&sending) {
             for_each_text(value, &mut |text| {
                 if text.len() <= LONGEST_NAME {
-                    self.names.extend(text.split('/').chain([text]).map(str::to_owned));
+                    let segments: Vec<&str> = text.split('/').collect();
+                    let runs = (1..=MOST_SEGMENTS).flat_map(|length| segments.windows(length));
+                    self.names.extend(runs.map(|run| run.join("/")));
+                    self.names.insert(text.to_owned());
                 }
             });
         }
@@ -221,12 +226,14 @@ fn id_and_properties(row: &Row) -> Option<Json> {
     row.current.as_ref().map(|object| serde_json::json!([provider_id(object), object.sent.masked()]))
 }
 
-/// Whether a value contains one of the operation's secrets, and so must not enter the journal.
+/// Whether a value contains one of the operation's secrets or a confidential part of one, and so must not enter the journal.
 fn has_secret(calls: &Calls, value: &Json) -> bool {
     let mut is_found = false;
     for secret in calls.slots.values() {
         for_each_text(secret.expose(), &mut |secret| {
-            for_each_text(value, &mut |text| is_found |= !secret.is_empty() && text.contains(secret));
+            for part in confidential_parts(secret).into_iter().chain([secret]) {
+                for_each_text(value, &mut |text| is_found |= !part.is_empty() && text.contains(part));
+            }
         });
     }
     is_found

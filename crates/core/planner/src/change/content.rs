@@ -107,6 +107,27 @@ impl<'a> ContentChange<'a> {
         })
     }
 
+    /// Whether a step has written the content, given the object that it has left.
+    fn was_written_by(&self, step: &Step, result: &Object) -> bool {
+        let differs = |name: &String, states: [&Stored; 2]| {
+            let path = self.owner.key(name.as_str());
+            let [old, new] = states.map(|state| state.at(&path).unwrap_or_default().comparable());
+            !same(&old, &new)
+        };
+        let mut names = self.hint.sources.iter().chain(&self.hint.rewritten_by);
+        let is_open = step.patch == Patch::AtRuntime;
+        if self.owner == Path::root() {
+            // A value that the plan did not know may have stayed the same.
+            let sent = [&self.object.sent, &result.sent];
+            let is_edited = differs(&self.hint.attribute, sent) || names.any(|name| differs(name, sent));
+            return self.is_written_by(step) && (is_edited || !is_open);
+        }
+        // Only the responses of a group have the properties of its objects.
+        let may_be_unplanned = is_open || self.object.certainty != Certainty::Certain;
+        self.is_written_by(step)
+            || may_be_unplanned && names.any(|name| differs(name, [&self.object.echo, &result.echo]))
+    }
+
     /// The paths of the attribute and of the properties that declare the content.
     fn sources(&self) -> impl Iterator<Item = Path> {
         let names = std::iter::once(&self.hint.attribute).chain(&self.hint.sources);
@@ -115,13 +136,13 @@ impl<'a> ContentChange<'a> {
 }
 
 /// Notes the drifted contents that a step has left alone in its response, which would otherwise become their baseline.
-pub fn keep_applied_content(hints: &PluginHints, step: &Step, earlier: &Object, response: &mut Stored) {
+pub fn keep_applied_content(hints: &PluginHints, step: &Step, earlier: &Object, result: &mut Object) {
     if !matches!(step.action, Action::Update | Action::Record) {
         return;
     }
-    for change in ContentChange::find(hints, earlier, response) {
-        if !change.is_written_by(step) {
-            *response = with_values(response, &[(mark_of(&change.path), change.applied.into())]);
+    for change in ContentChange::find(hints, earlier, &result.echo) {
+        if !change.was_written_by(step, result) {
+            result.echo = with_values(&result.echo, &[(mark_of(&change.path), change.applied.into())]);
         }
     }
 }

@@ -67,20 +67,27 @@ fn has_new_element(echo: &Stored, observed: &Stored, name: &str, within: Option<
 }
 
 /// A list or an object with only the selected elements; `None` if there are none. Any other value is its own only element.
+/// The items of a member that is a list are selected singly.
 pub(super) fn selected_elements(
     value: &Stored,
     selects: impl Fn(Option<&str>, &Stored) -> bool,
 ) -> Option<Stored> {
-    if let Some(mut members) = value.members() {
-        members.retain(|(key, member)| selects(Some(key), member));
-        return (!members.is_empty()).then(|| Stored::object(members.into_iter().collect()));
+    let selected = |key: Option<&str>, part: &Stored| {
+        if View::of(part).item_count().is_none() {
+            return selects(key, part).then(|| part.clone());
+        }
+        let mut elements = items(part.clone());
+        elements.retain(|element| selects(key, element));
+        (!elements.is_empty()).then(|| Stored::array(elements))
+    };
+    let Some(members) = value.members() else { return selected(None, value) };
+    let mut kept = Vec::new();
+    for (key, member) in members {
+        if let Some(left) = selected(Some(&*key), &member) {
+            kept.push((key, left));
+        }
     }
-    if View::of(value).item_count().is_none() {
-        return selects(None, value).then(|| value.clone());
-    }
-    let mut elements = items(value.clone());
-    elements.retain(|element| selects(None, element));
-    (!elements.is_empty()).then(|| Stored::array(elements))
+    (!kept.is_empty()).then(|| Stored::object(kept.into_iter().collect()))
 }
 
 /// The [shared](super::without_shared) elements of a property, which stay when those that have [`appeared`] are removed.

@@ -6,7 +6,7 @@
 use super::grow::property_of;
 use super::omitted::{appeared, selected_elements};
 use super::with_values;
-use formwork_core_model::{Json, Object, Path, PluginHints, Row, Schema, Stored, as_text};
+use formwork_core_model::{Json, Object, Path, PluginHints, Row, Schema, Stored, as_text, same};
 use formwork_secret::for_each_text;
 use std::collections::BTreeSet;
 
@@ -76,20 +76,33 @@ impl<'r> Referrer<'r> {
     }
 
     /// Whether an element has the referrer's id, or has one of its strings and does not contradict it. A rule for another
-    /// port is not its rule, although both are for `tcp`.
+    /// port is not its rule, although both are for `tcp`. A member is also managed if the referrer declares it as it is.
     fn manages(&self, key: Option<&str>, element: &Json) -> bool {
         let mut common = texts_of(element);
         common.extend(key.map(str::to_owned));
         common.retain(|text| self.texts.contains(text));
         let contradicts = |(name, value): (&String, &Json)| {
             let declared = &self.sent[name];
+            if declared.is_array() {
+                let [ours, live] = [declared, value].map(texts_of);
+                return !ours.is_empty() && !live.is_empty() && ours.is_disjoint(&live);
+            }
             let is_comparable =
                 declared.is_number() || declared.as_str().is_some_and(|text| self.texts.contains(text));
             is_comparable && !as_text(declared).eq_ignore_ascii_case(&as_text(value))
         };
         common.contains(self.id)
+            || key.is_some_and(|key| declares(&self.sent, key, element))
             || !common.is_empty() && !element.as_object().into_iter().flatten().any(contradicts)
     }
+}
+
+/// Whether properties have a value under this key, alone or in a list, in an object at any depth.
+fn declares(properties: &Json, key: &str, value: &Json) -> bool {
+    properties.as_object().into_iter().flatten().any(|(name, member)| {
+        let mut candidates = member.as_array().into_iter().flatten().chain([member]);
+        name == key && candidates.any(|candidate| same(candidate, value)) || declares(member, key, value)
+    })
 }
 
 /// All string values in a JSON value, at any depth.

@@ -68,3 +68,14 @@ async fn content_that_changes_after_the_plan_is_not_overwritten() {
     scene.control.operations().wait(&operation).await.unwrap();
     assert_eq!(scene.object("api")["value"], "first");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_forced_replacement_overwrites_changed_content() {
+    let scene = scene().await;
+    change_by_hand(&scene, "version");
+    let mut forced = scene.request(&json!({ "a": { "name": "api", "value": "first", "zone": "south" } }));
+    forced.options.force = true;
+    let operation = scene.control.formae().apply(&scene.admin, forced).await.unwrap().operation.unwrap();
+    scene.control.operations().wait(&operation).await.unwrap();
+    assert_eq!(scene.object("api")["zone"], "south");
+}

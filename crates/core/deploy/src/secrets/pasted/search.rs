@@ -1,6 +1,6 @@
 //! Searches values for a stack's secrets, and conceals those that have one.
 
-use super::texts::{confidential_parts, is_small_edit, new_texts, texts_of};
+use super::texts::{is_small_edit, new_texts, texts_of};
 use super::{Reads, SecretSources, StackSecrets};
 use crate::describe::changes::PlanChange;
 use crate::describe::drift::{DriftFound, ResourceDrift};
@@ -9,7 +9,7 @@ use formwork_core_model::{
     Amend, Digest, Inputs, InstanceKey, Json, Patch, Path, Plan, Planned, PlannedLeaf, Row, RowId, Secret,
     StackId, Stored, StoredLeaf, Unabsorbed, digest_of, mask,
 };
-use formwork_secret::{MIN_SECRET_BYTES, for_each_text};
+use formwork_secret::{MIN_SECRET_BYTES, confidential_parts, for_each_text};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of parts of one secret that are searched for. A bundle of certificates has thousands.

@@ -11,7 +11,7 @@ use formwork_core_model::{
 use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::import::stand_in;
 use formwork_engine::EditAnswer;
-use formwork_planner::{RowEdit, add_edit};
+use formwork_planner::{APPLIED_CONTENT, RowEdit, add_edit};
 use formwork_plugin::Private;
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -71,6 +71,32 @@ pub(super) fn without_target((_, row): &ListedRow, group: &Object) -> Row {
     stand_in(row.id.clone(), &row.stack, &row.type_name, &row.label, &"".into(), group.native_id.clone())
 }
 
+/// The [`APPLIED_CONTENT`] of a group's objects after an edit, under their new addresses.
+fn applied_contents(
+    group: &Object,
+    answer: &EditAnswer,
+    origin: Option<&Stored>,
+) -> IndexMap<Arc<str>, Stored> {
+    let members_of = |response: &Stored, name: &str| {
+        response.at(&Path::of([name])).and_then(|value| value.members()).unwrap_or_default()
+    };
+    let prefix = |address: &str| format!("{}/", Path::of([RESOURCES, address]).pointer());
+    let mut contents = IndexMap::new();
+    for (address, _) in members_of(&answer.properties, RESOURCES) {
+        let (response, old) = match answer.edited.moved.get(&*address) {
+            Some(from) => (origin, prefix(from.as_str())),
+            None => (Some(&group.echo), prefix(&address)),
+        };
+        let Some(response) = response else { continue };
+        for (pointer, applied) in members_of(response, APPLIED_CONTENT) {
+            if let Some(attribute) = pointer.strip_prefix(old.as_str()) {
+                contents.insert(Arc::from(format!("{}{attribute}", prefix(&address))), applied);
+            }
+        }
+    }
+    contents
+}
+
 /// A group's object and private bytes after an edit. `origin` has the last response of the group that moved objects come
 /// from.
 ///
@@ -104,6 +130,10 @@ pub(super) fn edited_group(
     let mut members: IndexMap<_, _> =
         answer.properties.members().unwrap_or_default().into_iter().map(member).collect();
     members.insert(RESOURCES.into(), Stored::object(objects_at(&Path::of([RESOURCES]))));
+    let contents = applied_contents(group, answer, origin);
+    if !contents.is_empty() {
+        members.insert(APPLIED_CONTENT.into(), Stored::object(contents));
+    }
     let omitted = objects_at(&Path::of([OMITTED_SECRETS, RESOURCES]));
     if omitted.is_empty() {
         members.shift_remove(OMITTED_SECRETS);
