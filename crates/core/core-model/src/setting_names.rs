@@ -46,6 +46,13 @@ const QUALIFIERS: &[&str] = &["api", "base", "config", "http", "server", "update
 pub(crate) const OTHER_BLOCKS: &[&str] =
     &["auth", "env", "header", "label", "proxy", "registr", "ssh", "tag"];
 
+/// The properties that name an object, whatever its id is.
+pub const OBJECT_NAMES: &[&str] = &["name", "filename", "path"];
+/// The endings of the properties that say whose a credential is, in lower case.
+pub const ACCOUNT_NAMES: &[&str] = &["email", "login", "user", "user_name", "username"];
+/// The endings of the names of types whose objects are only a credential, in lower case and without separators.
+pub const CREDENTIAL_TYPES: &[&str] = &["bytes", "key", "keypair", "password", "secretid", "token"];
+
 /// The attributes with the path of a file that an object writes.
 pub const WRITTEN_PATHS: &[&str] = &["filename", "output_path"];
 /// The other attributes in which providers take paths on their own machine. `path` is not one: it is mostly remote.

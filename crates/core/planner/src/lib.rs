@@ -52,7 +52,10 @@ pub use change::{appeared, shared_elements, unset_properties, with_appeared, wit
 pub use change::{with_foreign, without_foreign, without_system_members};
 pub use check::{PlanFault, check};
 pub use graph::{GraphEdge, GraphNode, Order, order};
-pub use moves::{Move, MoveFacts, matched_rows, possible_moves, referred_operand, referred_value};
+pub use moves::{
+    LabelDecisions, Move, MoveFacts, decide_new_labels, matched_rows, possible_moves, referred_operand,
+    referred_value,
+};
 pub use object_name::{ObjectName, with_plain_path};
 pub use opinion::{
     GroupReads, Lender, Opinion, Opinions, Piece, ProviderChange, Question, QuestionKey, QuestionTarget,

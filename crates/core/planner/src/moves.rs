@@ -4,8 +4,8 @@
 
 use crate::PlanRequest;
 use formwork_core_model::{
-    Json, Label, Operand, Path, Ref, RefPath, Row, RowId, Segment, StackId, StackKey, Stored, TargetName,
-    TypeName, Visibility, omits_secret,
+    Diagnostic, Json, Label, Operand, Path, Ref, RefPath, Row, RowId, Segment, StackId, StackKey, Stored,
+    TargetName, TypeName, Visibility, omits_secret,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,6 +45,20 @@ pub struct Move {
 /// possible. The caller checks those changes, adds the results, and calls this again until none is missing.
 pub fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
     crate::planning::possible_moves(request)
+}
+
+/// What the users of unnamed objects say about new labels.
+#[derive(Debug)]
+pub struct LabelDecisions {
+    /// The inferred alias of each declared resource, in the order of the stacks and their resources.
+    pub aliases: Vec<Option<Label>>,
+    /// An error for each new label that is in doubt.
+    pub doubts: Vec<Diagnostic>,
+}
+
+/// Decides the new labels ahead of the plan, for a caller that will hide some of the users from the planner.
+pub fn decide_new_labels(request: &PlanRequest<'_>) -> LabelDecisions {
+    crate::planning::decide_new_labels(request)
 }
 
 /// The row of each declared resource, in the order of the stacks and their resources, as an index into the request's.

@@ -74,10 +74,14 @@ pub(super) fn relabelled(applied: &Config, edited: &Config) -> Vec<String> {
     names.filter(|(old, new)| old == new).map(|(_, new)| new).collect()
 }
 
-/// Whether Formwork may ask about a new label: an unnamed object that is not a secret loses its user.
+/// Whether Formwork may ask about a new label: an unnamed object that is not a secret loses its user, or a secret
+/// loses its protection.
 pub(super) fn has_doubtful_label(applied: &Config, edited: &Config) -> bool {
-    alike(applied, edited)
-        .any(|(old, new)| old.kind == Kind::RandomId && applied.listed_name(old) != edited.listed_name(new))
+    alike(applied, edited).any(|(old, new)| match old.kind {
+        Kind::RandomId => applied.listed_name(old) != edited.listed_name(new),
+        Kind::Password | Kind::PrivateKey => old.options.is_protected && !new.options.is_protected,
+        _ => false,
+    })
 }
 
 /// Each removed label's resource, with each new label's that has its kind and its value.

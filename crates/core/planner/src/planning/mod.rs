@@ -64,6 +64,7 @@ pub use in_place::{can_rename, renames_object};
 pub use live_secrets::conceal_like;
 pub(crate) use make::make;
 pub(crate) use matching::{matched_rows, possible_moves};
+pub(crate) use new_labels::decide_new_labels;
 pub use requested::request_replacement;
 pub(crate) use resolve::select_part;
 pub use row_edit::{RowEdit, add_edit};

@@ -106,7 +106,6 @@ fn a_secret_is_drawn_anew_if_all_its_users_are_deleted() {
     assert_moves(&[
         ("keyA loginA>keyA", "keyB loginB>keyB", ""),
         ("keyA loginA>keyA", "keyB keyC loginB>keyB loginC>keyC", ""),
-        ("keyA diskA>keyA loginA>diskA", "keyB diskB>keyB loginB>diskB", ""),
     ]);
 }
 
@@ -114,6 +113,7 @@ fn a_secret_is_drawn_anew_if_all_its_users_are_deleted() {
 fn every_other_doubt_stops_the_plan() {
     assert_moves(&[
         ("keyA", "keyB", STOPS),
+        ("keyA diskA>keyA loginA>diskA", "keyB diskB>keyB loginB>diskB", STOPS),
         ("keyA", "keyB loginB>keyB", STOPS),
         ("diskA diskB", "diskC diskD", STOPS),
         ("diskA loginA>diskA", "diskB loginB>diskB", STOPS),
@@ -137,6 +137,7 @@ fn a_user_does_not_pass_a_secret_on_to_another_name() {
     let new = json!({ "$ref": "keyB" });
     let edits = [
         ("fixed", json!("loginA"), json!("payroll")),
+        ("value", json!({ "user": "contractor", "key": old }), json!({ "user": "payroll", "key": new })),
         ("value", json!({ "contractor": old }), json!({ "payroll": new })),
         ("value", json!([{ "user": "contractor", "key": old }]), json!([{ "user": "payroll", "key": new }])),
     ];
@@ -146,6 +147,32 @@ fn a_user_does_not_pass_a_secret_on_to_another_name() {
         written["resources"][2]["properties"][property] = after.clone();
         assert_eq!(moves(&request(written)), STOPS, "{after}");
     }
+}
+
+#[test]
+fn a_secret_follows_its_entry_in_a_list() {
+    let mut written = written("keyA loginA>keyA", "keyB loginA>keyB");
+    written["rows"][2]["sent"]["value"] =
+        json!([{ "user": "app", "key": { "$resolved": ["keyA", "keyA"] } }]);
+    written["resources"][2]["properties"]["value"] =
+        json!([{ "user": "guest" }, { "user": "app", "key": { "$ref": "keyB" } }]);
+    assert_eq!(moves(&request(written)), "keyA=keyB");
+}
+
+#[test]
+fn an_unnamed_user_with_a_text_is_no_evidence() {
+    let mut written = written("keyA diskA>keyA", "keyB diskB>keyB");
+    written["rows"][2]["sent"]["value"] = json!({ "$digest": "contractor:keyA" });
+    written["resources"][2]["properties"]["value"] =
+        json!({ "$sub": [{ "$secret": "payroll:" }, { "$ref": "keyB" }] });
+    assert_eq!(moves(&request(written)), STOPS);
+}
+
+#[test]
+fn a_guess_lifts_no_safeguard() {
+    let mut request = request(written("keyA loginA>keyA", "keyB loginA>keyB"));
+    request.rows[1].current.as_mut().expect("an object").deletion_policy = DeletionPolicy::Retain;
+    assert_eq!(moves(&request), STOPS);
 }
 
 #[test]

@@ -124,3 +124,16 @@ async fn a_generator_changes_its_stack_only_with_its_users() {
         assert_eq!(value(&world, user) == before, is_kept, "{user} with {generator}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_excluded_user_still_counts() {
+    let (world, _) = world_with_store().await;
+    let mut first = pairs(&[("app", "p")]);
+    let contractor = pairs(&[("contractor", "p")])["Resources"][0].clone();
+    first["Resources"].as_array_mut().unwrap().push(contractor);
+    world.apply(first).await.unwrap();
+    let mut edited = pairs(&[("app", "q")]);
+    edited["Selection"] = json!({ "Exclude": ["contractor"] });
+    let refused = world.apply(edited).await.unwrap_err();
+    assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::AmbiguousRename));
+}

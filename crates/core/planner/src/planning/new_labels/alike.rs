@@ -33,7 +33,7 @@ impl RequestIndex<'_> {
                 pairs.extend(nodes.iter().flat_map(|&node| rows.iter().map(move |&row| Pair { node, row })));
             }
         }
-        // A secret's users are better evidence than an outdated alias, and enough to lift a safeguard.
+        // A secret's users are better evidence than an outdated alias. If it would lose a safeguard, the plan stops.
         pairs.retain(|&Pair { node, row }| {
             self.nodes[node].resource.alias.is_none() && !self.would_lift_safeguard(node, row)
                 || self.object_kind(row) == ObjectKind::Secret

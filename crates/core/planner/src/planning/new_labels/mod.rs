@@ -15,7 +15,10 @@ mod object_kind;
 mod report;
 mod users;
 
+use super::matching::UncheckedMove;
 use super::request_index::RequestIndex;
+use crate::{LabelDecisions, PlanRequest};
+use formwork_core_model::Diagnostics;
 use object_kind::ObjectKind;
 use rustc_hash::{FxHashMap, FxHashSet};
 use users::{Evidence, Users};
@@ -33,7 +36,7 @@ pub(super) struct NewLabels {
     /// Those that the evidence does not allow to move.
     pub(super) rejected: FxHashSet<Pair>,
     moved: FxHashMap<Pair, Evidence>,
-    /// Those that are alike and do not move.
+    /// Those that fit and do not move.
     apart: Vec<(Pair, Evidence)>,
 }
 
@@ -42,6 +45,20 @@ pub(super) struct NewLabels {
 struct Fit {
     shares_user: bool,
     is_equal: bool,
+}
+
+/// See [`crate::decide_new_labels`].
+pub(crate) fn decide_new_labels(request: &PlanRequest<'_>) -> LabelDecisions {
+    let world = RequestIndex::assuming(request, UncheckedMove::Possible, &mut Diagnostics::default());
+    let mut aliases = vec![None; world.nodes.len()];
+    for &Pair { node, row } in world.new_labels.moved.keys() {
+        if world.nodes[node].row == Some(row) && world.object_kind(row) != ObjectKind::Named {
+            aliases[node] = Some(world.full_alias(row).as_str().into());
+        }
+    }
+    let mut found = Diagnostics::default();
+    world.report_new_labels(&mut found);
+    LabelDecisions { aliases, doubts: found.errors().cloned().collect() }
 }
 
 impl RequestIndex<'_> {
@@ -71,21 +88,13 @@ impl RequestIndex<'_> {
         for (pair, fit) in self.fitting_pairs(&users) {
             let has_rivals = fit.shares_user && !self.new_labels.rejected.contains(&pair);
             let evidence = if has_rivals { Evidence::SeveralFit } else { users.evidence(self, pair) };
-            if fit.is_equal {
-                self.new_labels.apart.push((pair, evidence));
-            }
+            self.new_labels.apart.push((pair, evidence));
         }
     }
 
     /// Gives new declarations the rows that fit them best. Returns the pairs that need evidence.
-    fn assume_pairs(&mut self, users: &Users) -> Vec<(Pair, Fit)> {
-        let mut assumed = Vec::new();
-        for pair in self.secrets_from_other_stacks() {
-            // Its label is evidence enough, unless users contradict it.
-            if users.evidence(self, pair) != Evidence::NoUsers {
-                assumed.push((pair, Fit { shares_user: false, is_equal: true }));
-            }
-        }
+    fn assume_pairs(&mut self, users: &Users) -> Vec<Pair> {
+        let mut assumed = self.secrets_from_other_stacks();
         loop {
             let mut fitting = self.fitting_pairs(users);
             fitting.retain(|(pair, _)| !self.new_labels.rejected.contains(pair));
@@ -93,20 +102,20 @@ impl RequestIndex<'_> {
             if best.is_empty() {
                 return assumed;
             }
-            for (pair, _) in &best {
+            for (pair, _) in best {
                 self.claim(pair.node, Some(pair.row));
+                assumed.push(pair);
             }
-            assumed.extend(best);
             // A pair gives values to the references of other resources.
             self.match_names();
         }
     }
 
     /// Rejects the pairs that may not move. Returns whether all may.
-    fn confirm_pairs(&mut self, assumed: Vec<(Pair, Fit)>, users: &Users) -> bool {
+    fn confirm_pairs(&mut self, assumed: Vec<Pair>, users: &Users) -> bool {
         let rejected_before = self.new_labels.rejected.len();
         self.new_labels.moved.clear();
-        for (pair, fit) in assumed {
+        for pair in assumed {
             let evidence = users.evidence(self, pair);
             let kind = self.object_kind(pair.row);
             if allows_move(kind, evidence) {
@@ -114,11 +123,7 @@ impl RequestIndex<'_> {
                 continue;
             }
             self.new_labels.rejected.insert(pair);
-            // An object that goes with its users is in no doubt if it is made from a secret that is drawn anew.
-            let may_cease_to_be_alike = evidence == Evidence::UsersDeleted && !kind.has_secret();
-            if fit.is_equal && !may_cease_to_be_alike {
-                self.new_labels.apart.push((pair, evidence));
-            }
+            self.new_labels.apart.push((pair, evidence));
         }
         self.new_labels.rejected.len() == rejected_before
     }

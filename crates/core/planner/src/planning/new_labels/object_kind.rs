@@ -3,11 +3,9 @@
 use crate::moves::in_clear;
 use crate::planning::request_index::RequestIndex;
 use formwork_core_model::generator::is_generator;
+use formwork_core_model::setting_names::{CREDENTIAL_TYPES, OBJECT_NAMES};
 use formwork_core_model::{Json, Object, Path, Stored, TypeRules, group, omits_secret, omitted_secrets};
 use formwork_rules::is_in_id;
-
-/// The properties that name an object, whatever its id is.
-const NAME_KEYS: [&str; 3] = ["name", "filename", "path"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ObjectKind {
@@ -45,12 +43,18 @@ impl RequestIndex<'_> {
         }
         // A name that is not a part of the id may not be unique, so it does not pass on a secret.
         match (has_generated_secret(rules, object), name_in(&object.sent).is_some()) {
-            (true, true) => ObjectKind::WithSecret,
-            (true, false) => ObjectKind::Secret,
+            (true, false) if is_only_a_credential(object) => ObjectKind::Secret,
+            (true, _) => ObjectKind::WithSecret,
             (false, true) => ObjectKind::Named,
             (false, false) => ObjectKind::Unnamed,
         }
     }
+}
+
+/// Whether an object's type says that it has no data. A cluster has a secret output too.
+fn is_only_a_credential(object: &Object) -> bool {
+    let name = object.type_name.as_str().to_ascii_lowercase().replace([':', '_'], "");
+    CREDENTIAL_TYPES.iter().any(|&ending| name.ends_with(ending))
 }
 
 /// Whether an object has a secret output that it was not sent.
@@ -72,7 +76,7 @@ fn is_named_in_block(object: &Object) -> bool {
 }
 
 fn name_in(properties: &Stored) -> Option<String> {
-    NAME_KEYS
-        .into_iter()
-        .find_map(|key| Some(in_clear(properties.at(&Path::of([key]))?)?.as_str()?.to_owned()))
+    OBJECT_NAMES
+        .iter()
+        .find_map(|&key| Some(in_clear(properties.at(&Path::of([key]))?)?.as_str()?.to_owned()))
 }

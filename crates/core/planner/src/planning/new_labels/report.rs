@@ -30,6 +30,14 @@ impl RequestIndex<'_> {
                 by_node.entry(node).or_default().entry(row).or_insert(evidence);
             }
         }
+        // A generator with other settings and other users fits nothing, but its old value is lost all the same.
+        let mut unlike: BTreeMap<usize, Vec<(usize, Evidence)>> = BTreeMap::new();
+        for Pair { node, row } in self.candidate_pairs() {
+            if self.is_generator(row) && !by_node.contains_key(&node) {
+                unlike.entry(node).or_default().push((row, Evidence::OtherSettings));
+            }
+        }
+        found.extend(unlike.iter().map(|(node, rows)| self.redraw_warning(*node, rows)));
         for (node, rows) in by_node {
             let (redrawn, doubtful): (Vec<_>, Vec<_>) = rows.into_iter().partition(|(row, evidence)| {
                 *evidence == Evidence::UsersDeleted && self.object_kind(*row) == ObjectKind::Secret
@@ -92,6 +100,9 @@ impl RequestIndex<'_> {
             Evidence::UserChanges(user) => {
                 of_user(user, "would have it under another name or in another property")
             }
+            Evidence::UserUnproven(user) => of_user(user, "has no name to show that it remains"),
+            Evidence::LiftsSafeguard => format!("`{old}` would lose `protect` or `retain`"),
+            Evidence::OtherSettings => format!("the removed generator `{old}` has other settings"),
             Evidence::SeveralFit => "several resources are alike".to_owned(),
         }
     }

@@ -3,10 +3,15 @@
 //! Only the source's own stacks count. The references of other stacks follow a move, and prevent a delete.
 
 use super::Pair;
+use super::object_kind::ObjectKind;
 use crate::moves::referred_value;
 use crate::planning::links::for_each_ref;
+use crate::planning::matching::MatchValue;
 use crate::planning::request_index::{Referent, RequestIndex};
-use formwork_core_model::{DeletionPolicy, Expr, Path, RefTarget, Row, Segment, Stored, StoredLeaf, same};
+use formwork_core_model::setting_names::{ACCOUNT_NAMES, OBJECT_NAMES};
+use formwork_core_model::{
+    DeletionPolicy, Expr, ExprLeaf, Path, RefTarget, Row, Segment, Stored, StoredLeaf, same,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The evidence for or against a pair. A number is the index of a user's row.
@@ -22,6 +27,12 @@ pub(super) enum Evidence {
     UserStaysBehind(usize),
     /// This user would have the secret under another name, or in another property.
     UserChanges(usize),
+    /// This user has a new label too, no name, and the secret in a text that cannot be compared.
+    UserUnproven(usize),
+    /// The users follow, but the new label lacks the `protect` or `retain` of the old one.
+    LiftsSafeguard,
+    /// Two generators share neither their settings nor a user.
+    OtherSettings,
     SeveralFit,
 }
 
@@ -41,8 +52,7 @@ impl Users {
                 continue;
             }
             for &used in row.references.iter().filter_map(|id| world.row_index.get(id)) {
-                let mut dependencies = row.declared_metadata().lifecycle().depends_on.iter();
-                if !dependencies.any(|on| names(on, &rows[used])) || has_value_of(row, &rows[used]) {
+                if is_certain_user(row, &rows[used]) || has_digest(row) {
                     of_rows[used].push(user);
                 }
             }
@@ -62,7 +72,10 @@ impl Users {
 
     pub(super) fn evidence(&self, world: &RequestIndex<'_>, pair: Pair) -> Evidence {
         let present = self.of_node(world, pair.node);
+        let source = &world.request.rows[pair.row];
+        let has_secret = world.object_kind(pair.row).has_secret();
         let mut deleted = None;
+        let mut loses_certain_user = false;
         let mut has_follower = false;
         for row in self.of_row(world, pair.row) {
             let Some(node) = world.row_nodes[row] else {
@@ -70,6 +83,7 @@ impl Users {
                     return Evidence::UserStaysBehind(row);
                 }
                 deleted = Some(row);
+                loses_certain_user |= is_certain_user(&world.request.rows[row], source);
                 continue;
             };
             let user = Pair { node: node as usize, row };
@@ -80,15 +94,22 @@ impl Users {
                 return Evidence::UserStaysBehind(row);
             }
             let is_unchanged = || self.keeps_binding(world, user, pair) && !is_renamed(world, user);
-            if world.object_kind(pair.row).has_secret() && !is_unchanged() {
+            if has_secret && !is_unchanged() {
                 return Evidence::UserChanges(row);
+            }
+            if has_secret && self.is_unproven(world, user, pair) {
+                return Evidence::UserUnproven(row);
             }
             has_follower = true;
         }
+        let lifts_safeguard = has_new_label(world, pair)
+            && !world.is_generator(pair.row)
+            && world.would_lift_safeguard(pair.node, pair.row);
         match (deleted, has_follower) {
-            (None, false) => Evidence::NoUsers,
+            (Some(_), false) if loses_certain_user => Evidence::UsersDeleted,
+            (_, false) => Evidence::NoUsers,
+            (None, true) if lifts_safeguard => Evidence::LiftsSafeguard,
             (None, true) => Evidence::UsersFollow,
-            (Some(_), false) => Evidence::UsersDeleted,
             (Some(row), true) => Evidence::UserDeleted(row),
         }
     }
@@ -116,6 +137,19 @@ impl Users {
     fn of_node(&self, world: &RequestIndex<'_>, node: usize) -> BTreeSet<usize> {
         let direct = |node: usize| self.of_nodes[node].keys().copied().collect();
         through_data_sources(node, direct, |node| world.nodes[node].abilities.data_source)
+    }
+
+    /// Whether a user was itself paired on a text with the secret, whose other parts may name another account.
+    fn is_unproven(&self, world: &RequestIndex<'_>, user: Pair, pair: Pair) -> bool {
+        let is_hidden_text = |path: &Path| {
+            let value = world.nodes[user.node].resource.properties.at(path);
+            matches!(value, Some(Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..))))
+                && !matches!(world.declared(user.node, path), MatchValue::Known(_))
+        };
+        has_new_label(world, user)
+            && !world.has_aliased_row(user.node)
+            && world.object_kind(user.row) != ObjectKind::Named
+            && self.of_nodes[pair.node].get(&user.node).is_some_and(|paths| paths.iter().any(is_hidden_text))
     }
 
     /// Whether a user refers to the new label in a property that had the row's value.
@@ -156,18 +190,31 @@ fn was_bound(declared: &Expr, sent: &Stored, path: &[Segment], source: &Row) -> 
             referred_value(source, reference).is_none_or(|value| same(&value, sent))
         }
         (Stored::Leaf(_), _) | (_, []) => true,
+        // In a list of accounts, the values beside a password say whose it is, and its position does not.
+        (_, [step @ Segment::Index(_), Segment::Key(_)]) => {
+            let Some(declared) = declared.child(step) else { return false };
+            let mut elements = (0..).map(Segment::Index).map_while(|index| sent.child(&index));
+            elements.any(|sent| {
+                has_same_strings(&declared, &sent, |_| true)
+                    && was_bound(&declared, &sent, &path[1..], source)
+            })
+        }
         (_, [step, rest @ ..]) => {
             let Some((declared, sent)) = declared.child(step).zip(sent.child(step)) else { return false };
-            // In a list of accounts, the values beside a password say whose it is.
-            let is_account = matches!(path, [Segment::Index(_), Segment::Key(_)]);
-            (!is_account || has_same_strings(&declared, &sent)) && was_bound(&declared, &sent, rest, source)
+            has_same_strings(&declared, &sent, names_owner) && was_bound(&declared, &sent, rest, source)
         }
     }
 }
 
-/// Whether no member that is a literal string has changed.
-fn has_same_strings(declared: &Expr, sent: &Stored) -> bool {
-    declared.members().unwrap_or_default().into_iter().all(|(key, member)| {
+/// Whether a property may say whom the secret beside it belongs to.
+fn names_owner(key: &str) -> bool {
+    let key = key.to_ascii_lowercase();
+    OBJECT_NAMES.contains(&key.as_str()) || ACCOUNT_NAMES.iter().any(|&ending| key.ends_with(ending))
+}
+
+/// Whether no member that counts, and is a literal string, has changed.
+fn has_same_strings(declared: &Expr, sent: &Stored, counts: fn(&str) -> bool) -> bool {
+    declared.members().unwrap_or_default().into_iter().filter(|(key, _)| counts(key)).all(|(key, member)| {
         let before = sent.child(&Segment::Key(key)).and_then(Stored::into_plain);
         member.into_plain().zip(before).is_none_or(|(now, before)| !now.is_string() || now == before)
     })
@@ -180,7 +227,28 @@ fn is_deleted(world: &RequestIndex<'_>, row: usize) -> bool {
 
 /// Whether a user gives its object another name, and no alias says that it is the same.
 fn is_renamed(world: &RequestIndex<'_>, user: Pair) -> bool {
-    world.names_another_object(user.node, user.row) && !world.has_aliased_row(user.node)
+    let declared = &world.nodes[user.node].resource.properties;
+    let object = world.request.rows[user.row].current.as_ref();
+    let has_other_owner = object.is_some_and(|object| !has_same_strings(declared, &object.sent, names_owner));
+    (has_other_owner || world.names_another_object(user.node, user.row)) && !world.has_aliased_row(user.node)
+}
+
+fn has_new_label(world: &RequestIndex<'_>, pair: Pair) -> bool {
+    world.nodes[pair.node].resource.label != world.request.rows[pair.row].label
+}
+
+/// Whether a row that refers to `source` is known to have more than an explicit dependency on it.
+fn is_certain_user(user: &Row, source: &Row) -> bool {
+    let mut dependencies = user.declared_metadata().lifecycle().depends_on.iter();
+    !dependencies.any(|on| names(on, source)) || has_value_of(user, source)
+}
+
+/// Whether a row was sent a secret whose origin it does not record, such as a text with a password.
+fn has_digest(user: &Row) -> bool {
+    let Some(object) = &user.current else { return false };
+    let mut found = false;
+    object.sent.for_each_leaf(&mut |_, leaf| found |= matches!(leaf, StoredLeaf::Digest(_)));
+    found
 }
 
 /// Whether a resource only has an explicit dependency on a pair. The row of a template's resource does not record that.

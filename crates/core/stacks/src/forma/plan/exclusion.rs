@@ -14,7 +14,7 @@ use formwork_core_model::{
 };
 use formwork_deploy::assess::overwrite::ResourceKey;
 use formwork_forma_model::{Selection, stack_id};
-use formwork_planner::{Move, possible_moves};
+use formwork_planner::{Move, decide_new_labels, possible_moves};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most resources that the warning lists.
@@ -94,8 +94,16 @@ impl FormaPlanner {
         }
         (input.rows, input.known) = self.stored_rows(input).await?;
         let moves = possible_moves(&input.request(self));
+        // Users decide a new label, so decide while the excluded ones are still in view.
+        let decisions = decide_new_labels(&input.request(self));
         let rows = std::mem::take(&mut input.rows);
         let desired = &mut input.desired;
+        let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
+        for (resource, alias) in resources.zip(decisions.aliases) {
+            if alias.is_some() {
+                resource.alias = alias;
+            }
+        }
         // Find the excluded resources: the named ones, declared or about to be deleted, and their dependents.
         let owners = owners(desired, &rows, &moves);
         let dropped: Vec<&Row> = rows.iter().filter(|row| is_dropped(desired, row, &owners)).collect();
@@ -113,6 +121,11 @@ impl FormaPlanner {
                 let message = format!("Cannot replace `{}`: `--exclude` leaves it out.", replaced.label);
                 return Err(ControlError::validation(message));
             }
+        }
+        let mut doubts = decisions.doubts;
+        doubts.retain(|doubt| declared(desired).any(|(_, resource)| resource.path == doubt.path));
+        if !doubts.is_empty() {
+            return Err(ControlError::validation("A new label is in doubt.").with_diagnostics(doubts));
         }
         // Hide their rows from the planner, which would otherwise delete them as undeclared.
         let aside = rows_to_keep(desired, &rows, &owners, &dropped, &keys);
