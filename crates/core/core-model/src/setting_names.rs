@@ -48,6 +48,8 @@ pub(crate) const OTHER_BLOCKS: &[&str] =
 
 /// The properties that name an object, whatever its id is.
 pub const OBJECT_NAMES: &[&str] = &["name", "filename", "path"];
+/// The properties by which others name an object even if its id is generated, as that of a database instance is.
+pub const REFERENCED_NAMES: &[&str] = &["identifier", "name"];
 /// The endings of the properties that say whose a credential is, in lower case.
 pub const ACCOUNT_NAMES: &[&str] = &["email", "login", "user", "user_name", "username"];
 /// The endings of the names of types whose objects are only a credential, in lower case and without separators.

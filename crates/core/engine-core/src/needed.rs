@@ -169,6 +169,16 @@ impl<'a> Search<'a> {
         }
     }
 
+    fn add_named(&mut self, named: &'a Step, by: &Label) {
+        tracing::debug!(
+            target: "formwork::inference",
+            resource = %named.label,
+            %by,
+            "a remaining object has the name of a new one, which the rollback keeps"
+        );
+        self.add(named, || KeepReason::NamedBy(by.clone()));
+    }
+
     /// Marks the created objects that a step refers to as needed.
     fn add_referenced(&mut self, step: &Step) {
         for row in &step.references {
@@ -185,7 +195,7 @@ impl<'a> Search<'a> {
             MentionScope::Elements
         };
         for named in self.named(planned.masked(), scope) {
-            self.add(named, || KeepReason::NamedBy(step.label.clone()));
+            self.add_named(named, &step.label);
         }
     }
 
@@ -197,7 +207,7 @@ impl<'a> Search<'a> {
         }
         for named in self.named(properties, MentionScope::Members) {
             if self.operation.has_tiers(&named.type_name) {
-                self.add(named, || KeepReason::NamedBy(label.clone()));
+                self.add_named(named, label);
             }
         }
     }

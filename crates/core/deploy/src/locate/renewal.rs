@@ -22,5 +22,9 @@ fn only_renews(name: &str, before: &Stored, after: &Stored) -> bool {
     let is_renewed = is_only_credential(name)
         && matches!(before, Stored::Leaf(StoredLeaf::Sealed { .. }))
         && matches!(after, Stored::Leaf(StoredLeaf::Sealed { .. }) | Stored::Plain(Json::String(_)));
-    is_renewed || same(&before.comparable(), &after.comparable())
+    let is_same = same(&before.comparable(), &after.comparable());
+    if is_renewed && !is_same {
+        tracing::debug!(target: "formwork::inference", setting = name, "a changed secret is named like a credential");
+    }
+    is_renewed || is_same
 }

@@ -7,14 +7,12 @@ use super::draft::PlanDraft;
 use super::edges::dotted;
 use super::request_index::{Referent, RequestIndex};
 use super::resolve::property;
+use formwork_core_model::setting_names::REFERENCED_NAMES;
 use formwork_core_model::{
     DependentFate, Expr, ExprLeaf, Json, Label, LookupRule, Parent, Part, Path, Ref, ResourceDesired,
     Segment, TypeCapabilities, TypeName,
 };
 use formwork_rules::{is_in_id, without_id_suffix};
-
-/// The properties that name an object even if its id is generated, as that of a database instance is.
-const NAME_KEYS: [&str; 2] = ["identifier", "name"];
 
 /// The most ancestors that are followed, since a type may be its own parent.
 const MAX_ANCESTORS: usize = 8;
@@ -63,7 +61,7 @@ impl RequestIndex<'_> {
         }
         let named = self.node(node);
         match path.segments() {
-            [Segment::Key(key)] if NAME_KEYS.contains(&&**key) => true,
+            [Segment::Key(key)] if REFERENCED_NAMES.contains(&&**key) => true,
             _ if named.abilities.plans => false,
             // A plugin's names follow no convention, so only a top-level value that an update can change is surely none.
             [Segment::Key(key)] if !value.is_object() => self

@@ -63,9 +63,9 @@ async fn changed_content_outlasts_other_edits_and_stops_only_its_overwrite() {
 #[tokio::test(start_paused = true)]
 async fn content_that_changes_after_the_plan_is_not_overwritten() {
     let scene = scene().await;
-    let operation = scene.start(&thing("api", "second")).await.unwrap();
-    change_by_hand(&scene, "version");
-    scene.control.operations().wait(&operation).await.unwrap();
+    scene.provider.cloud().version_during_apply = Some(7);
+    let failure = scene.apply(&thing("api", "second")).await.unwrap();
+    assert!(failure.contains("since the plan was made"), "{failure}");
     assert_eq!(scene.object("api")["value"], "first");
 }
 

@@ -54,6 +54,8 @@ pub(super) struct Cloud {
     pub(super) key_during_apply: Option<&'static str>,
     /// Whether a delete affects the objects that name the deleted one.
     pub(super) cascades: bool,
+    /// The `version` that a change by hand leads to once an operation runs.
+    pub(super) version_during_apply: Option<u64>,
     made: u32,
 }
 
@@ -216,6 +218,9 @@ impl ResourcePlugin for Provider {
     ) -> PrivateResult<ReadResult> {
         let ReadRequest { resource_type, native_id, redact_sensitive, .. } = request;
         let mut cloud = self.called("read", context);
+        if let (Some(version), Some(_)) = (cloud.version_during_apply, &context.operation) {
+            cloud.objects.values_mut().for_each(|object| object["version"] = version.into());
+        }
         if let (Some(key), Some(_)) = (cloud.key_during_apply, &context.operation) {
             cloud.objects.values_mut().for_each(|object| object["key"] = key.into());
         }

@@ -46,6 +46,8 @@ impl RequestIndex<'_> {
             (true, false) if is_only_a_credential(object) => ObjectKind::Secret,
             (true, _) => ObjectKind::WithSecret,
             (false, true) => ObjectKind::Named,
+            // A random string often serves as a token, although its provider does not mark it.
+            (false, false) if object.type_name.as_str().ends_with("::String") => ObjectKind::WithSecret,
             (false, false) => ObjectKind::Unnamed,
         }
     }
