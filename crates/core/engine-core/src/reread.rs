@@ -47,6 +47,18 @@ impl Operation {
         Outcome::Failed { failure: drifted(step, "it is gone since an object that it names was replaced") }
     }
 
+    /// Whether this operation has created an object that a step refers to, at the step's own target. A part of it, such as
+    /// a setting or an empty grant, can then be read although nobody has created it.
+    pub(crate) fn refers_to_new_object(&self, step: &Step) -> bool {
+        step.after_steps.iter().filter_map(|id| self.plan.step(*id)).any(|other| {
+            matches!(other.action, Action::Create | Action::Replace)
+                && self.abilities(&other.type_name).plans
+                && other.target.name == step.target.name
+                && step.references.contains(&other.row)
+                && self.has_written(&other.row)
+        })
+    }
+
     fn has_written(&self, row: &RowRef) -> bool {
         self.facts.own.get(&self.row_id(row)).is_some_and(|own| own.rises > 0)
     }

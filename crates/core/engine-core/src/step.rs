@@ -204,7 +204,7 @@ impl Operation {
             Guard::Unchanged { baseline, .. } => baseline.is_some(),
             // A create on a row with an object was planned because that object was gone. Check that it still
             // is.
-            _ => step.action == Action::Create && !self.was_resolved(row),
+            _ => step.action == Action::Create && !self.was_resolved(row) && !self.refers_to_new_object(step),
         };
         // The ignored values of an update are the live ones.
         let reads = reads || step.action == Action::Update && ignored_by(step).is_some();

@@ -47,7 +47,7 @@ pub fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
     crate::planning::possible_moves(request)
 }
 
-/// What the users of unnamed objects say about new labels.
+/// The decisions on the new labels of unnamed objects, which follow from their users.
 #[derive(Debug)]
 pub struct LabelDecisions {
     /// The inferred alias of each declared resource, in the order of the stacks and their resources.

@@ -2,7 +2,7 @@
 
 use super::{FACTS, Patterns};
 use crate::naming::resource_type_name;
-use formwork_core_model::{DependentFate, DependentHint, PluginHints, ReplaceOrder, Segment};
+use formwork_core_model::{DependentFate, DependentHint, Path, PluginHints, ReplaceOrder, Segment};
 use serde::Deserialize;
 
 #[derive(Deserialize)]
@@ -10,6 +10,9 @@ pub(super) struct Attached {
     dependents: Patterns,
     /// A JSON pointer to the property in which they name the object.
     property: String,
+    /// The text that comes before the name in that property.
+    #[serde(default)]
+    prefix: String,
 }
 
 #[derive(Deserialize)]
@@ -34,14 +37,14 @@ pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
             hints.add_dependents(hint);
         }
     };
-    let goes_first = |pointer: &str| {
-        DependentFate::GoesFirst(pointer.split('/').skip(1).map(|key| Segment::Key(key.into())).collect())
-    };
+    let path_of =
+        |pointer: &str| -> Path { pointer.split('/').skip(1).map(|key| Segment::Key(key.into())).collect() };
     for entry in FACTS.containers.entries() {
-        add(&entry.types, &entry.fact.contents, goes_first(&entry.fact.property));
+        add(&entry.types, &entry.fact.contents, DependentFate::GoesFirst(path_of(&entry.fact.property)));
     }
     for entry in FACTS.attachments.entries() {
-        add(&entry.types, &entry.fact.dependents, goes_first(&entry.fact.property));
+        let Attached { dependents, property, prefix } = &entry.fact;
+        add(&entry.types, dependents, DependentFate::GoesFirstBelow(path_of(property), prefix.clone()));
     }
     for entry in FACTS.survivors.entries() {
         add(&entry.types, &entry.fact.dependents, DependentFate::Survives);
@@ -82,7 +85,6 @@ fn own_pattern(pattern: &str, prefix: &str, namespace: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_core_model::Path;
 
     #[test]
     fn the_facts_of_a_provider_hold_in_any_namespace_and_for_no_other_provider() {

@@ -23,7 +23,7 @@ pub(crate) static FACTS: LazyLock<TypeFacts> = LazyLock::new(|| {
 pub(crate) struct TypeFacts {
     /// The types whose objects contain others.
     pub(crate) containers: Section<ContainerKind>,
-    /// The types whose objects cannot be deleted while others are attached to them.
+    /// The types whose dependents must be deleted first, since they block the delete or their loss cannot be seen.
     attachments: Section<hints::Attached>,
     /// The types whose objects are outlived by those that name them.
     survivors: Section<hints::Survivors>,

@@ -1,6 +1,6 @@
 //! An object is replaced under the same name, and a real server decides what is lost with it.
 
-use formwork_rig::{Cluster, Project, Vault, or_skip};
+use formwork_rig::{Cluster, Project, Terraform, Vault, or_skip};
 use std::path::Path;
 
 fn formwork() -> &'static Path {
@@ -50,6 +50,37 @@ fn a_role_that_is_lost_with_its_auth_method_is_created_again() {
     run(&project, "plan --detailed-exitcode");
 }
 
+fn with_mount(kind: &str) -> String {
+    format!(
+        r##"extends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@tfvault/tfvault.pkl"
+import "@tfvault/mount/mount.pkl"
+import "@tfvault/kv/secret_backend_v2.pkl" as settings
+import "@tfvault/generic/secret.pkl" as generic
+local store = new mount.Mount {{ label = "store"; path = "store"; type_ = "{kind}"; options {{ ["version"] = "2" }} }}
+forma {{
+  new formae.Stack {{ label = "secrets" }}
+  new formae.Target {{ label = "vault"; config = new tfvault.Config {{}} }}
+  store
+  new settings.SecretBackendV2 {{ label = "settings"; mount = store.res.path; maxVersions = 3 }}
+  new generic.Secret {{ label = "key"; path = formae.embed("\(store.res.path)/key"); dataJson = #"{{"a":"b"}}"#; disableRead = true }}
+}}"##
+    )
+}
+
+#[test]
+fn the_apply_after_a_failed_replacement_brings_back_a_setting_and_an_unreadable_secret() {
+    let Some(vault) = or_skip(Vault::start()) else { return };
+    let Some(project) = or_skip(Project::new(formwork(), &["vault"], &vault.variables())) else { return };
+    for (kind, code) in [("kv", 0), ("unknown", 1), ("kv", 0)] {
+        project.declare(&with_mount(kind)).unwrap();
+        project.run_to(code, "apply --yes").unwrap_or_else(|error| panic!("{error}"));
+    }
+    assert_eq!(vault.read("store/config").unwrap()["max_versions"], 3);
+    assert_eq!(vault.list("store/metadata").unwrap(), ["key"]);
+}
+
 #[test]
 fn a_protected_claim_outlasts_its_storage_class() {
     let Some(cluster) = Cluster::shared(34) else { return };
@@ -87,4 +118,43 @@ forma {{
         cluster.get("same-name", "pvc/data").unwrap()["metadata"]["uid"].as_str().unwrap().to_owned()
     };
     assert_eq!(claim_after_applying("gp2"), claim_after_applying("gp3"));
+}
+
+const METHOD_MODULE: &str = r#"variable "is_local" { type = bool }
+resource "vault_auth_backend" "this" {
+  type  = "approle"
+  path  = "machines"
+  local = var.is_local
+}
+output "path" { value = vault_auth_backend.this.path }
+"#;
+
+#[test]
+fn a_replacement_inside_a_module_counts_for_a_resource_that_uses_its_output() {
+    let (Some(vault), Some(terraform)) = (or_skip(Vault::start()), or_skip(Terraform::locate())) else {
+        return;
+    };
+    let mut variables = vault.variables().to_vec();
+    variables.push(("FORMWORK_TERRAFORM", terraform.program().display().to_string()));
+    let Some(project) = or_skip(Project::new(formwork(), &["vault"], &variables)) else { return };
+    std::fs::create_dir(project.directory().join("method")).unwrap();
+    std::fs::write(project.directory().join("method/main.tf"), METHOD_MODULE).unwrap();
+    run(&project, "module add ./method");
+    let apply = |code: i32, is_local: bool, options: &str| {
+        let forma = ACCESS
+            .replace("@tfvault/auth/backend.pkl", "@modules/method.pkl")
+            .replace("auth.Backend", "auth.Module")
+            .replace(r#"type_ = "approle"; path = "machines""#, &format!("isLocal = {is_local}"))
+            .replace("roleName", &format!("formwork {{ {options} }}; roleName"));
+        project.declare(&forma).unwrap();
+        project.run_to(code, "apply --yes").unwrap_or_else(|error| panic!("{error}"))
+    };
+    apply(0, false, "");
+
+    let refusal = apply(1, true, "protect = true");
+    assert!(refusal.contains("`shop` is protected, and may be lost"), "{refusal}");
+    apply(0, true, "");
+
+    assert_eq!(vault.read("sys/auth").unwrap()["machines/"]["local"], true);
+    assert_eq!(vault.list("auth/machines/role").unwrap(), ["shop"]);
 }

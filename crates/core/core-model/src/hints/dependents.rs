@@ -19,6 +19,8 @@ pub struct DependentHint {
 pub enum DependentFate {
     /// With the name in this property, it is lost with the other object, or blocks its delete.
     GoesFirst(Path),
+    /// The same, for a property with a path in which the name follows this prefix.
+    GoesFirstBelow(Path, String),
     /// It stays as it is, unless another hint or its schema says that it goes first.
     Survives,
 }

@@ -5,8 +5,9 @@ use crate::describe::drift::{DriftFound, ResourceDrift};
 use crate::restore::succeeded_steps;
 use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
+use formwork_core_model::group::is_action;
 use formwork_core_model::{
-    Entry, Guard, JournalEntry, OperationStatus, Outcome, Plan, ProjectId, Row, RowId, Step,
+    Entry, Guard, JournalEntry, OperationStatus, Outcome, Patch, Plan, ProjectId, Row, RowId, Step,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -57,7 +58,12 @@ fn explains(step: &Step, drift: &DriftFound) -> bool {
         DriftFound::Gone => true,
         DriftFound::Changed(changes) => {
             let naming = step.naming_properties();
-            changes.iter().all(|change| naming.iter().any(|property| property.contains(&change.path)))
+            let planned = if let Patch::Final(patch) = &step.patch { patch.as_slice() } else { &[] };
+            changes.iter().all(|change| {
+                let is_lost_in_group = change.is.is_none()
+                    && planned.iter().any(|own| is_action(&own.path) && change.path.contains(&own.path));
+                is_lost_in_group || naming.iter().any(|property| property.contains(&change.path))
+            })
         }
         DriftFound::Unreadable(_) => false,
     }
@@ -74,7 +80,10 @@ fn unfinished_rereads<'p>(plan: &'p Plan, journal: &[JournalEntry]) -> impl Iter
             _ => {}
         }
     }
-    let deletes = plan.steps.iter().filter(|step| step.deletes_object() && sent.contains(&step.id));
+    let deletes = plan
+        .steps
+        .iter()
+        .filter(|step| (step.deletes_object() || plan.is_group(&step.type_name)) && sent.contains(&step.id));
     let deleted: BTreeSet<_> = deletes.map(|step| &step.row).collect();
     plan.steps.iter().filter(move |step| {
         !succeeded.contains(&step.id) && step.rereads_after.iter().any(|row| deleted.contains(row))

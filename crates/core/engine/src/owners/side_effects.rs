@@ -114,6 +114,8 @@ impl SideEffects {
         let response = row.current.as_ref()?.echo.clone();
         let before = if is_written { response.clone() } else { self.before.get(&row.id)?.peek()?.clone()? };
         let values = self.written_values(row, writers);
+        let schema = Arc::clone(&self.search.plan.types.get(&row.type_name)?.schema);
+        let sent = row.current.as_ref()?.sent.clone();
         let after = read(&self.search, row);
         let calls = Arc::clone(&self.calls);
         let id = row.id.clone();
@@ -122,6 +124,16 @@ impl SideEffects {
         Some(Box::pin(async move {
             let mut effects = values.effects(&response, &before, &after.await?);
             effects.retain(|_, value| !has_secret(&calls, value));
+            // The next apply would remove a new element of such a list, which is the writer's object, as a membership is.
+            // It stays drift, so that the apply stops.
+            effects.retain(|name, value| {
+                let path = Path::of([name.as_str()]);
+                let is_enforced = sent.at(&path).is_some()
+                    || schema.property(name).is_some_and(|property| !property.hint.has_provider_default);
+                let earlier = before.at(&path).unwrap_or_default().comparable();
+                let is_new = |element: &Json| earlier.as_array().is_none_or(|old| !old.contains(element));
+                !(is_enforced && value.as_array().is_some_and(|elements| elements.iter().any(is_new)))
+            });
             for property in effects.keys() {
                 tracing::debug!(
                     target: "formwork::inference",

@@ -7,12 +7,16 @@ use super::draft::PlanDraft;
 use super::edges::dotted;
 use super::request_index::{Referent, RequestIndex};
 use super::resolve::property;
+use super::tiers::text_at;
+use crate::opinion::overlap;
+use formwork_core_model::group::{InnerAction, RESOURCES, inner_path, is_action, is_state_only};
 use formwork_core_model::setting_names::REFERENCED_NAMES;
 use formwork_core_model::{
-    DependentFate, Expr, ExprLeaf, Json, Label, LookupRule, Parent, Part, Path, Ref, ResourceDesired,
-    Segment, TypeCapabilities, TypeName,
+    Action, DependentFate, Expr, ExprLeaf, Json, Label, LookupRule, Parent, Part, Patch, PatchOp, Path,
+    Planned, Ref, ResourceDesired, Segment, Step, TypeCapabilities, TypeName,
 };
 use formwork_rules::{is_in_id, without_id_suffix};
+use serde_json::json;
 
 /// The most ancestors that are followed, since a type may be its own parent.
 const MAX_ANCESTORS: usize = 8;
@@ -26,15 +30,21 @@ impl RequestIndex<'_> {
     /// Whether a schema or a hint states that a resource's object cannot outlast that of `container`.
     pub(super) fn lies_inside(&self, stack: usize, resource: &ResourceDesired, container: u32) -> bool {
         let container_type = &self.node(container).resource.type_name;
-        let mut paths = self.parent_links(&resource.type_name, container_type);
+        let links = self.parent_links(&resource.type_name, container_type);
+        let mut stated: Vec<(&Path, &str)> = links.iter().map(|path| (path, "")).collect();
         for fate in self.request.hints.fates(&resource.type_name, container_type) {
-            if let DependentFate::GoesFirst(path) = fate {
-                paths.push(path.clone());
+            match fate {
+                DependentFate::GoesFirst(path) => stated.push((path, "")),
+                DependentFate::GoesFirstBelow(path, prefix) => stated.push((path, prefix)),
+                DependentFate::Survives => {}
             }
         }
         // Whoever copies the place of an object lies beside it.
         let places = self.parent_of(container_type).map_or_else(Vec::new, |parent| links_of(&parent));
-        paths.iter().filter_map(|path| leading_reference(resource.properties.at(path)?)).any(|reference| {
+        let mut references = stated
+            .into_iter()
+            .filter_map(|(path, prefix)| leading_reference(resource.properties.at(path)?, prefix));
+        references.any(|reference| {
             self.find(stack, &reference.to) == Referent::Node(container)
                 && property(&reference).is_none_or(|asked| !places.contains(&asked))
         })
@@ -51,6 +61,26 @@ impl RequestIndex<'_> {
 
     fn parent_of(&self, type_name: &TypeName) -> Option<Parent> {
         self.request.catalog.get(type_name)?.parent().cloned()
+    }
+
+    /// Whether a reference is to an output of a group that keeps the name of an object which the group's step replaces.
+    pub(super) fn names_replaced_in_group(&self, node: u32, step: &Step, reference: &Ref) -> bool {
+        if !self.node(node).is_group() {
+            return false;
+        }
+        let (Some((_, live)), Some(path)) = (self.object_of(node), property(reference)) else { return false };
+        // The plan of a group that may only have lost its objects has unknown outputs, which may stay.
+        if step.rereads_after.is_empty()
+            && planned_changes(step).iter().any(|change| overlap(&change.path, &path))
+        {
+            return false;
+        }
+        let Some(name) = text_at(live, &path) else { return false };
+        replaced_in_group(step).any(|address| {
+            let attribute = |key: &str| text_at(live, &Path::of([RESOURCES, address, key]));
+            attribute("id").is_some_and(|id| is_in_id(&name, &id))
+                || REFERENCED_NAMES.iter().any(|key| attribute(key).as_ref() == Some(&name))
+        })
     }
 
     /// Whether other objects may address a resource's old object by this value of a property.
@@ -77,19 +107,38 @@ fn links_of(parent: &Parent) -> Vec<Path> {
     parent.list_parameters.iter().map(|mapping| dotted(&mapping.parameter)).collect()
 }
 
-/// The reference that a value consists of, or whose path it continues.
-fn leading_reference(value: Expr) -> Option<Ref> {
-    match value {
-        Expr::Leaf(ExprLeaf::Ref(reference)) => Some(Ref::clone(&reference)),
-        Expr::Leaf(ExprLeaf::Template(parts)) => match &parts[..] {
-            [Part::Ref(reference)] => Some(Ref::clone(reference)),
-            [Part::Ref(reference), Part::Text(rest), ..] if rest.starts_with('/') => {
-                Some(Ref::clone(reference))
-            }
-            _ => None,
-        },
+/// The reference that a value consists of after a prefix, or whose path it continues.
+fn leading_reference(value: Expr, prefix: &str) -> Option<Ref> {
+    let parts = match value {
+        Expr::Leaf(ExprLeaf::Ref(reference)) if prefix.is_empty() => return Some(Ref::clone(&reference)),
+        Expr::Leaf(ExprLeaf::Template(parts)) => parts,
+        _ => return None,
+    };
+    let after_prefix = match &parts[..] {
+        [Part::Text(text), rest @ ..] if **text == *prefix => rest,
+        all if prefix.is_empty() => all,
+        _ => return None,
+    };
+    match after_prefix {
+        [Part::Ref(reference)] => Some(Ref::clone(reference)),
+        [Part::Ref(reference), Part::Text(rest), ..] if rest.starts_with('/') => Some(Ref::clone(reference)),
         _ => None,
     }
+}
+
+/// The addresses of the objects that a group's update replaces, apart from those that exist only in its state.
+pub(super) fn replaced_in_group(step: &Step) -> impl Iterator<Item = &str> {
+    let replacements = planned_changes(step).iter().filter(|change| {
+        is_action(&change.path)
+            && change.after.as_ref().and_then(Planned::as_plain) == Some(&json!(InnerAction::Replace))
+    });
+    replacements
+        .filter_map(|change| Some(inner_path(&change.path)?.0))
+        .filter(|address| !is_state_only(address))
+}
+
+fn planned_changes(step: &Step) -> &[PatchOp] {
+    if let (Action::Update, Patch::Final(patch)) = (&step.action, &step.patch) { patch } else { &[] }
 }
 
 impl PlanDraft<'_, '_> {

@@ -6,6 +6,7 @@
 use super::case::DeclaredResource;
 use super::cause::{cause_about, declaration_place};
 use super::consult::{QuestionState, ReferenceValues};
+use super::containment::replaced_in_group;
 use super::draft::{NativeIdEffect, PlanDraft};
 use super::links::for_each_ref;
 use super::request_index::{ReadResult, Referent};
@@ -84,6 +85,12 @@ impl<'a> PlanDraft<'_, 'a> {
         for step in self.steps[first.index()..].iter_mut().filter(|step| step.action.has_effect()) {
             step.rereads_after.clone_from(&rows);
         }
+        if case.is_group() && !outcome.settled {
+            let why = format!(
+                "names `{named}`; objects that differ only in that name are created again only if they are lost"
+            );
+            self.steps[outcome.step.index()].cause.0.extend(cause_about(self.world, case.resource(), &why).0);
+        }
         if naming.is_fixed
             && !outcome.replaced
             && outcome.identity != NativeIdEffect::Renamed
@@ -134,11 +141,12 @@ impl<'a> PlanDraft<'_, 'a> {
         namings
     }
 
-    /// The step that gives a resource a new object, if its old one may be deleted.
+    /// The step that gives a resource or a group a new object, if the old one may be deleted.
     fn replacement_of(&self, node: u32) -> Option<&Step> {
         let step = self.steps.get(self.planned_outcomes[node as usize]?.step.index())?;
         if !step.may_replace() {
-            return None;
+            return (self.world.node(node).is_group() && replaced_in_group(step).next().is_some())
+                .then_some(step);
         }
         let (object, _) = self.world.object_of(node)?;
         (stricter(object.deletion_policy, step.deletion_policy) == DeletionPolicy::Delete).then_some(step)
@@ -148,6 +156,9 @@ impl<'a> PlanDraft<'_, 'a> {
     /// has the same declaration, so it may repeat any value.
     fn keeps_name(&self, node: u32, reference: &Ref) -> bool {
         let Some(step) = self.replacement_of(node) else { return false };
+        if !step.may_replace() {
+            return self.world.names_replaced_in_group(node, step, reference);
+        }
         let Some(path) = property(reference) else {
             return step.recreates_lost()
                 || self.planned_outcomes[node as usize].is_some_and(|outcome| outcome.keeps_id);

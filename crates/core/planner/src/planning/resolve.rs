@@ -319,6 +319,7 @@ impl<'a> Resolver<'_, 'a> {
         // provider's own prediction takes precedence.
         let (there, identity, settled) = match referent {
             Referent::Node(node) => match self.outcome(node) {
+                Some(_) if self.links_groups_by_name(node, reference) => return RefValue::Unknown,
                 Some(mut planned_outcome) => {
                     match self.foresee(node, reference) {
                         foreseen::Prediction::Value(known) => return known,

@@ -6,6 +6,7 @@
 use super::foreseen::property;
 use super::{Resolver, descend};
 use crate::change::View;
+use crate::planning::consult::ReferenceValues;
 use formwork_core_model::{Action, Json, Ref, RefPath, ResourceKind, digest_of};
 use formwork_rules::is_in_id;
 
@@ -49,6 +50,15 @@ impl Resolver<'_, '_> {
             step.action == Action::Create && self.world.node(node).abilities.plans
         };
         is_known.then_some(value)
+    }
+
+    /// Whether a group takes the name of an object that another group replaces, and so [must follow](Self::must_follow) it.
+    pub(super) fn links_groups_by_name(&self, node: u32, reference: &Ref) -> bool {
+        let step =
+            self.planned_outcomes[node as usize].and_then(|outcome| self.steps.get(outcome.step.index()));
+        self.values != ReferenceValues::Present
+            && step.is_some_and(|step| self.world.names_replaced_in_group(node, step, reference))
+            && self.world.request.catalog.kind_of(&self.resource.type_name) == ResourceKind::Group
     }
 
     /// Whether the referring resource must follow a replaced object even under the same name, which therefore counts as

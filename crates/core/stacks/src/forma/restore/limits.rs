@@ -172,7 +172,7 @@ fn may_change_parts(step: &Step) -> bool {
 fn lost_drift(step: &Step, row: &Row, catalog: &TypeCatalog) -> Option<String> {
     let object = row.current.as_ref().filter(|object| object.certainty == Certainty::Certain)?;
     match (&step.action, &step.patch) {
-        (Action::Create, _) if object.type_name == step.type_name => {
+        (Action::Create, _) if object.type_name == step.type_name && !step.recreates_lost() => {
             Some("it was deleted outside Formwork, and a restore keeps the new object".to_owned())
         }
         (Action::Update, Patch::Final(changes)) if !reads_own_values(catalog, &step.type_name) => {

@@ -9,6 +9,7 @@ use super::planning::Declaration;
 use super::survey::Survey;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::generator::is_generator;
+use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::restore::NOT_UNDONE;
 use formwork_core_model::{Action, DeletionPolicy, Plan, Row, RowId, Step};
 use formwork_deploy::approval::changes_state;
@@ -47,7 +48,9 @@ pub(super) fn intended_report(
             if change.has_failed && !is_written && !change.is_staying() { &[][..] } else { &change.losses };
         // An object that went with a replaced one is still in its row, and only the restore's read has found it gone.
         let is_lost = change.has_lost_object()
-            || steps.iter().any(|step| step.action == Action::Create && !step.recreates_lost());
+            || steps.iter().any(|step| step.action == Action::Create && !step.recreates_lost())
+            || change.write.is_none()
+                && plan.is_some_and(|plan| steps.iter().any(|step| creates_in_group(plan, step)));
         let Intended { outcome, mut reasons, proof } =
             intended(survey, change, declared.get(id).copied(), losses, is_lost, catalog);
         let notes = notes(change, losses);
@@ -102,6 +105,11 @@ pub(super) fn intended_report(
         });
     }
     (entries, baseline)
+}
+
+fn creates_in_group(plan: &Plan, step: &Step) -> bool {
+    GroupChanges::of(plan, step)
+        .is_some_and(|group| group.objects.iter().any(|object| object.action == InnerAction::Create))
 }
 
 /// Groups the steps by resource. A create may have another row, and is matched through its declaration.
