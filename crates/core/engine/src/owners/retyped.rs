@@ -95,8 +95,21 @@ fn ends_like(one: &TypeName, other: &TypeName) -> bool {
     let last = other.as_str().rsplit("::").next().unwrap_or_default();
     let name = one.as_str().trim_end_matches("V1");
     if namespace_of(one) == namespace_of(other) {
-        one.as_str().rsplit("::").next() == Some(last)
+        // A type of one word and a version has only that version as its last part.
+        let is_version = last.strip_prefix('V').is_some_and(|number| number.parse::<u8>().is_ok());
+        !is_version && one.as_str().rsplit("::").next() == Some(last)
     } else {
         name.replace("::", "").ends_with(last)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_alone_makes_no_two_types_similar() {
+        assert!(!ends_like(&"P::Secret::V1".into(), &"P::Role::V1".into()));
+        assert!(ends_like(&"P::Kv::Secret".into(), &"P::Generic::Secret".into()));
     }
 }
