@@ -236,11 +236,9 @@ fn of_vault(kind: Vault, resource: &Resource, stack: &Stack) -> Attributes {
             ("data_json", Secret { before: r#"{"password":""#, after: format!(r#"{value}"}}"#) }),
         ],
         Vault::Entity => vec![("name", name), ("metadata", Map(vec![("note", note)]))],
-        Vault::Token => vec![
-            ("policies", List(vec![text("reader")])),
-            ("no_parent", Boolean(true)),
-            ("ttl", text("24h")),
-        ],
+        Vault::Token => {
+            vec![("policies", List(vec![text("reader")])), ("no_parent", Boolean(true)), ("ttl", text("24h"))]
+        }
         Vault::Bearer => vec![
             ("name", text(format!("{GENERATED}{}", stack.get(identity.parents[0]).identity.name))),
             ("metadata", Map(vec![("token", parent(0, "client_token"))])),
