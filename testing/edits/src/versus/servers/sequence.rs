@@ -190,6 +190,10 @@ impl Editor {
 
     /// Removes a resource with its children, and adds copies of them with new labels, under another name.
     fn substitute(&mut self, index: usize, resources: &mut Vec<Resource>) -> Option<String> {
+        // Under OpenTofu, the delete of one entry conflicts with the simultaneous create of another in its map.
+        if resources[index].identity.kind == Kind::Kubernetes(Kubernetes::Entry) {
+            return None;
+        }
         let identity = self.with_free_name(&resources[index].identity)?;
         let old = resources.remove(index);
         let new = self.declare(identity, old.value);
