@@ -4,7 +4,7 @@ use crate::{TaskError, cargo};
 use std::process::Stdio;
 
 /// The commits of the releases.
-const RELEASES: [&str; 4] = ["e2f077e5", "e2f171ed", "0dafb350", "3728e5b9c"];
+const RELEASES: [&str; 5] = ["e2f077e5", "e2f171ed", "0dafb350", "3728e5b9c", "2e2c8b9aa"];
 
 /// The crates whose public API may only grow.
 const STABLE: [&str; 6] = [
