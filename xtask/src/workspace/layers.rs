@@ -24,17 +24,17 @@ const ALLOWED: &[(&str, &str)] = &[
     ("config", "diagnostics files libpq plugin"),
     ("plugin-test", "control formation engine store-core iam diagnostics plugin-conformance plugin"),
     ("plugin-scaffold", ""),
-    ("control", "access background control-core deploy engine engine-core forma-model formation handler \
-        iam identity oidc planner platform plugin reviews stacks store-core"),
-    ("background", "access control-core deploy engine forma-model iam identity platform reviews stacks \
+    ("control", "access background services deploy engine engine-core forma-model formation handler \
+        iam identity oidc planner platform plugin reviews commands store-core"),
+    ("background", "access services deploy engine forma-model iam identity platform reviews commands \
         store-core"),
-    ("reviews", "access control-core deploy engine forma-model identity platform stacks store-core"),
-    ("stacks", "access control-core deploy engine engine-core forma-model formation iam identity planner \
+    ("reviews", "access services deploy engine forma-model identity platform commands store-core"),
+    ("commands", "access services deploy engine engine-core forma-model formation iam identity planner \
         platform plugin store-core"),
-    ("deploy", "access control-core engine engine-core handler iam identity planner platform plugin \
+    ("deploy", "access services engine engine-core handler iam identity planner platform plugin \
         store-core"),
-    ("access", "control-core engine forma-model iam identity oidc platform store-core"),
-    ("control-core", "engine forma-model formation handler identity oidc platform plugin store-core"),
+    ("access", "services engine forma-model iam identity oidc platform store-core"),
+    ("services", "engine forma-model formation handler identity oidc platform plugin store-core"),
     ("identity", "store-core iam"),
     ("oidc", "http"),
     ("plugin-host", "forma files plugin pkl-project pkl-core pkl-data pkl-parser"),

@@ -3,8 +3,6 @@
 //! An *SRN* is the name of a resource in an access policy. It holds the project, the type and the id.
 
 use crate::authorise::{AccessRequest, forbidden};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
     Catalog as _, IamActions, Json, NativeId, Path, Planned, PlannedLeaf, ProjectId, Ref, RefPath, RefTarget,
     Tree, TypeName, WireCode,
@@ -12,6 +10,8 @@ use formwork_core_model::{
 use formwork_iam::{Context, Srn, Tag};
 use formwork_identity::Principal;
 use formwork_platform::{Platform, RestRoute, rest_routes, shown_properties};
+use formwork_services::error::ControlError;
+use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{Reader, StoredObject};
 use std::collections::BTreeSet;
 use std::sync::Arc;

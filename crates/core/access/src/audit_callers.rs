@@ -4,14 +4,14 @@
 //! an unrestricted admin, and nothing is shown of a credential that is confined to another project.
 
 use crate::actors::{EXPIRER, REAPER, RECONCILER, ROTATOR};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::damaged::reported;
 use formwork_core_model::{ActorId, ProjectId};
 use formwork_identity::Principal;
 use formwork_identity::sign_on::{RULE, RuleDoc};
 use formwork_identity::tokens::{self, TokenRecord};
 use formwork_identity::users::{self, UserRecord};
 use formwork_platform::ApiKeyRecord;
+use formwork_services::error::ControlError;
+use formwork_services::records::damaged::reported;
 use formwork_store_core::{Reader, Record as _, StoredObject};
 use std::collections::HashMap;
 

@@ -4,10 +4,10 @@ use crate::audit_callers::{AuditCaller, Callers};
 use crate::audit_log::{ACTION, AuditEntry, AuditLog, SRN_TYPE};
 use crate::authorise::{AccessRequest, check_allowed, project_of};
 use crate::stacks::{APPLY, APPROVE, DESTROY, EMERGENCY, STACK_SRN_TYPE};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{ErrorCode, ProjectId, Timestamp};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
+use formwork_services::error::ControlError;
 use formwork_store_core::AuditRecord;
 use futures_util::future::BoxFuture;
 

@@ -2,11 +2,11 @@
 
 use crate::Authoriser;
 use crate::authorise::AccessRequest;
-use formwork_control_core::error::{ControlError, Refusal};
-use formwork_control_core::services::Services;
 use formwork_core_model::{Json, ProjectId, Timestamp};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
+use formwork_services::error::{ControlError, Refusal};
+use formwork_services::services::Services;
 use formwork_store_core::{AuditRecord, Page, Reader};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;

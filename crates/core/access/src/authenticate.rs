@@ -3,12 +3,12 @@
 use crate::membership::is_member;
 use crate::projects::ProjectRecords;
 use async_trait::async_trait;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::Services;
 use formwork_core_model::{Json, ProjectId, Secret};
 use formwork_engine::Clock;
 use formwork_identity::{ApiKey, Authenticator, Directory, Principal, Standing};
 use formwork_platform::{ApiKeyRecord, Platform, policy_document};
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_store_core::{StoreError, StoredObject, UnreadableRecord};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;

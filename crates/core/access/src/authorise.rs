@@ -2,10 +2,10 @@
 //! transaction of the write, a denied one on its own.
 
 use crate::Authoriser;
-use formwork_control_core::error::{ControlError, Refusal};
 use formwork_core_model::{Json, ProjectId, Timestamp, WireCode};
 use formwork_iam::{Context, Decision, Srn, decide};
 use formwork_identity::Principal;
+use formwork_services::error::{ControlError, Refusal};
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, Store};
 use futures_util::future::BoxFuture;
 use std::borrow::Cow;

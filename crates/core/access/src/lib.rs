@@ -1,6 +1,6 @@
 //! Access control: permission checks, the audit log, and the use cases for users and tokens.
 //!
-//! The terms that all use cases share are defined in [`formwork_control_core`].
+//! The terms that all use cases share are defined in [`formwork_services`].
 
 #![allow(missing_docs, reason = "most public items only serve the other crates of the use cases")]
 
@@ -24,8 +24,8 @@ pub mod user_changes;
 pub mod users;
 pub mod write_check;
 
-use formwork_control_core::services::Services;
 use formwork_engine::Clock;
+use formwork_services::services::Services;
 use formwork_store_core::Store;
 use projects::ProjectRecords;
 use std::sync::Arc;

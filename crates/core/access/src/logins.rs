@@ -4,10 +4,6 @@
 
 use crate::Authoriser;
 use crate::authorise::{AccessRequest, may};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::damaged::reported;
-use formwork_control_core::records::ids;
-use formwork_control_core::services::Services;
 use formwork_core_model::{ActorId, Json, Timestamp, WireCode};
 use formwork_engine::Clock;
 use formwork_iam::Srn;
@@ -15,6 +11,10 @@ use formwork_identity::logins::{self, BATCH, TYPE};
 use formwork_identity::sign_on::SignedOn;
 use formwork_identity::users::{UserRecord, record_sign_in};
 use formwork_identity::{Authenticator, IssuedLogin, LoginRecord, Person, Principal, Proof, UserView};
+use formwork_services::error::ControlError;
+use formwork_services::records::damaged::reported;
+use formwork_services::records::ids;
+use formwork_services::services::Services;
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, Page, Reader, Record as _, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;

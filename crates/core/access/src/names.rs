@@ -1,10 +1,10 @@
 //! Finds users and policies by their names. An id always wins, and a name that several have is refused.
 
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::damaged::reported;
 use formwork_core_model::WireCode;
 use formwork_iam::{Policy, ROLES};
 use formwork_identity::users::{self, UserRecord};
+use formwork_services::error::ControlError;
+use formwork_services::records::damaged::reported;
 use formwork_store_core::{ListQuery, Reader};
 
 const POLICY: &str = "policy";

@@ -1,10 +1,10 @@
 //! Reading projects. A project is the scope of names, references and permissions.
 
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::Services;
 use formwork_core_model::{ProjectId, Timestamp};
 use formwork_identity::Principal;
 use formwork_platform::ProjectSettings;
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_store_core::{ListQuery, Reader, Record, StoredObject, StoredRecord, UniqueKey};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

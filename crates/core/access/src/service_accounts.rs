@@ -4,14 +4,14 @@
 use crate::Authoriser;
 use crate::authorise::AccessRequest;
 use crate::users::{MAX_USERNAME_CHARS, Users};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::ids;
-use formwork_control_core::request::input::check_text;
 use formwork_core_model::{Json, TypeName};
 use formwork_iam::Srn;
 use formwork_identity::users::{TYPE, UserRecord, new_service_account};
 use formwork_identity::{Principal, Role, UserKind, UserView};
 use formwork_platform::ApiKeyRecord;
+use formwork_services::error::ControlError;
+use formwork_services::records::ids;
+use formwork_services::request::input::check_text;
 use futures_util::future::BoxFuture;
 
 impl Users {

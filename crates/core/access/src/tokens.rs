@@ -2,17 +2,17 @@
 
 use crate::Authoriser;
 use crate::authorise::{AccessRequest, Permit, check_project_exists};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::damaged::reported;
-use formwork_control_core::records::ids;
-use formwork_control_core::request::input::check_name;
-use formwork_control_core::services::Services;
 use formwork_core_model::{Json, ProjectId, Secret, WireCode};
 use formwork_engine::Clock;
 use formwork_iam::Srn;
 use formwork_identity::admin_token::{Home, Registration, revoke};
 use formwork_identity::tokens::{NewToken, TYPE, TokenRecord, scope_link};
 use formwork_identity::{Authenticator, Principal};
+use formwork_services::error::ControlError;
+use formwork_services::records::damaged::reported;
+use formwork_services::records::ids;
+use formwork_services::request::input::check_name;
+use formwork_services::services::Services;
 use formwork_store_core::{AuditRecord, DomainTx, ListQuery, Page, Reader, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;

@@ -3,13 +3,13 @@
 
 use crate::logins::own_decision;
 use crate::users::{Users, all, refused, stored_user};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::damaged::reported;
-use formwork_control_core::request::input::check_text;
 use formwork_core_model::{ActorId, Json, Secret, WireCode};
 use formwork_identity::sign_on::{CiAccount, Provider, ProviderDoc};
 use formwork_identity::users::{PasswordHash, TYPE, UserRecord};
 use formwork_identity::{IdentityError, Principal, Role, UserKind, UserView, logins};
+use formwork_services::error::ControlError;
+use formwork_services::records::damaged::reported;
+use formwork_services::request::input::check_text;
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, Record as _};
 use futures_util::future::BoxFuture;
 

@@ -3,12 +3,12 @@
 
 use crate::actions::{Access, deleting, retagging};
 use crate::authorise::{self, check_project_exists, forbidden_all};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{Json, ProjectId, WireCode};
 use formwork_iam::Context;
 use formwork_identity::Principal;
 use formwork_platform::{Companion, shown_properties};
+use formwork_services::error::ControlError;
+use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, StoredObject};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -7,10 +7,8 @@ use formwork_access::actors::system_principal;
 use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::stack_request;
 use formwork_access::{Authoriser, authorise};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::damaged::reported;
-use formwork_control_core::services::Services;
-use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_commands::forma::state::reaped::ReapedTargets;
+use formwork_commands::forma::state::unmanaged::{UnmanagedDoc, records, withhold_content};
 use formwork_core_model::{
     Failure, Generation, Json, NativeId, ProjectId, Row, RowId, TargetName, Timestamp, TypeName, WireCode,
     target_stack,
@@ -23,8 +21,10 @@ use formwork_deploy::stages::Pipeline;
 use formwork_engine::versions::VersionChoice;
 use formwork_engine::{Clock, DiscoverRequest, Undiscovered};
 use formwork_identity::Principal;
-use formwork_stacks::forma::state::reaped::ReapedTargets;
-use formwork_stacks::forma::state::unmanaged::{UnmanagedDoc, records, withhold_content};
+use formwork_services::error::ControlError;
+use formwork_services::records::damaged::reported;
+use formwork_services::services::Services;
+use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{DomainTx, NewObject, Reader, Record as _, Store, encode_over};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -123,8 +123,9 @@ impl Discovery {
             // The targets that the caller may not use are treated as if they did not exist.
             let mut closed = clearance.closed_targets(Purpose::Apply).await?;
             if target.is_none() {
-                closed
-                    .extend(formwork_stacks::selection::targets_of_others(&*self.reader, p, &project).await?);
+                closed.extend(
+                    formwork_commands::selection::targets_of_others(&*self.reader, p, &project).await?,
+                );
             }
             let mut rows = self.reader.rows(&target_stack(&project)).await?;
             rows.retain(|row| !closed.contains(row.label.as_str()));

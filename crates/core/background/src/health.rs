@@ -3,13 +3,13 @@
 //! Syncs, discoveries and the reaper's probes supply the samples. A record belongs to one generation of the target's
 //! row, so a change to the target resets it and a late sample is dropped. A target that stays unreachable is reaped.
 
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::damaged::{reported, to_replace};
-use formwork_control_core::services::Services;
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{Generation, Json, ProjectId, Row, RowId, Timestamp};
 use formwork_deploy::stages::Pipeline;
 use formwork_engine::{Clock, Reachability};
+use formwork_services::error::ControlError;
+use formwork_services::records::damaged::{reported, to_replace};
+use formwork_services::services::Services;
 use formwork_store_core::{
     DomainError, DomainTx, ObjectWrite, Reader, Record, Store, StoreError, StoredObject,
 };

@@ -3,17 +3,17 @@
 //!
 //! The *instance key* encrypts all secrets in the store.
 
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::Services;
-use formwork_control_core::services::attendance::Attendance;
-use formwork_control_core::services::engine::RunningOperations;
+use formwork_commands::forma::restore::{RestoreDeletes, Restorer};
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{InstanceKey, Json, OperationId, OwnerId, WireCode};
 use formwork_deploy::interrupted::{InterruptedOperation, PendingRollback};
 use formwork_deploy::restore::{RestoreNote, RestoreReport};
 use formwork_engine::{OperationHandle, Resumption};
 use formwork_secret::KeyId;
-use formwork_stacks::forma::restore::{RestoreDeletes, Restorer};
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_services::services::attendance::Attendance;
+use formwork_services::services::engine::RunningOperations;
 use formwork_store_core::{
     DomainTx, InstanceRecord, Reader, Record as _, Store, StoredObject, UnreadableRecord,
 };

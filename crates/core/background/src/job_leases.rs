@@ -5,10 +5,10 @@
 //! a stack.
 
 use crate::instance::Instance;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::damaged::to_replace;
-use formwork_control_core::services::Services;
 use formwork_core_model::{OwnerId, Timestamp};
+use formwork_services::error::ControlError;
+use formwork_services::records::damaged::to_replace;
+use formwork_services::services::Services;
 use formwork_store_core::{DomainTx, Reader, Record, Store};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Work that an agent does on a schedule: sync, discovery, target health, reaping, stack policies and rotations.
 //! `instance.rs` has the work at its start and its end, such as recovery.
 //!
-//! The terms that all use cases share are defined in [`formwork_control_core`].
+//! The terms that all use cases share are defined in [`formwork_services`].
 
 #![allow(missing_docs, reason = "most public items only serve the other crates of the use cases")]
 

@@ -2,8 +2,8 @@
 //!
 //! One target's root may be inside another's.
 
+use formwork_commands::forma::state::unmanaged::UnmanagedDoc;
 use formwork_deploy::locate::roots::Root;
-use formwork_stacks::forma::state::unmanaged::UnmanagedDoc;
 use std::path::PathBuf;
 
 /// The roots of a scanned target, and their relation to those of the other targets.

@@ -3,14 +3,14 @@
 use crate::watched_stacks::StackRef;
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::writes::write_all;
-use formwork_control_core::services::notifier::{Notifier, some_names};
+use formwork_commands::formation::Formations;
 use formwork_core_model::{Generation, Json, ProjectId, Row, RowId, Timestamp};
 use formwork_deploy::describe::known_drift::{KnownDrift, Seen};
 use formwork_forma_model::is_forma_stack;
 use formwork_platform::work::Event;
-use formwork_stacks::formation::Formations;
+use formwork_services::error::ControlError;
+use formwork_services::records::writes::write_all;
+use formwork_services::services::notifier::{Notifier, some_names};
 use formwork_store_core::{DomainError, DomainTx, Store};
 use serde_json::json;
 use std::collections::BTreeMap;

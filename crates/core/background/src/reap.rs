@@ -9,8 +9,7 @@ use formwork_access::actors::{REAPER, system_principal};
 use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::{DESTROY, stack_request};
 use formwork_access::{Authoriser, authorise};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::Services;
+use formwork_commands::forma::FormaStacks;
 use formwork_core_model::{
     Desired, Expr, Json, Matching, Mode, OperationId, Ownership, ProjectId, REAPED, ResourceDesired, Row,
     StackDesired, StackKey, TARGET_STACK, target_stack,
@@ -20,7 +19,8 @@ use formwork_deploy::guards::cascades::RequestScope;
 use formwork_deploy::stages::Pipeline;
 use formwork_engine::{Reachability, Share};
 use formwork_identity::Principal;
-use formwork_stacks::forma::FormaStacks;
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};

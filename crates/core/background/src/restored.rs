@@ -6,14 +6,14 @@
 use crate::health::forget_outages;
 use formwork_access::Authoriser;
 use formwork_access::authorise::AccessRequest;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::Services;
+use formwork_commands::forma::stacks::{StackDoc, paused as stacks};
 use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp, WireCode};
 use formwork_engine::Clock;
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_platform::work::restored as records;
-use formwork_stacks::forma::stacks::{StackDoc, paused as stacks};
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_store_core::{
     DomainError, DomainTx, Record as _, RestoreRecord, RestoreStage, Store, StoredObject, StoredRecord,
 };

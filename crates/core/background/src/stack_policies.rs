@@ -7,9 +7,13 @@ use formwork_access::actors::{EXPIRER, RECONCILER, system_principal};
 use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::{APPLY, DESTROY, stack_request};
 use formwork_access::{Authoriser, authorise};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::query::Query;
-use formwork_control_core::services::Services;
+use formwork_commands::forma::plan::FormaPlanInput;
+use formwork_commands::forma::plan::command::Command;
+use formwork_commands::forma::stacks::StackRecord;
+use formwork_commands::forma::stacks::expiry::end;
+use formwork_commands::forma::stacks::paused::check_not_paused;
+use formwork_commands::forma::start::show_or_start;
+use formwork_commands::forma::{DestroyForma, DestroySelector, FormaPlanner, FormaStacks, Formae};
 use formwork_core_model::{
     Desired, ErrorCode, GainedSafeguard, Json, Matching, Mode, OnFailure, OperationId, OperationKind,
     Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
@@ -23,13 +27,9 @@ use formwork_deploy::stages::Pipeline;
 use formwork_engine::Clock;
 use formwork_engine::versions::VersionChoice;
 use formwork_identity::Principal;
-use formwork_stacks::forma::plan::FormaPlanInput;
-use formwork_stacks::forma::plan::command::Command;
-use formwork_stacks::forma::stacks::StackRecord;
-use formwork_stacks::forma::stacks::expiry::end;
-use formwork_stacks::forma::stacks::paused::check_not_paused;
-use formwork_stacks::forma::start::show_or_start;
-use formwork_stacks::forma::{DestroyForma, DestroySelector, FormaPlanner, FormaStacks, Formae};
+use formwork_services::error::ControlError;
+use formwork_services::query::Query;
+use formwork_services::services::Services;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;

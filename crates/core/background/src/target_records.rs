@@ -1,11 +1,11 @@
 //! Updates the health and discovery records of targets when an operation ends.
 
 use crate::health;
+use formwork_commands::forma::state::unmanaged;
 use formwork_core_model::{Action, OperationStatus, RowRef, is_target_stack, target_stack};
 use formwork_deploy::effects::forgotten_keeper;
 use formwork_engine::Ending;
 use formwork_forma_model::is_forma_stack;
-use formwork_stacks::forma::state::unmanaged;
 use formwork_store_core::{ObjectWrite, Reader, StoreError};
 use std::collections::BTreeSet;
 

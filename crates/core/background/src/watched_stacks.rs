@@ -2,18 +2,18 @@
 
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::query::Query;
-use formwork_control_core::records::damaged::reported;
-use formwork_control_core::services::Services;
+use formwork_commands::forma::FormaStacks;
+use formwork_commands::forma::stacks::StackRecord;
+use formwork_commands::formation::{FormationRecord, live_formations, live_in};
+use formwork_commands::selection::{covers_formation, covers_stack};
 use formwork_core_model::{ProjectId, StackId};
 use formwork_deploy::effects::Effect;
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::Principal;
-use formwork_stacks::forma::FormaStacks;
-use formwork_stacks::forma::stacks::StackRecord;
-use formwork_stacks::formation::{FormationRecord, live_formations, live_in};
-use formwork_stacks::selection::{covers_formation, covers_stack};
+use formwork_services::error::ControlError;
+use formwork_services::query::Query;
+use formwork_services::records::damaged::reported;
+use formwork_services::services::Services;
 use formwork_store_core::Reader;
 use std::sync::Arc;
 

@@ -1,20 +1,20 @@
 //! Updates the records of stacks, formations and targets when an operation ends, in the same transaction.
 
 use async_trait::async_trait;
-use formwork_control_core::services::attendance::Attendance;
-use formwork_control_core::services::notifier::Notifier;
+use formwork_commands::forma;
+use formwork_commands::forma::state::unmanaged::found_id;
+use formwork_commands::formation::{
+    DeclaredProperties, FORMATION, FailedDeploy, FormationDoc, FormationStatus, Lineage, PendingDeploy,
+    RevisionSource, forget_revisions, keep_revision, live_link,
+};
 use formwork_core_model::{Action, Json, OperationId, OperationKind, OperationStatus, ProjectId, StackId};
 use formwork_deploy::describe::known_drift::KnownDrift;
 use formwork_deploy::refresh::{read_log, stranded};
 use formwork_engine::versions::StackVersions;
 use formwork_engine::{ClosedScopes, Ending, Hooks, Reach};
 use formwork_engine_core::resolve_outputs;
-use formwork_stacks::forma;
-use formwork_stacks::forma::state::unmanaged::found_id;
-use formwork_stacks::formation::{
-    DeclaredProperties, FORMATION, FailedDeploy, FormationDoc, FormationStatus, Lineage, PendingDeploy,
-    RevisionSource, forget_revisions, keep_revision, live_link,
-};
+use formwork_services::services::attendance::Attendance;
+use formwork_services::services::notifier::Notifier;
 use formwork_store_core::{
     ListQuery, ObjectChange, ObjectWrite, Reader, Record as _, StoreError, StoredRecord,
 };

@@ -10,13 +10,13 @@ use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::projects::ProjectRecords;
 use formwork_access::tokens::Tokens;
 use formwork_access::users::Users;
-use formwork_control_core::error::ControlError;
+use formwork_commands::forma::Formae;
+use formwork_commands::formation::{FormationRecords, Formations};
 use formwork_core_model::{Json, PlanHash, ProjectId, StackId, TypeName};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_platform::RestAction;
-use formwork_stacks::forma::Formae;
-use formwork_stacks::formation::{FormationRecords, Formations};
+use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 

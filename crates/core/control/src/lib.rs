@@ -6,7 +6,7 @@
 //! | where | use cases |
 //! |---|---|
 //! | [`formwork_access`] | [`Authentication`], [`Users`], [`Tokens`], [`AuditLog`], [`sign_on`] |
-//! | [`formwork_stacks`] | [`Formae`], [`State`], [`Templates`], [`Formations`], [`FormationViews`], [`Operations`] |
+//! | [`formwork_commands`] | [`Formae`], [`State`], [`Templates`], [`Formations`], [`FormationViews`], [`Operations`] |
 //! | [`formwork_reviews`] | [`Reviews`] |
 //! | [`formwork_background`] | [`Instance`], [`Syncer`], [`Discovery`], [`StackPolicies`], [`Reaper`], [`JobLeases`], [`RestoredWork`] |
 //! | `inventory/` | [`Inventory`], [`DriftReports`], [`FormaGraphs`], [`Lookups`], [`Extractor`], [`Monitoring`] |
@@ -18,7 +18,7 @@
 //!
 //! **Architecture invariant:** no use case formats output for people or knows of routes.
 //!
-//! The terms that all use cases share are defined in [`formwork_control_core`].
+//! The terms that all use cases share are defined in [`formwork_services`].
 
 mod control;
 mod finish;
@@ -52,14 +52,27 @@ pub use formwork_background::stack_policies::{PolicyAction, StackPolicies};
 pub use formwork_background::sync::{Syncer, Synchronize};
 pub use formwork_background::sync_report::{SkipScope, SkippedObjects, Synchronized};
 pub use formwork_background::sync_schedule::{Cadence, SyncTimers};
-pub use formwork_control_core::error::{ControlError, Refusal};
-pub use formwork_control_core::host::host_access::{
-    CheckPackage, HostAccess, HostVariables, InstalledModules, SentCodeAccess,
+pub use formwork_commands::forma::lookups::LookUp;
+pub use formwork_commands::forma::restore::RestoreDeletes;
+pub use formwork_commands::forma::stacks::outputs::StackOutputs;
+pub use formwork_commands::forma::stacks::settings::SettingChange;
+pub use formwork_commands::forma::state::divergences::{Divergence, DivergenceBasis};
+pub use formwork_commands::forma::state::state_move::MoveResource;
+pub use formwork_commands::forma::state::{ForgetResources, StateEntry};
+pub use formwork_commands::forma::{
+    AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Formae, GeneratorUser,
+    ListedGenerator, PlannedForma, RollBack, Rotate, State,
 };
-pub use formwork_control_core::request::environment::EnvironmentName;
-pub use formwork_control_core::request::input::{JsonMap, Parameters, TemplateInput};
-pub use formwork_control_core::services::notifier::Notifier;
-pub use formwork_control_core::services::tally::{Census, DriftChecks};
+pub use formwork_commands::formation::{
+    CreateFormation, Deploy, DiscoveryScope, FormationStatus, FormationView, FormationViews, Formations,
+    GraphEdgeView, GraphNodeView, GraphView, MaskedSource, ObservePolicy, PlanFormation, PlannedFormation,
+    Purge, PurgedFormation, RevisionView, SavedPlanView, Templates, UpdateFormation, ValidateFormation,
+    Validation,
+};
+pub use formwork_commands::operations::{
+    CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, Operations,
+    ResourceUpdate, UpdateState,
+};
 pub use formwork_deploy::approval::{
     Coverage, Decision, EmergencyReason, Participant, Requirement, ReviewStatus,
 };
@@ -81,27 +94,14 @@ pub use formwork_reviews::outcome::ReviewOutcome;
 pub use formwork_reviews::proposal::Proposal;
 pub use formwork_reviews::submit::{RenderPlan, Submission};
 pub use formwork_reviews::{Review, ReviewFilter, Reviews};
-pub use formwork_stacks::forma::lookups::LookUp;
-pub use formwork_stacks::forma::restore::RestoreDeletes;
-pub use formwork_stacks::forma::stacks::outputs::StackOutputs;
-pub use formwork_stacks::forma::stacks::settings::SettingChange;
-pub use formwork_stacks::forma::state::divergences::{Divergence, DivergenceBasis};
-pub use formwork_stacks::forma::state::state_move::MoveResource;
-pub use formwork_stacks::forma::state::{ForgetResources, StateEntry};
-pub use formwork_stacks::forma::{
-    AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Formae, GeneratorUser,
-    ListedGenerator, PlannedForma, RollBack, Rotate, State,
+pub use formwork_services::error::{ControlError, Refusal};
+pub use formwork_services::host::host_access::{
+    CheckPackage, HostAccess, HostVariables, InstalledModules, SentCodeAccess,
 };
-pub use formwork_stacks::formation::{
-    CreateFormation, Deploy, DiscoveryScope, FormationStatus, FormationView, FormationViews, Formations,
-    GraphEdgeView, GraphNodeView, GraphView, MaskedSource, ObservePolicy, PlanFormation, PlannedFormation,
-    Purge, PurgedFormation, RevisionView, SavedPlanView, Templates, UpdateFormation, ValidateFormation,
-    Validation,
-};
-pub use formwork_stacks::operations::{
-    CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, Operations,
-    ResourceUpdate, UpdateState,
-};
+pub use formwork_services::request::environment::EnvironmentName;
+pub use formwork_services::request::input::{JsonMap, Parameters, TemplateInput};
+pub use formwork_services::services::notifier::Notifier;
+pub use formwork_services::services::tally::{Census, DriftChecks};
 pub use gate::{Gate, Gatekeeper};
 pub use history::{Blame, BlameQuery, BlamedProperty, History, HistoryFilter, PropertySource};
 pub use inventory::{
@@ -114,9 +114,8 @@ pub use objects::{Owner, Projects, Resources};
 pub use overview::{GraphQuery, Overview, ResourceFilter, StackSummary, StateGraph, StateNode};
 pub use rules::{Replay, ReplayedOperation, Rules};
 
-pub use formwork_control_core::types::catalog::{InstalledPlugin, OutsideTypes, PluginTypes, ResourceTypes};
+pub use formwork_services::types::catalog::{InstalledPlugin, OutsideTypes, PluginTypes, ResourceTypes};
 
-pub use formwork_control_core::services::rule_engine;
 pub use formwork_engine::versions::{Provider, ProviderVersion, ProviderVersions, VersionChoice};
 pub use formwork_engine::{Clock, Discovered, Discoveries, Requester, Undiscovered, progress};
 pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};
@@ -129,3 +128,4 @@ pub use formwork_identity::{
 pub use formwork_oidc::{PublicUrl, RelyingParty};
 pub use formwork_platform::{Made, UpdateMode};
 pub use formwork_plugin::HostPaths;
+pub use formwork_services::services::rule_engine;

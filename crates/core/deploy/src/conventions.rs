@@ -4,9 +4,9 @@
 //! targets of its own.
 
 use async_trait::async_trait;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::request::environment::EnvironmentName;
 use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId};
+use formwork_services::error::ControlError;
+use formwork_services::request::environment::EnvironmentName;
 use formwork_store_core::Reader;
 use std::collections::BTreeMap;
 

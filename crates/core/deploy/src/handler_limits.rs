@@ -4,9 +4,9 @@
 //! A handler is an external server, so the calls of each caller and of all callers are limited, and so is the
 //! number of waiting requests.
 
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{ActorId, ErrorCode};
 use formwork_engine::Requester;
+use formwork_services::error::ControlError;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::Semaphore;

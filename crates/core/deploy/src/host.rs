@@ -9,11 +9,6 @@ use crate::locate::endpoints::{Endpoints, NewEndpoint};
 use crate::locate::scopes::is_target_named;
 use crate::stages::HostChecker;
 use async_trait::async_trait;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::host::host_access::HostAccess;
-use formwork_control_core::host::host_config::Config;
-use formwork_control_core::host::{HostDecision, Refusal, TargetChange, is_limited};
-use formwork_control_core::types::target_type::TargetGuard;
 use formwork_core_model::{
     Desired, InstanceKey, Json, OperationId, Plan, PluginHints, ProjectId, ResourceDesired, Row, RowRef,
     StackDesired, StackId, Step, Stored, TargetName, TypeName, WireCode, is_target_stack,
@@ -22,6 +17,11 @@ use formwork_engine::Ending;
 use formwork_identity::Principal;
 use formwork_planner::{Move, Question};
 use formwork_plugin::CallContext;
+use formwork_services::error::ControlError;
+use formwork_services::host::host_access::HostAccess;
+use formwork_services::host::host_config::Config;
+use formwork_services::host::{HostDecision, Refusal, TargetChange, is_limited};
+use formwork_services::types::target_type::TargetGuard;
 use formwork_store_core::{AuditRecord, DomainError, ObjectWrite, Reader, Record, StoreError};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,9 +1,9 @@
 //! The facts by which a command decides whether, and how far, it resumes an operation whose process is gone.
 
 use crate::history::{HistorySubject, Provenance, StartedIn, read_entry};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Label, NativeId, OperationRecord, Plan, StepId, TypeName};
 use formwork_engine::PendingUndo;
+use formwork_services::error::ControlError;
 use formwork_store_core::{Reader, is_restored};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;

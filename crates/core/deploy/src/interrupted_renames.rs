@@ -5,13 +5,13 @@
 //! that the source knows only by its old label or name.
 
 use crate::history::{EarlierRows, HistorySubject, read_entry};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, Matching, OperationId,
     OperationStatus, Plan, ResourceDesired, Row, RowId, RowRef, StackDesired, StackId, is_target_stack,
 };
 use formwork_engine::Ending;
 use formwork_planner::{ObjectName, PlanRequest, matched_rows, renames_object};
+use formwork_services::error::ControlError;
 use formwork_store_core::Reader;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};

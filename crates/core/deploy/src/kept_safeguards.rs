@@ -2,10 +2,10 @@
 //! present. Here those are deletion policies, ignored paths and the refusal to lose data. Only an edit of the source
 //! lifts one.
 
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
     Catalog as _, Desired, Expr, Json, Lifecycle, Object, Path, ResourceDesired, Row, stricter,
 };
+use formwork_services::types::catalog::TypeCatalog;
 use indexmap::IndexMap;
 use std::sync::Arc;
 

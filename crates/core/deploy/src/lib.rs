@@ -27,7 +27,7 @@
 //! - A *slot* is one of an operation's named secrets.
 //! - `seen` names an observation.
 //!
-//! The terms that all use cases share are defined in [`formwork_control_core`].
+//! The terms that all use cases share are defined in [`formwork_services`].
 
 #![allow(missing_docs, reason = "most public items only serve the other crates of the use cases")]
 

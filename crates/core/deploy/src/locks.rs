@@ -3,13 +3,13 @@
 use crate::interrupted::InterruptedOperation;
 use crate::stages::LockChecker;
 use formwork_access::operations::{is_of_formae, may_know};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     ActorId, ErrorCode, Json, OperationKind, OperationRecord, Plan, Row, StackId, WireCode, target_stack,
 };
 use formwork_engine::{BeginError, server_of};
 use formwork_identity::Principal;
 use formwork_platform::records::iso;
+use formwork_services::error::ControlError;
 use formwork_store_core::{LeaseHolder, Lock, Locks, TargetAccess};
 use futures_util::future::BoxFuture;
 use serde_json::json;

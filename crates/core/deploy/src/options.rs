@@ -3,9 +3,9 @@
 use crate::approval::EmergencyReason;
 use crate::assess::decisions::Decisions;
 use crate::refresh::Refresh;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::request::environment::EnvironmentName;
 use formwork_core_model::{PlanHash, ProjectId, Timestamp};
+use formwork_services::error::ControlError;
+use formwork_services::request::environment::EnvironmentName;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;

@@ -9,13 +9,13 @@ use crate::locate::places::Arrivals;
 use crate::options::{RequestOptions, SavedAt};
 use crate::refresh::RefreshReport;
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Handover, Json, Observation, Plan, PlanHash, Row, RowId, RowRef, RowState, SecretSlots, StackId,
     Timestamp, WireCode, is_target_stack,
 };
 use formwork_engine::versions::SavedVersions;
 use formwork_planner::{PartialText, ProviderValue};
+use formwork_services::error::ControlError;
 use formwork_store_core::{ObjectChange, ObjectWrite};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -10,9 +10,9 @@ use crate::assess::prepared::PreparedPlan;
 use crate::confirmations::confirm;
 use crate::refresh::read_log::Beginning;
 use crate::stages::Starter;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::writes::write_all;
 use formwork_core_model::{Json, StackId};
+use formwork_services::error::ControlError;
+use formwork_services::records::writes::write_all;
 use formwork_store_core::{DomainError, DomainTx, ObjectWrite};
 
 /// The writes to the side records of one plan.

@@ -5,13 +5,13 @@ use crate::conventions::StackConventions;
 use crate::handler_limits::HandlerLimits;
 use crate::rules::RuleRunner;
 use crate::versions::VersionKeeper;
-use formwork_control_core::host::host_access::{HostAccess, InstalledModules, SentCodeAccess};
-use formwork_control_core::services::Services;
-use formwork_control_core::services::notifier::Notifier;
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::InstanceKey;
 use formwork_engine::{Clock, Engine, Registry};
 use formwork_identity::Authenticator;
+use formwork_services::host::host_access::{HostAccess, InstalledModules, SentCodeAccess};
+use formwork_services::services::Services;
+use formwork_services::services::notifier::Notifier;
+use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{DeletionRules, Reader, Store};
 use std::sync::Arc;
 

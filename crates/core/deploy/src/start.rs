@@ -7,8 +7,6 @@ use crate::effects::{Clearance, target_owner_writes};
 use crate::refresh::read_log::Beginning;
 use crate::restore::RestoreNote;
 use crate::stages::Starter;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::ids;
 use formwork_core_model::group::is_state_only;
 use formwork_core_model::{
     Diagnostic, ErrorCode, Json, OperationId, OperationKind, Plan, PlanHash, RowRef, StackId, WireCode,
@@ -16,6 +14,8 @@ use formwork_core_model::{
 use formwork_engine::progress::{self, Phase};
 use formwork_engine::{BeginError, BeginRequest};
 use formwork_rules::{Backoff, ObjectAddress};
+use formwork_services::error::ControlError;
+use formwork_services::records::ids;
 use formwork_store_core::{AuditRecord, DomainError, StoreError};
 use futures_util::future::BoxFuture;
 

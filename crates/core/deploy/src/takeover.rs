@@ -1,13 +1,13 @@
 //! Recognises the objects that already existed when their create ran, and that it *took over*.
 //! Going back to an earlier state must not delete them.
 
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
     Catalog as _, Json, Object, Path, Planned, RefTarget, Row, RowId, Stored, StoredLeaf, TypeName,
 };
 use formwork_engine_core::namespace_of;
 use formwork_planner::{ObjectName, with_plain_path};
 use formwork_plugin::EXISTED;
+use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeMap;
 
 /// An object that a create has taken over. A create also takes over the object of an earlier resource, as after a

@@ -7,7 +7,6 @@
 
 use crate::assess::prepared::PreparedPlan;
 use crate::saved_plan::SavedInputs;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Desired, EditRole, Plan, PlannedStack, Row, StackId, Step, TypeName, is_target_stack,
 };
@@ -15,6 +14,7 @@ use formwork_engine::Engine;
 use formwork_engine::versions::{
     Provider, ProviderVersions, SavedVersions, VersionChoice, Versions, is_older,
 };
+use formwork_services::error::ControlError;
 use formwork_store_core::{ObjectWrite, Store};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -3,12 +3,12 @@
 //! A review keeps its plan as the API sent it. It is shown whole until it is closed, or its stacks have an operation.
 
 use crate::Reviews;
-use formwork_control_core::error::ControlError;
+use formwork_commands::forma::secret_output_names;
 use formwork_core_model::{Json, Path, Segment, StackId, mask, target_stack};
 use formwork_deploy::approval::ReviewRecord;
 use formwork_deploy::secrets::later_secrets::{LaterSecrets, Moment};
 use formwork_forma_model::stack_id;
-use formwork_stacks::forma::secret_output_names;
+use formwork_services::error::ControlError;
 use serde_json::json;
 
 /// The members that hold the whole properties of a resource.

@@ -2,11 +2,11 @@
 
 use crate::Reviews;
 use crate::proposal::{Proposal, Proposed, unreadable};
-use formwork_control_core::error::ControlError;
+use formwork_commands::forma::stacks::settings::SettingChange;
 use formwork_core_model::{Digest, Json, digest_of, is_target_stack};
 use formwork_deploy::approval::{ResourceChanges, ReviewRecord};
 use formwork_forma_model::wire::write_value;
-use formwork_stacks::forma::stacks::settings::SettingChange;
+use formwork_services::error::ControlError;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeSet;

@@ -3,7 +3,7 @@
 //! This crate submits, lists and decides them. The rule that a stack is changed only by an approved review is enforced
 //! where operations start, in [`formwork_deploy::approval`].
 //!
-//! The terms that all use cases share are defined in [`formwork_control_core`].
+//! The terms that all use cases share are defined in [`formwork_services`].
 
 #![allow(missing_docs, reason = "most public items only serve the other crates of the use cases")]
 
@@ -22,18 +22,18 @@ mod triggerers;
 
 use formwork_access::stacks::{APPLY, APPROVE, PLAN, stack_request};
 use formwork_access::{Authoriser, authorise, projects};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::writes::write_all;
-use formwork_control_core::services::Services;
+use formwork_commands::forma::{Formae, State};
+use formwork_commands::formation::{FormationRecords, Formations};
+use formwork_commands::selection::Owner;
 use formwork_core_model::{InstanceKey, Json, OperationId, PlanHash, ProjectId, Timestamp};
 use formwork_deploy::approval::{Decision, Participant, Requirements, ReviewRecord, ReviewStatus, may_name};
 use formwork_deploy::secrets::later_secrets::SecretHistory;
 use formwork_deploy::stages::Pipeline;
 use formwork_engine::Clock;
 use formwork_identity::{ClientReport, Principal};
-use formwork_stacks::forma::{Formae, State};
-use formwork_stacks::formation::{FormationRecords, Formations};
-use formwork_stacks::selection::Owner;
+use formwork_services::error::ControlError;
+use formwork_services::records::writes::write_all;
+use formwork_services::services::Services;
 use formwork_store_core::{AuditRecord, DomainTx, HistoryKey, ObjectWrite, Page, Reader, Store};
 use futures_util::future::BoxFuture;
 use outcome::ReviewOutcome;
@@ -119,7 +119,7 @@ pub struct Reviews {
     pipeline: Arc<Pipeline>,
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
-    notifier: Arc<formwork_control_core::services::notifier::Notifier>,
+    notifier: Arc<formwork_services::services::notifier::Notifier>,
     key: InstanceKey,
     secrets: SecretHistory,
     clock: Arc<dyn Clock>,

@@ -3,8 +3,6 @@
 
 use crate::Reviews;
 use crate::rivals::is_same_plan;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::notifier::some_names;
 use formwork_core_model::{
     Action, InputLeaf, InputPart, OperationId, Plan, PlannedLeaf, PlannedStack, RefTarget, Step, Tree,
     Visibility,
@@ -12,6 +10,8 @@ use formwork_core_model::{
 use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord, ReviewStatus, changes_state};
 use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
 use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::services::notifier::some_names;
 use formwork_store_core::HistoryKey;
 use std::collections::BTreeSet;
 

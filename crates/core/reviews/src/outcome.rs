@@ -1,9 +1,9 @@
 //! The outcome of an applied review. It is read from the operation, so the two cannot disagree.
 
 use crate::Reviews;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{OperationStatus, WireCode};
 use formwork_deploy::approval::{OperationEnd, ReviewDoc, ReviewRecord, ReviewStatus};
+use formwork_services::error::ControlError;
 
 /// The outcome of a review's operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,21 +5,21 @@
 
 use crate::Reviews;
 use formwork_access::authorise;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::request::environment::EnvironmentName;
+use formwork_commands::forma::destroy::saved_destroy::SavedDestroy;
+use formwork_commands::forma::stacks::settings::SettingChange;
+use formwork_commands::forma::state::ForgetResources;
+use formwork_commands::forma::state::state_move::MoveResource;
+use formwork_commands::forma::{
+    ApplyForma, ApplyPlanFile, DestroyForma, Origin, PlannedForma, RollBack, Rotate,
+};
+use formwork_commands::formation::PlanFormation;
 use formwork_core_model::{Json, OperationId, PlanHash, ProjectId, StackId, WireCode};
 use formwork_deploy::approval::{Requirement, ReviewRecord};
 use formwork_deploy::assess::assessment::Intent;
 use formwork_deploy::options::RequestOptions;
 use formwork_identity::Principal;
-use formwork_stacks::forma::destroy::saved_destroy::SavedDestroy;
-use formwork_stacks::forma::stacks::settings::SettingChange;
-use formwork_stacks::forma::state::ForgetResources;
-use formwork_stacks::forma::state::state_move::MoveResource;
-use formwork_stacks::forma::{
-    ApplyForma, ApplyPlanFile, DestroyForma, Origin, PlannedForma, RollBack, Rotate,
-};
-use formwork_stacks::formation::PlanFormation;
+use formwork_services::error::ControlError;
+use formwork_services::request::environment::EnvironmentName;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -251,7 +251,7 @@ impl Reviews {
             (None, Some(name)) => name,
             (None, None) => return Err(ControlError::validation("Missing required field(s): name")),
         };
-        formwork_control_core::request::input::check_name(&name)?;
+        formwork_services::request::input::check_name(&name)?;
         let new_name = formation.is_none().then(|| name.clone());
         let mut planned =
             PlannedForma::from(self.formations.plan_for_review(principal, plan, new_name.as_deref()).await?);

@@ -4,14 +4,14 @@ use crate::Reviews;
 use crate::proposal::Request;
 use formwork_access::stacks::{APPLY, APPROVE, PLAN, stack_request};
 use formwork_access::{authorise, projects};
-use formwork_control_core::error::ControlError;
+use formwork_commands::forma::PlannedForma;
+use formwork_commands::forma::stacks::settings::SettingChange;
 use formwork_core_model::{ErrorCode, Json, OperationKind, PLAN_FORMAT, Plan, ProjectId, WireCode};
 use formwork_deploy::approval::{
     Coverage, RefusedChange, Requirement, Requirements, ReviewRecord, ReviewStatus, may_name,
 };
 use formwork_identity::Principal;
-use formwork_stacks::forma::PlannedForma;
-use formwork_stacks::forma::stacks::settings::SettingChange;
+use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

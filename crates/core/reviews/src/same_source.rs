@@ -3,12 +3,12 @@
 use crate::decide::APPLY_ATTEMPTS;
 use crate::proposal::{Proposal, Proposed, Request};
 use crate::{Review, Reviews};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::request::environment::EnvironmentName;
 use formwork_core_model::WireCode;
 use formwork_deploy::approval::{ReviewRecord, digest_of_steps};
 use formwork_deploy::options::RequestOptions;
 use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::request::environment::EnvironmentName;
 use futures_util::future::BoxFuture;
 
 /// The result of comparing a source's plan with a review.

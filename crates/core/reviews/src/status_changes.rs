@@ -4,11 +4,11 @@
 //! one that it last announced.
 
 use crate::{Review, Reviews, sees, view, with_pull_request};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::notifier::described;
 use formwork_core_model::{Json, WireCode};
 use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord, ReviewStatus};
 use formwork_platform::work::Event;
+use formwork_services::error::ControlError;
+use formwork_services::services::notifier::described;
 use formwork_store_core::Record as _;
 use futures_util::future::BoxFuture;
 

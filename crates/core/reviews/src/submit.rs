@@ -8,12 +8,7 @@ use crate::rivals::{ExistingReview, ExistingReviews, has_newer};
 use crate::{Review, Reviews, sees, view, with_pull_request};
 use formwork_access::authorise::Permit;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::ids;
-use formwork_control_core::records::writes::write_all;
-use formwork_control_core::request::environment::EnvironmentName;
-use formwork_control_core::request::input::TemplateInput;
-use formwork_control_core::services::notifier::described;
+use formwork_commands::forma::{ApplyForma, PlannedForma};
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, ErrorCode, Json, Path, PlanHash, ProjectId, TARGET_STACK, WireCode, digest_of,
 };
@@ -25,7 +20,12 @@ use formwork_deploy::history::Provenance;
 use formwork_forma_model::wire::write_value;
 use formwork_identity::Principal;
 use formwork_platform::work::Event;
-use formwork_stacks::forma::{ApplyForma, PlannedForma};
+use formwork_services::error::ControlError;
+use formwork_services::records::ids;
+use formwork_services::records::writes::write_all;
+use formwork_services::request::environment::EnvironmentName;
+use formwork_services::request::input::TemplateInput;
+use formwork_services::services::notifier::described;
 use formwork_store_core::{AuditRecord, DomainTx, NewObject, ObjectWrite};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -116,7 +116,7 @@ impl Reviews {
             planned
                 .settings
                 .iter_mut()
-                .for_each(formwork_stacks::forma::stacks::settings::SettingChange::hide_users);
+                .for_each(formwork_commands::forma::stacks::settings::SettingChange::hide_users);
             let marks = serde_json::json!(planned.object_marks);
             let steps = std::sync::Arc::clone(&planned.plan);
             let plan = render(planned);

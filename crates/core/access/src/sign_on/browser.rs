@@ -5,12 +5,12 @@
 use super::SignIn;
 use super::providers::{MAX_PROVIDERS, registration};
 use super::unfinished::Stage;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Json, Secret, WireCode, name_problem};
 use formwork_identity::sign_on::{Provider, ProviderDoc, SignedOn};
 use formwork_identity::{IssuedLogin, Person, Role, users};
 use formwork_oidc::{Attempt, RelyingParty};
 use formwork_secret::{hex, random_bytes};
+use formwork_services::error::ControlError;
 use formwork_store_core::{DomainTx, Record as _, UniqueKey};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};

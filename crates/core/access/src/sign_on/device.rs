@@ -5,10 +5,10 @@
 
 use super::unfinished::{LIFETIME_SECONDS, SignInRecord, Stage};
 use super::{SignIn, SignedIn};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::Secret;
 use formwork_identity::Person;
 use formwork_secret::{hex, random_bytes};
+use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use rand::RngExt as _;
 

@@ -2,10 +2,10 @@
 
 use super::providers::MAX_ISSUER_CHARS;
 use super::{SignIn, SignedIn};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Json, Secret};
 use formwork_identity::sign_on::{Provider, ProviderDoc, Rule, SignedOn};
 use formwork_oidc::{OidcError, Refusal, RelyingParty, Unverified, is_acceptable_issuer};
+use formwork_services::error::ControlError;
 use formwork_store_core::Record as _;
 use futures_util::future::BoxFuture;
 

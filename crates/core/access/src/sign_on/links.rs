@@ -2,10 +2,10 @@
 
 use super::SignIn;
 use super::unfinished::Stage;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Secret, WireCode};
 use formwork_identity::{IssuedLogin, LoginRecord, Principal, Proof, TokenRecord, tokens};
 use formwork_secret::{hex, random_bytes};
+use formwork_services::error::ControlError;
 use formwork_store_core::Record as _;
 use futures_util::future::BoxFuture;
 

@@ -12,19 +12,19 @@ mod unfinished;
 
 pub use browser::{Callback, Destination, Finished, Start};
 pub use device::{DeviceCodes, DeviceRequest};
-pub use formwork_control_core::error::OAUTH_ERROR;
 pub use formwork_identity::sign_on::{Audience, Conditions, PROVIDER, Provider, RULE, Rule};
+pub use formwork_services::error::OAUTH_ERROR;
 pub use links::LINK_SECONDS;
 pub use providers::{IdentityProviders, NewProvider, ProviderChange};
 pub use rules::{NewRule, RuleChange, SignOnRules};
 
 use crate::logins::Logins;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::Services;
 use formwork_core_model::{InstanceKey, Json, WireCode};
 use formwork_engine::Clock;
 use formwork_identity::sign_on::name_key;
 use formwork_identity::{Authenticator, IssuedLogin};
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_store_core::{AuditRecord, Reader, Store, StoredObject};
 use std::sync::Arc;
 use unfinished::UnfinishedSignIns;

@@ -6,11 +6,6 @@ use super::named;
 use crate::Authoriser;
 use crate::authorise::{self, AccessRequest, Permit};
 use crate::users::refused;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::damaged::reported;
-use formwork_control_core::records::ids;
-use formwork_control_core::request::input::{check_name, check_text};
-use formwork_control_core::services::Services;
 use formwork_core_model::{InstanceKey, Json, Secret, WireCode};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
@@ -18,6 +13,11 @@ use formwork_identity::sign_on::{
     Audience, PROVIDER, PeopleClient, Provider, ProviderDoc, RuleDoc, rules_of,
 };
 use formwork_oidc::{Registration, is_acceptable_issuer};
+use formwork_services::error::ControlError;
+use formwork_services::records::damaged::reported;
+use formwork_services::records::ids;
+use formwork_services::request::input::{check_name, check_text};
+use formwork_services::services::Services;
 use formwork_store_core::{DomainTx, Original, Page, Reader, Record as _, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;

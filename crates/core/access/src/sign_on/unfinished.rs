@@ -4,14 +4,14 @@
 //! to it.
 
 use super::{Destination, LINK_SECONDS};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::damaged::reported;
-use formwork_control_core::records::ids;
-use formwork_control_core::services::Services;
 use formwork_core_model::{ActorId, InstanceKey, Json, Timestamp, WireCode};
 use formwork_engine::Clock;
 use formwork_identity::Person;
 use formwork_secret::hex;
+use formwork_services::error::ControlError;
+use formwork_services::records::damaged::reported;
+use formwork_services::records::ids;
+use formwork_services::services::Services;
 use formwork_store_core::{
     DomainError, DomainTx, Link, ListQuery, Reader, Record, Store, StoredRecord, UniqueKey,
 };

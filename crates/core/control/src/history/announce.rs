@@ -1,13 +1,13 @@
 //! The webhook event of an operation that ends.
 
 use formwork_access::operations::{follows, stacks_of};
-use formwork_control_core::services::notifier::{Notifier, described};
+use formwork_commands::operations::command_name;
 use formwork_core_model::restore::restored_apply;
 use formwork_core_model::{Json, OperationStatus, WireCode};
 use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
 use formwork_engine::Ending;
 use formwork_platform::work::Event;
-use formwork_stacks::operations::command_name;
+use formwork_services::services::notifier::{Notifier, described};
 use formwork_store_core::{ObjectWrite, Reader, StoreError};
 
 /// The writes that queue its deliveries. A failure's message may quote values, so only its code is sent.

@@ -10,7 +10,9 @@ use super::object_blame::Sought;
 use formwork_access::authorise;
 use formwork_access::operations::{follows, may_see_values};
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_control_core::error::ControlError;
+use formwork_commands::forma::objects::{entry_of, find_shown_objects, objects_of};
+use formwork_commands::forma::state::{StateEntry, entry, find_row};
+use formwork_commands::formation::Formations;
 use formwork_core_model::{
     Action, EventAction, EventStatus, Json, Observation, OperationId, OperationRecord, OperationStatus, Path,
     ProjectId, Row, StepId, Stored, mask, same, target_stack,
@@ -25,9 +27,7 @@ use formwork_deploy::secrets::later_secrets::Moment;
 use formwork_deploy::secrets::pasted::SecretSources;
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::Principal;
-use formwork_stacks::forma::objects::{entry_of, find_shown_objects, objects_of};
-use formwork_stacks::forma::state::{StateEntry, entry, find_row};
-use formwork_stacks::formation::Formations;
+use formwork_services::error::ControlError;
 use formwork_store_core::{FoundEntry, HistoryKey};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};

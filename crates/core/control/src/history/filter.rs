@@ -4,16 +4,16 @@ use super::History;
 use super::objects::ObjectTrail;
 use formwork_access::authorise;
 use formwork_access::stacks::{LIST, PLAN, stack_request};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::query::Query;
+use formwork_commands::forma::objects::find_shown_objects;
+use formwork_commands::forma::state::{ListedRow, find_row};
+use formwork_commands::operations::{CommandList, CommandQuery};
+use formwork_commands::selection::{SelectedOperations, covers_formation};
 use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp};
 use formwork_deploy::history::HistorySubject;
 use formwork_forma_model::stack_id;
 use formwork_identity::Principal;
-use formwork_stacks::forma::objects::find_shown_objects;
-use formwork_stacks::forma::state::{ListedRow, find_row};
-use formwork_stacks::operations::{CommandList, CommandQuery};
-use formwork_stacks::selection::{SelectedOperations, covers_formation};
+use formwork_services::error::ControlError;
+use formwork_services::query::Query;
 use formwork_store_core::{HistoryKey, StoreError};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -52,7 +52,7 @@ impl History {
     ) -> BoxFuture<'a, Result<CommandList, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(p, asked.project_id.as_ref())?;
-            let query = formwork_stacks::operations::Operations::command_query(p, asked)?;
+            let query = formwork_commands::operations::Operations::command_query(p, asked)?;
             let selected = SelectedOperations::load(&*self.reader, p, &project, &query).await?;
             let stack = filter.stack.as_deref();
             let (rows, mut trail) = match &filter.resource {
@@ -86,7 +86,7 @@ impl History {
                     {
                         continue;
                     }
-                    if !formwork_stacks::operations::passes(p, &query, &record)
+                    if !formwork_commands::operations::passes(p, &query, &record)
                         || !selected.covers(&record).await?
                     {
                         continue;
@@ -174,7 +174,7 @@ impl History {
         if let Some(label) = stack.filter(|label| authorise::may(p, &stack_request(LIST, project, label))) {
             stacks.insert(stack_id(project, label), label.to_owned());
         }
-        for record in formwork_stacks::formation::live_formations(&*self.reader, project).await? {
+        for record in formwork_commands::formation::live_formations(&*self.reader, project).await? {
             if authorise::may(p, &record.access_request("formations:GetFormation"))
                 && covers_formation(p, &record, &[])?
             {

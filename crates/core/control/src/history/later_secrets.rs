@@ -1,11 +1,11 @@
 //! Masks the values in an operation's history that have become secret since.
 
 use super::History;
-use formwork_control_core::error::ControlError;
+use formwork_commands::forma::{PlannedForma, secret_output_names};
 use formwork_core_model::{OperationRecord, Path, StackId, is_target_stack, mask};
 use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
 use formwork_deploy::secrets::later_secrets::{LaterSecrets, Moment};
-use formwork_stacks::forma::{PlannedForma, secret_output_names};
+use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
 /// The number of operations that one query reads.

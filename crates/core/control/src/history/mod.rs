@@ -13,17 +13,17 @@ pub use blame::{Blame, BlameQuery, BlamedProperty, PropertySource};
 pub use filter::HistoryFilter;
 
 use formwork_access::operations::may_see_values;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::Services;
+use formwork_commands::forma::{FormaStacks, PlannedForma};
+use formwork_commands::formation::FormationRecords;
+use formwork_commands::operations::Operations;
 use formwork_core_model::{OperationId, OperationRecord, WireCode};
 use formwork_deploy::describe::changes::StoredSettings;
 use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
 use formwork_deploy::secrets::later_secrets::{Scan, SecretHistory};
 use formwork_deploy::stages::Pipeline;
 use formwork_identity::Principal;
-use formwork_stacks::forma::{FormaStacks, PlannedForma};
-use formwork_stacks::formation::FormationRecords;
-use formwork_stacks::operations::Operations;
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ pub struct History {
     stacks: Arc<FormaStacks>,
     formation_records: Arc<FormationRecords>,
     pipeline: Arc<Pipeline>,
-    catalog: Arc<formwork_control_core::types::catalog::TypeCatalog>,
+    catalog: Arc<formwork_services::types::catalog::TypeCatalog>,
     secrets: SecretHistory,
 }
 
@@ -148,7 +148,7 @@ impl History {
             planned
                 .settings
                 .iter_mut()
-                .for_each(formwork_stacks::forma::stacks::settings::SettingChange::hide_users);
+                .for_each(formwork_commands::forma::stacks::settings::SettingChange::hide_users);
             self.conceal_settings(&record, &mut planned, &secrets).await?;
             Ok(planned)
         })

@@ -2,11 +2,11 @@
 
 use super::blame::{BlameSearch, Cause};
 use super::objects::brings_unlisted;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange};
 use formwork_core_model::{Json, OperationRecord, Path, Planned, ProjectId, Segment, Stored, mask, same};
 use formwork_deploy::history::{HistorySubject, Line, member};
 use formwork_deploy::secrets::later_secrets::Scan;
+use formwork_services::error::ControlError;
 use std::collections::HashMap;
 
 /// An object or an attribute whose last change is searched for.

@@ -1,12 +1,12 @@
 //! The history of the objects in a group. They have no entries of their own, so the group's plans are read.
 
 use super::History;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES};
 use formwork_core_model::{Action, OperationId, Path, Plan, Row, RowRef, Step};
 use formwork_deploy::approval::changes_state;
 use formwork_deploy::history::{Creation, HistorySubject, read_entry};
 use formwork_rules::ObjectAddress;
+use formwork_services::error::ControlError;
 
 /// Follows some objects back through their group's steps, from the newest to the oldest.
 pub(super) struct ObjectTrail {

@@ -1,9 +1,9 @@
 //! The operations of releases that wrote no history entries. Their plans are read instead.
 
 use super::History;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{OperationRecord, ProjectId, Row, RowRef, Step};
 use formwork_deploy::approval::changes_state;
+use formwork_services::error::ControlError;
 use formwork_store_core::HistoryKey;
 
 /// The number of operations that one query reads.

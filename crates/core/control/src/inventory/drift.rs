@@ -3,9 +3,9 @@
 use formwork_access::authorise;
 use formwork_access::projects::ProjectRecords;
 use formwork_background::watched_stacks::{StackRef, WatchedStacks};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::query::Query;
-use formwork_control_core::services::Services;
+use formwork_commands::forma::state::reaped::ReapedTargets;
+use formwork_commands::forma::{FormaStacks, Formae};
+use formwork_commands::formation::FormationRecords;
 use formwork_core_model::{
     Action, Observation, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack,
 };
@@ -18,9 +18,9 @@ use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::Principal;
 use formwork_rules::Law;
-use formwork_stacks::forma::state::reaped::ReapedTargets;
-use formwork_stacks::forma::{FormaStacks, Formae};
-use formwork_stacks::formation::FormationRecords;
+use formwork_services::error::ControlError;
+use formwork_services::query::Query;
+use formwork_services::services::Services;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -143,7 +143,7 @@ impl DriftReports {
                 .await?;
             let stack = self.stacks.known_stack(&project, label).await?;
             let Some(record) = &stack.record else { return Err(ControlError::not_found("Stack", label)) };
-            formwork_stacks::selection::check_stack_environment(p, &record.doc)?;
+            formwork_commands::selection::check_stack_environment(p, &record.doc)?;
             self.drift_of(p, &project, &stack.id, label).await
         })
     }

@@ -4,9 +4,8 @@
 
 use formwork_access::authorise;
 use formwork_access::projects::ProjectRecords;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::Services;
-use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_commands::forma::FormaPlanner;
+use formwork_commands::forma::plan::{FormaPlanInput, referred};
 use formwork_core_model::{
     Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Mode, OnFailure, Plan, ProjectId, RefTarget,
     Row, RowRef, Step, StepId, is_target_stack, target_stack,
@@ -14,8 +13,9 @@ use formwork_core_model::{
 use formwork_deploy::effects::Purpose;
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_identity::Principal;
-use formwork_stacks::forma::FormaPlanner;
-use formwork_stacks::forma::plan::{FormaPlanInput, referred};
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,20 +4,20 @@ use super::Inventory;
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_background::health::TargetHealth;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::query::{
-    POLICIES, Query, RESOURCES, STACKS, Searchable, SearchableRow, TARGETS, truth,
-};
-use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_commands::forma::stacks::StackRecord;
+use formwork_commands::forma::stacks::policies::label_of;
+use formwork_commands::forma::state::unmanaged::{UnmanagedDoc, found_id};
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{Json, NativeId, ProjectId, Row, Timestamp, TypeName, target_stack};
 use formwork_deploy::describe::attributes::shown_properties;
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
 use formwork_forma_model::extract::UNMANAGED;
 use formwork_identity::Principal;
-use formwork_stacks::forma::stacks::StackRecord;
-use formwork_stacks::forma::stacks::policies::label_of;
-use formwork_stacks::forma::state::unmanaged::{UnmanagedDoc, found_id};
+use formwork_services::error::ControlError;
+use formwork_services::query::{
+    POLICIES, Query, RESOURCES, STACKS, Searchable, SearchableRow, TARGETS, truth,
+};
+use formwork_services::types::catalog::TypeCatalog;
 use futures_util::future::BoxFuture;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -254,7 +254,7 @@ impl Inventory {
         project: &ProjectId,
     ) -> Result<BTreeSet<String>, ControlError> {
         let mut unlisted = self.pipeline.authoriser.unlisted_targets(p, project).await?;
-        unlisted.extend(formwork_stacks::selection::targets_of_others(&*self.reader, p, project).await?);
+        unlisted.extend(formwork_commands::selection::targets_of_others(&*self.reader, p, project).await?);
         Ok(unlisted)
     }
 

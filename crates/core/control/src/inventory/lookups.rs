@@ -3,16 +3,16 @@
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
-use formwork_control_core::error::ControlError;
+use formwork_commands::forma::lookups::{LookUp, WantedOutputs, failed, too_early};
+use formwork_commands::forma::{FormaPlanner, FormaStacks};
+use formwork_commands::formation::{FormationStatus, FormationViews};
 use formwork_core_model::ProjectId;
 use formwork_deploy::effects::{Clearance, Effect, Purpose};
 use formwork_deploy::stages::Pipeline;
 use formwork_forma_model::{Lookup, LookupKind};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
-use formwork_stacks::forma::lookups::{LookUp, WantedOutputs, failed, too_early};
-use formwork_stacks::forma::{FormaPlanner, FormaStacks};
-use formwork_stacks::formation::{FormationStatus, FormationViews};
+use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 

@@ -20,11 +20,11 @@ pub use stats::Stats;
 pub use vitals::{Monitoring, Vitals};
 
 use formwork_background::health::HealthMonitor;
-use formwork_control_core::services::Services;
-use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_commands::forma::FormaStacks;
+use formwork_commands::formation::FormationViews;
 use formwork_deploy::stages::Pipeline;
-use formwork_stacks::forma::FormaStacks;
-use formwork_stacks::formation::FormationViews;
+use formwork_services::services::Services;
+use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::Reader;
 use std::sync::Arc;
 

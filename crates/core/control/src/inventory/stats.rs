@@ -4,12 +4,12 @@ use super::Inventory;
 use crate::inventory::InventoryQuery;
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::query::Query;
+use formwork_commands::formation::live_formations;
 use formwork_core_model::{ProjectId, Row, StackId, TypeName};
 use formwork_engine::versions::VersionChoice;
 use formwork_identity::Principal;
-use formwork_stacks::formation::live_formations;
+use formwork_services::error::ControlError;
+use formwork_services::query::Query;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 

@@ -1,11 +1,11 @@
 //! Refuses the direct writes that would change an object of a stack or formation which requires approval.
 
 use super::Resources;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Json, ProjectId};
 use formwork_deploy::approval::RefusedChange;
 use formwork_identity::Principal;
 use formwork_platform::shown_properties;
+use formwork_services::error::ControlError;
 use formwork_store_core::StoredObject;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;

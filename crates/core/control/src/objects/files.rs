@@ -3,12 +3,12 @@
 use super::Resources;
 use super::resources::{caller, named_project, within};
 use formwork_access::authorise::{self, AccessRequest};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::request::input::JsonMap;
 use formwork_core_model::{Json, ProjectId, TypeName};
 use formwork_iam::{Context, Srn};
 use formwork_identity::Principal;
 use formwork_platform::FileBytes;
+use formwork_services::error::ControlError;
+use formwork_services::request::input::JsonMap;
 use futures_util::future::BoxFuture;
 
 const FILE: &str = "file";

@@ -13,10 +13,10 @@ pub(crate) use projects::default_project;
 
 use formwork_access::Authoriser;
 use formwork_access::projects::ProjectRecords;
-use formwork_control_core::services::Services;
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_deploy::stages::Pipeline;
 use formwork_platform::Platform;
+use formwork_services::services::Services;
+use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{Reader, Store};
 use std::sync::Arc;
 

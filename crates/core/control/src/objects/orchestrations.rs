@@ -3,13 +3,13 @@
 use super::Resources;
 use super::resources::named_project;
 use formwork_access::authorise::{self, AccessRequest};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::request::input::JsonMap;
+use formwork_commands::formation::Validation;
 use formwork_core_model::{Json, ProjectId};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_platform::Platform;
-use formwork_stacks::formation::Validation;
+use formwork_services::error::ControlError;
+use formwork_services::request::input::JsonMap;
 
 /// The required properties that may be omitted when only the graph is validated.
 const OPTIONAL: [&str; 1] = ["name"];

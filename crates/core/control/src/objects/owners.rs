@@ -1,8 +1,8 @@
 //! Finds the formation that manages an object.
 
 use super::Resources;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Label, StackId, TypeName};
+use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 
 /// The resource of a formation that an object belongs to.

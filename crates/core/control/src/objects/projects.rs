@@ -5,16 +5,16 @@
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::projects::{Project, ProjectDoc, ProjectRecords, TYPE, all, missing};
 use formwork_access::{Authoriser, membership};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::ids;
-use formwork_control_core::request::input::check_name;
-use formwork_control_core::services::Services;
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{Catalog as _, ErrorCode, Json, ProjectId, WireCode};
 use formwork_engine::Clock;
 use formwork_iam::{Context, Srn};
 use formwork_identity::Principal;
 use formwork_platform::{Platform, ProjectChange};
+use formwork_services::error::ControlError;
+use formwork_services::records::ids;
+use formwork_services::request::input::check_name;
+use formwork_services::services::Services;
+use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{
     AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Reader, Record as _, Store, UniqueKey,
 };
@@ -205,7 +205,7 @@ impl Projects {
                 // Every create checks in its own transaction that the project exists, so none can slip in
                 // between this check and the delete.
                 for type_name in
-                    types.iter().map(String::as_str).chain(["formation", formwork_stacks::forma::STACK])
+                    types.iter().map(String::as_str).chain(["formation", formwork_commands::forma::STACK])
                 {
                     check_has_none(tx, &project, type_name)?;
                 }
@@ -305,7 +305,7 @@ async fn insert_project(
 
 /// Fails if a project has any object of a type.
 fn check_has_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -> Result<(), DomainError> {
-    let live = (type_name == "formation").then(formwork_stacks::formation::live_link);
+    let live = (type_name == "formation").then(formwork_commands::formation::live_link);
     let query = ListQuery::of_type(type_name).in_project(project).linked(live).page(1, 0);
     let total = tx.list(&query)?.total;
     if total == 0 {

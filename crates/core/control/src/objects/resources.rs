@@ -6,8 +6,6 @@ use super::Resources;
 use formwork_access::actions::{Access, Target, Verb};
 use formwork_access::authorise::{self, AccessRequest, Permit, forbidden};
 use formwork_access::write_check::{CheckedObject, WriteCheck};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::request::input::JsonMap;
 use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName, WireCode};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
@@ -16,6 +14,8 @@ use formwork_platform::{
     RestList, RestParent, RestRoute, shown_properties,
 };
 use formwork_rules::Backoff;
+use formwork_services::error::ControlError;
+use formwork_services::request::input::JsonMap;
 use formwork_store_core::{AuditRecord, Page, StoredObject};
 use futures_util::future::BoxFuture;
 use rand::RngExt as _;

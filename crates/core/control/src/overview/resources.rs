@@ -2,13 +2,13 @@
 
 use super::Overview;
 use formwork_access::authorise;
-use formwork_control_core::error::ControlError;
+use formwork_commands::forma::objects::objects_of;
+use formwork_commands::forma::state::{StateEntry, entry};
 use formwork_core_model::{NativeId, ProjectId};
 use formwork_deploy::describe::drift::ResourceDrift;
 use formwork_deploy::secrets::pasted::SecretSources;
 use formwork_identity::Principal;
-use formwork_stacks::forma::objects::objects_of;
-use formwork_stacks::forma::state::{StateEntry, entry};
+use formwork_services::error::ControlError;
 use formwork_store_core::Page;
 use futures_util::future::BoxFuture;
 use std::cell::LazyCell;

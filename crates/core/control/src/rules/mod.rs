@@ -8,8 +8,6 @@ pub use replay::{Replay, ReplayedOperation};
 
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::{Authoriser, projects};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::Services;
 use formwork_core_model::{Diagnostic, Json, ProjectId, sha256_hex};
 use formwork_deploy::rules::{MAX_RULES, StoredRule, StoredRules};
 use formwork_deploy::secrets::later_secrets::SecretHistory;
@@ -17,6 +15,8 @@ use formwork_deploy::stages::Pipeline;
 use formwork_engine::Clock;
 use formwork_iam::Srn;
 use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_store_core::{AuditRecord, DomainTx, Reader, Store};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;

@@ -3,11 +3,11 @@
 use super::{Rules, TEST, request};
 use formwork_access::authorise;
 use formwork_access::operations::{may_see_values, stacks_of};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Diagnostic, OperationId, OperationRecord, ProjectId, Severity, Timestamp};
 use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
 use formwork_deploy::secrets::later_secrets::Scan;
 use formwork_identity::Principal;
+use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use std::time::{Duration, Instant};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-const CRATES: [&str; 7] = ["control-core", "access", "deploy", "stacks", "reviews", "background", "control"];
+const CRATES: [&str; 7] = ["services", "access", "deploy", "commands", "reviews", "background", "control"];
 
 /// A source file without its comments.
 struct Source {
@@ -43,9 +43,9 @@ fn files_with(folder: &str, text: &str) -> Vec<String> {
 
 #[test]
 fn the_front_ends_do_not_use_each_other() {
-    assert_eq!(files_with("stacks/src/forma/", "crate::formation"), [""; 0]);
-    assert_eq!(files_with("stacks/src/formation/", "crate::forma::"), [""; 0]);
-    assert_eq!(files_with("stacks/src/operations/", "crate::forma"), [""; 0]);
+    assert_eq!(files_with("commands/src/forma/", "crate::formation"), [""; 0]);
+    assert_eq!(files_with("commands/src/formation/", "crate::forma::"), [""; 0]);
+    assert_eq!(files_with("commands/src/operations/", "crate::forma"), [""; 0]);
 }
 
 #[test]

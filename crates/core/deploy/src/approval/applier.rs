@@ -10,10 +10,10 @@ use formwork_access::stacks::{
     APPLY, APPLY_OWN_REVIEW, APPLY_REVIEW, APPROVE, DESTROY, FORMATION_SRN_TYPE, STACK_SRN_TYPE,
     TARGET_SRN_TYPE, USE_TARGET,
 };
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{ProjectId, Timestamp};
 use formwork_iam::{Context, Srn, SrnPattern};
 use formwork_identity::{IdentityError, Principal};
+use formwork_services::error::ControlError;
 use std::sync::Arc;
 
 /// An approved review, and the caller who wants to apply it.

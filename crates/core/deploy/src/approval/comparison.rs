@@ -6,12 +6,12 @@
 use super::changes_state;
 use crate::assess::GuardContext;
 use crate::locate::scopes::is_target_named;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{GroupChanges, is_declaration};
 use formwork_core_model::{
     Action, Condition, Digest, Guard, InstanceKey, Json, Patch, PatchOp, Plan, Row, RowId, RowRef, StackId,
     Step, digest_of, same,
 };
+use formwork_services::error::ControlError;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};

@@ -12,8 +12,6 @@ use crate::history::{Provenance, person_of};
 use crate::stages::Starter;
 use formwork_access::authorise::{self, AccessRequest, audit_record};
 use formwork_access::stacks::{EMERGENCY, FORMATION_SRN_TYPE, stack_request};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::notifier::{described, some_names};
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, ErrorCode, Json, OperationId, OperationKind, Path, Plan, ProjectId,
     Timestamp, WireCode, is_target_stack,
@@ -22,6 +20,8 @@ use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_platform::work::Event;
 use formwork_rules::{is_invisible, is_joiner};
+use formwork_services::error::ControlError;
+use formwork_services::services::notifier::{described, some_names};
 use formwork_store_core::{AuditRecord, ObjectWrite};
 
 /// The most characters of a reason.

@@ -7,10 +7,10 @@
 use super::{Place, Requirements};
 use crate::locate::scopes::is_target_named;
 use crate::stages::Approvals;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::host::host_config::Config;
 use formwork_core_model::{Catalog as _, ProjectId, Row, StackId, target_stack};
 use formwork_engine::ScopeRecord;
+use formwork_services::error::ControlError;
+use formwork_services::host::host_config::Config;
 use formwork_store_core::{DomainError, StoreError};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

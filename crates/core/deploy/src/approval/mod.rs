@@ -27,11 +27,11 @@ use crate::locate::scopes::is_target_named;
 use crate::stages::Approvals;
 use formwork_access::authorise;
 use formwork_access::stacks::{APPROVE, LIST, PLAN, stack_request};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, ErrorCode, OperationId, Plan, PlannedStack, ProjectId, Step, is_target_stack,
 };
 use formwork_identity::Principal;
+use formwork_services::error::ControlError;
 use formwork_store_core::{DomainError, DomainTx, ObjectWrite};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -7,10 +7,10 @@ use super::{Requirements, ReviewRecord, ReviewStatus, approval_required};
 use crate::stages::Approvals;
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, FORMATION_SRN_TYPE, stack_request};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{ErrorCode, NativeId, ProjectId, StackId};
 use formwork_identity::Principal;
 use formwork_platform::PlatformDeletionRules;
+use formwork_services::error::ControlError;
 use formwork_store_core::{AuditRecord, StoredObject};
 use std::collections::{BTreeMap, BTreeSet};
 

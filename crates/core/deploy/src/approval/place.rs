@@ -3,12 +3,12 @@
 //! It compares their scopes and their configurations. No plugin is called.
 
 use crate::locate::roots::Root;
-use formwork_control_core::host::host_config::{Config, Opaque};
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::setting_names::is_common_in_addresses;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{Catalog as _, Digest, Json, PluginHints, Segment, Tree, as_text};
 use formwork_plugin::Scope;
+use formwork_services::host::host_config::{Config, Opaque};
+use formwork_services::types::catalog::TypeCatalog;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

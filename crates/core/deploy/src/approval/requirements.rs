@@ -2,8 +2,8 @@
 //! destroy.
 
 use super::PlaceRecord;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::ProjectId;
+use formwork_services::error::ControlError;
 use formwork_store_core::{ObjectWrite, Original, Reader, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

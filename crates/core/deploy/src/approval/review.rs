@@ -4,11 +4,11 @@
 
 use super::{Generations, NewResources, Triggerer};
 use crate::confirmations::{LatestConfirmations, PartsByStack, StackParts};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, ActorId, Digest, OperationId, OperationStatus, PlanHash, ProjectId, StackId, Timestamp, WireCode,
 };
 use formwork_identity::ClientReport;
+use formwork_services::error::ControlError;
 use formwork_store_core::{
     ListQuery, ObjectWrite, Original, Reader, Record, StoredObject, StoredRecord, UnreadableRecord,
 };

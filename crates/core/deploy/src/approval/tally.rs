@@ -7,12 +7,12 @@ use super::{Requirement, Requirements, ReviewDoc, ReviewRecord, ReviewStatus};
 use crate::stages::Approvals;
 use formwork_access::authorise;
 use formwork_access::stacks::{APPROVE, stack_request};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::damaged::reported;
 use formwork_core_model::{ActorId, ProjectId, Timestamp};
 use formwork_identity::sign_on::JobPerson;
 use formwork_identity::users::{self, UserRecord};
 use formwork_identity::{IdentityError, Principal, UserKind};
+use formwork_services::error::ControlError;
+use formwork_services::records::damaged::reported;
 use formwork_store_core::ListQuery;
 use serde::{Deserialize, Serialize};
 

@@ -12,10 +12,10 @@ use crate::guards::step_permissions::DeniedAction;
 use crate::host::UncheckedTargets;
 use crate::locate::displacement::Displacements;
 use crate::locate::places::Places;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::Decided;
 use formwork_core_model::{Diagnostic, Diagnostics, Failure, NativeId, RowId, StepId, WireCode};
 use formwork_engine::ClosedScopes;
+use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The member of a listed refusal's `meta` that has its diagnostics.

@@ -5,10 +5,10 @@
 
 use crate::assess::prepared::PreparedPlan;
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Condition, Observation, OperationStatus, Planned, Row, RowId, RowRef, Step,
 };
+use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many of a project's latest operations are searched.

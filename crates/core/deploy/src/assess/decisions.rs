@@ -2,9 +2,9 @@
 //!
 //! After an interrupted create, it may be unknown whether the object exists. The next plan has a `resolve` step for it.
 
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, NativeId, Plan, Row, RowRef, Step, StepId};
 use formwork_engine_core::{decision_names, is_decidable};
+use formwork_services::error::ControlError;
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
 

@@ -4,8 +4,8 @@
 use crate::assess::prepared::PreparedPlan;
 use crate::effects::Clearance;
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::Row;
+use formwork_services::error::ControlError;
 use std::sync::Arc;
 
 impl Assessor {

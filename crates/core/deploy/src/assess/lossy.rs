@@ -5,10 +5,10 @@
 
 use crate::effects::Clearance;
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, Observation, Row, RowId, Step};
 use formwork_engine::ReviewPlan;
 use formwork_planner::PlanOutput;
+use formwork_services::error::ControlError;
 use std::collections::BTreeMap;
 
 impl Assessor {

@@ -4,11 +4,11 @@ use super::attempts::MAX_OPERATIONS;
 use crate::describe::drift::{DriftFound, ResourceDrift};
 use crate::restore::succeeded_steps;
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::is_action;
 use formwork_core_model::{
     Entry, Guard, JournalEntry, OperationStatus, Outcome, Patch, Plan, ProjectId, Row, RowId, Step,
 };
+use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Assessor {

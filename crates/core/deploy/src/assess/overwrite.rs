@@ -9,7 +9,6 @@ use crate::describe::drift::{DriftChange, DriftFound, ResourceDrift};
 use crate::describe::read_marks::{has_declared_checksum, is_unwritten, may_be_stale, mixed_parts};
 use crate::observe::remains;
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{
     Action, Catalog as _, Certainty, DeletionPolicy, IntentKind, Json, Label, Observation, Patch, PatchOp,
@@ -17,6 +16,7 @@ use formwork_core_model::{
     Unabsorbed, digest_of, same,
 };
 use formwork_planner::{changed_secrets, unabsorbed};
+use formwork_services::error::ControlError;
 use std::collections::BTreeMap;
 
 /// The stack, type and label of a resource.

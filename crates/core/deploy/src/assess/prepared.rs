@@ -15,12 +15,12 @@ use crate::observe::remains::Remains;
 use crate::refresh::RefreshReport;
 use crate::secrets::pasted::StackSecrets;
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Diagnostic, Handover, InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId,
     Secret, SecretSlots, SlotId, WireCode,
 };
 use formwork_planner::{PartialText, PlanOutput, ProviderValue};
+use formwork_services::error::ControlError;
 use formwork_store_core::{ObjectChange, ObjectWrite};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

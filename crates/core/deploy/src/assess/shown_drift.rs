@@ -10,8 +10,8 @@ use crate::effects::Clearance;
 use crate::secrets::pasted::texts::has_ignored_text;
 use crate::secrets::pasted::{SecretSources, has_new_text};
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Amend, Amendment, DriftedProperty, Row, Segment, Unabsorbed};
+use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Assessor {

@@ -13,10 +13,10 @@ use crate::consult::shown_reads::TargetRead;
 use crate::effects::Clearance;
 use crate::refresh::{DeferredReads, NextStep};
 use crate::stages::Consultant;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Desired, Diagnostics, RowId, is_target_stack};
 use formwork_engine::{AskRequest, FreshPrivate};
 use formwork_planner::{Opinions, PlanOutput, PlanRequest, Round, plan_with};
+use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -2,7 +2,6 @@
 
 use crate::handler_limits::RequestSlot;
 use crate::stages::Consultant;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path,
     ResourceDesired, Schema, Secret, Segment, SourceMap, Subject, WireCode,
@@ -13,6 +12,7 @@ use formwork_handler::Known;
 use formwork_identity::Principal;
 use formwork_plugin::{PluginError, PropertyProblem, ResourcePlugin, ValidateRequest};
 use formwork_secret::Redactor;
+use formwork_services::error::ControlError;
 use futures_util::stream::{self, StreamExt as _};
 use std::future::Future;
 use std::pin::Pin;

@@ -2,7 +2,6 @@
 
 use super::provider_checks::{PARALLEL, display_message, failed, secrets_of};
 use crate::stages::Consultant;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::target::config_path;
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path,
@@ -10,6 +9,7 @@ use formwork_core_model::{
 };
 use formwork_identity::Principal;
 use formwork_plugin::{PropertyProblem, ResourcePlugin, ValidateRequest};
+use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
 use std::convert::Infallible;

@@ -2,11 +2,11 @@
 
 use crate::restore::UNDECLARABLE;
 use crate::secrets::clear_credentials;
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{
     ContentHint, Json, OMITTED_SECRETS, Object, Path, PluginHints, Stored, TargetAddress, mask,
 };
+use formwork_services::types::catalog::TypeCatalog;
 
 /// The provider's response for an object, with its secrets masked. So are the sizes and checksums of secret content,
 /// since they let anyone test a guess.

@@ -2,8 +2,8 @@
 //!
 //! It tells new drift from known drift. It also remembers deleted objects, which a row cannot record.
 
-use formwork_control_core::records::damaged::to_replace;
 use formwork_core_model::{Generation, NativeId, ProjectId, Row, RowId, StackId, Timestamp};
+use formwork_services::records::damaged::to_replace;
 use formwork_store_core::{ObjectWrite, Original, Reader, Record, StoreError};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -4,11 +4,11 @@
 use crate::describe::drift::{DriftFound, ResourceDrift};
 use crate::effects::Clearance;
 use crate::stages::{Describer, Observer};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::is_group;
 use formwork_core_model::{Catalog as _, DriftedProperty, Observation, Patch, ProjectId, Row, RowId, Step};
 use formwork_engine::{AskRequest, FreshPrivate, Share};
 use formwork_planner::{IgnoredChanges, UndeclaredChanges};
+use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};

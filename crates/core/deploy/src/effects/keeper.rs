@@ -1,9 +1,9 @@
 //! Identifies the credential that owns a target or a named policy while no stack uses it, and decides which callers
 //! count as that credential.
 
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{ActorId, Timestamp};
 use formwork_identity::{Authenticator, IdentityError, Principal, Role};
+use formwork_services::error::ControlError;
 use formwork_store_core::Record;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

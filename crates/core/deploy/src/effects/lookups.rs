@@ -5,10 +5,10 @@ use super::rules::MissingPermission;
 use super::{Clearance, Effect, Effects, Purpose};
 use crate::stages::EffectAuthoriser;
 use formwork_access::stacks::{PLAN, STACK_SRN_TYPE};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Desired, ProjectId, Row};
 use formwork_iam::{Context, Srn};
 use formwork_identity::Principal;
+use formwork_services::error::ControlError;
 use std::sync::Arc;
 
 impl EffectAuthoriser {

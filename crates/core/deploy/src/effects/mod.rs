@@ -36,11 +36,11 @@ use formwork_access::authorise::{Permit, Permits, audit_record, forbidden_all};
 use formwork_access::stacks::{
     APPLY, CHANGE_TARGET, DESTROY, READ_SECRETS, STACK_SRN_TYPE, TARGET_SRN_TYPE, stack_request,
 };
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Desired, Expr, Json, Plan, ProjectId, Row};
 use formwork_iam::{Context, Srn};
 use formwork_identity::Principal;
 use formwork_rules::Law;
+use formwork_services::error::ControlError;
 use formwork_store_core::AuditRecord;
 use rules::{EffectChecker, MissingPermission, may_all};
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,12 +6,12 @@ use super::guests::guests;
 use super::keeper::TargetOwner;
 use crate::locate::scopes::is_target_named;
 use crate::stages::EffectAuthoriser;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::target::config_path;
 use formwork_core_model::{
     Action, Patch, Plan, ProjectId, Row, StackId, Step, is_target_stack, sha256_hex, target_stack,
 };
 use formwork_identity::Principal;
+use formwork_services::error::ControlError;
 use formwork_store_core::{ObjectWrite, Record as _};
 use std::collections::{BTreeMap, BTreeSet};
 

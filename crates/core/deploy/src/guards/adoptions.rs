@@ -4,9 +4,9 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::overwrite::{ResourceKey, key_of};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, Diagnostic, DiagnosticCode, NativeId, Patch, Path, Plan, RowRef, Step};
 use formwork_rules::shell_word;
+use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most properties that a message names.

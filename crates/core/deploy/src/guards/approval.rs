@@ -21,9 +21,9 @@ use crate::assess::assessment::{AffectedStacks, Assessment, Intent, RefusalKind}
 use crate::assess::prepared::PreparedPlan;
 use crate::history::leaves;
 use formwork_access::actors::RECONCILER;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, RowRef, WireCode, same};
+use formwork_services::error::ControlError;
 use std::collections::BTreeMap;
 
 /// Finds the approvals that the plan needs, then accepts its review or emergency, or else refuses it.

@@ -2,8 +2,8 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Plan, Step, WireCode};
+use formwork_services::error::ControlError;
 
 /// Fails with `PLAN_OUTDATED`, and names the first step that differs, if the request has another hash than the plan.
 pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {

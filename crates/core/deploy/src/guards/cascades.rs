@@ -4,10 +4,10 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::overwrite::stack_name;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Json, Path, RowId, StackId, Step, Subject, WireCode, is_target_stack,
 };
+use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
 /// The stacks and targets that a request names. A change to any other is a cascade.

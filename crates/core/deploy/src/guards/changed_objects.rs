@@ -6,7 +6,6 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent, RefusalKind};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Condition, Guard, Object, Observation, Path, Plan, Planned, Row, RowId, Step, Stored, WireCode,
     same,
@@ -14,6 +13,7 @@ use formwork_core_model::{
 use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
 use formwork_planner::{IgnoredChanges, Reread, baseline};
+use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

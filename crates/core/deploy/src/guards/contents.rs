@@ -20,11 +20,11 @@ use crate::effects::Clearance;
 use crate::locate::places::Places;
 use crate::locate::scopes::{Location, ScopeSource, Scopes};
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Catalog as _, DeletionPolicy, Diagnostics, ProjectId, Row, RowId, StackId, TargetName,
 };
 use formwork_rules::Law;
+use formwork_services::error::ControlError;
 use inventory::{Deletion, ObjectState};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,8 +4,8 @@
 use super::in_use::{PlatformChanges, how_to_keep};
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, Subject};
+use formwork_services::error::ControlError;
 
 pub(super) async fn check(
     context: &GuardContext<'_>,

@@ -10,7 +10,6 @@ use crate::assess::assessment::Assessment;
 use crate::locate::displacement::{Displacement, Displacements, FormerPlace};
 use crate::locate::places::{PlaceFinding, Places, Reason, known};
 use crate::locate::scopes::is_target_named;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
     Action, DeletionPolicy, Diagnostic, DiagnosticCode, Digest, ErrorCode, Json, Observation, Path, Row,
@@ -18,6 +17,7 @@ use formwork_core_model::{
 };
 use formwork_engine::{Endpoint, ScopeRecord, Share};
 use formwork_rules::{Law, shell_word};
+use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most resources that an error names.

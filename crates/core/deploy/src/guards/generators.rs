@@ -6,9 +6,9 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::secrets::users::with_users;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::generator::{draws_again, is_generator};
 use formwork_core_model::{RowId, WireCode};
+use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
 /// Rejects a generator in a template, and a plan that generates a new value but omits a resource that uses it.

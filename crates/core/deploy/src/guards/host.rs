@@ -2,7 +2,7 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent};
-use formwork_control_core::error::ControlError;
+use formwork_services::error::ControlError;
 
 /// Checks the caller's access to the machine, and records the targets that can be checked only during the run.
 pub(super) async fn check(

@@ -6,12 +6,12 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Diagnostics, Json, Lifecycle, Metadata, Observation, Patch, Path,
     PinnedType, Row, RowId, Step, Stored, same,
 };
 use formwork_planner::IgnoredChanges;
+use formwork_services::error::ControlError;
 use std::collections::{HashMap, HashSet};
 
 /// Checks the update of each resource that the plan renames or moves.

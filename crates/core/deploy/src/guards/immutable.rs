@@ -3,8 +3,8 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, Condition, ImmutableRule, Patch, Plan, Step};
+use formwork_services::error::ControlError;
 
 /// Adds a foreseen failure for each update that changes an immutable property of a platform type.
 pub(super) async fn check(

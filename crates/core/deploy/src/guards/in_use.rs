@@ -6,8 +6,8 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent, RefusalKind};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, Condition, DeletionPolicy, NativeId, RowId, RowRef, Step, WireCode};
+use formwork_services::error::ControlError;
 use formwork_store_core::KeptByHistory;
 use serde_json::json;
 use std::collections::HashMap;

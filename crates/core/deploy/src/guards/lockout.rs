@@ -6,11 +6,11 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent, RefusalKind};
 use crate::locate::renewal::only_renews_credentials;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Digest, InputLeaf, Observation, Plan, Row, SecretSlots, Step, Stored, StoredLeaf,
 };
 use formwork_engine::Endpoint;
+use formwork_services::error::ControlError;
 
 /// The most objects that are read to try a configuration.
 const MAX_PROBED: usize = 3;

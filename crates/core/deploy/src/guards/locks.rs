@@ -3,8 +3,8 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path};
+use formwork_services::error::ControlError;
 
 /// Warns if another operation holds a needed lock, and foresees the failure if the lock will still be held.
 pub(super) async fn check(

@@ -4,9 +4,9 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use crate::secrets::users::with_users;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{Action, DeletionPolicy, Diagnostic, DiagnosticCode, Path, Step, Subject};
+use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
 pub(super) async fn check(

@@ -53,9 +53,9 @@ mod unverified_targets;
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::options::RequestOptions;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::WireCode;
 use formwork_engine::progress::{self, OpenPhase, Phase};
+use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use std::time::Instant;
 

@@ -10,12 +10,12 @@ use crate::assess::prepared::PreparedPlan;
 use crate::effects::HIDDEN_RESOURCE;
 use crate::locate::scopes::declared_target;
 use crate::working_directory::WorkingDirectory;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Row, Step, TargetName, WireCode,
 };
 use formwork_engine::{DeclaredTargets, Namesake, NamesakeKind, may_take_over};
 use formwork_rules::shell_word;
+use formwork_services::error::ControlError;
 use std::sync::Arc;
 
 /// The actor that plugins see in the calls of this check.

@@ -7,13 +7,13 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Catalog, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json,
     Object, Path, Plan, Row, RowId, Step, TargetName, TypeName,
 };
 use formwork_engine_core::{OtherOwner, may_be_shared, object_for_step};
 use formwork_planner::ObjectName;
+use formwork_services::error::ControlError;
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -8,8 +8,8 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use crate::options::SavedAt;
 use crate::side_records::expected_version;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, OperationRecord, PlannedStack, RowId, Step, WireCode, is_target_stack};
+use formwork_services::error::ControlError;
 use formwork_store_core::HistoryKey;
 use std::collections::BTreeSet;
 

@@ -5,9 +5,9 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent, RefusalKind};
 use crate::restore::RestoreNote;
 use formwork_access::operations::may_know;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, WireCode};
+use formwork_services::error::ControlError;
 
 /// Blocks a run, and warns any other request, for each pending restore that overlaps the plan.
 pub(super) async fn check(

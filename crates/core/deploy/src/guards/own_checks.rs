@@ -2,7 +2,7 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
-use formwork_control_core::error::ControlError;
+use formwork_services::error::ControlError;
 
 pub(super) async fn check(
     context: &GuardContext<'_>,

@@ -10,11 +10,11 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use crate::locate::places::{PlaceFinding, Places, Reason};
 use crate::locate::scopes::is_target_named;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, Row};
 use formwork_engine::Misplaced;
 use formwork_plugin::Scope;
 use formwork_rules::Law;
+use formwork_services::error::ControlError;
 
 /// Finds where the plan's targets lead, and warns of each that is taken over.
 ///

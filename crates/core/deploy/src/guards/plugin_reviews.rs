@@ -4,13 +4,13 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent};
 use crate::describe::changes::{PlanChange, mark_overwritten_drift};
 use crate::describe::contents::add_contents;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Observation, Path, RowRef,
     Segment, Step, Subject,
 };
 use formwork_engine::ReviewPlan;
 use formwork_plugin::PropertyProblem;
+use formwork_services::error::ControlError;
 
 /// Lists the changes of a plan, with the warnings of their plugins.
 ///

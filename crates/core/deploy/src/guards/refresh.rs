@@ -4,8 +4,8 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent};
 use crate::refresh::Refresh;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, Step, WireCode};
+use formwork_services::error::ControlError;
 
 /// Warns of the known drift in the objects that were not read.
 ///

@@ -6,9 +6,9 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent, RefusalKind};
 use crate::rehearsal::{MAX_CALLS, RefusedStep, Script, advice};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, Diagnostic, DiagnosticCode, Path, Severity, Step, WireCode};
 use formwork_platform::Platform;
+use formwork_services::error::ControlError;
 use serde_json::json;
 
 /// Rehearses the plan, and reports each refused step as a warning, a foreseen failure or a rejection.

@@ -3,10 +3,10 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Path, RowRef, Step, Subject,
 };
+use formwork_services::error::ControlError;
 
 /// Rejects a plan that replaces one of the platform's objects and so deletes its history.
 pub(super) async fn check(

@@ -13,13 +13,13 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent, RefusalKind};
 use crate::describe::drift::DriftFound;
 use crate::import::stand_in;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Catalog as _, Guard, Json, LookupRule, NativeId, Observation, Path, Plan, Row, RowId, Step,
     StepId, TypeRules, WireCode, digest_of, fingerprint,
 };
 use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
+use formwork_services::error::ControlError;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

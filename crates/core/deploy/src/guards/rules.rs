@@ -7,9 +7,9 @@ use crate::assess::assessment::{Assessment, Intent, RefusalKind};
 use crate::options::RequestOptions;
 use crate::rules::RuleResults;
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Diagnostics, Plan};
 use formwork_identity::Principal;
+use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
 pub(super) async fn check(

@@ -3,8 +3,8 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent};
 use crate::sent_code::CodeUse;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::restore::RestoreRole;
+use formwork_services::error::ControlError;
 
 /// Checks the plan's calls. Planning has not seen those of a saved plan, or those whose target is not known yet.
 pub(super) async fn check(

@@ -9,7 +9,6 @@ use crate::assess::decisions::Decisions;
 use crate::stages::Assessor;
 use formwork_access::actions::{Access, PlannedProperties, Target, Verb, deleting, object_of, retagging};
 use formwork_access::authorise::{self, AccessRequest};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Catalog as _, DeletionPolicy, Json, Label, NativeId, ProjectId, Row, RowId, RowRef, Step,
     Subject, TypeName, WireCode,
@@ -17,6 +16,7 @@ use formwork_core_model::{
 use formwork_iam::Context;
 use formwork_identity::Principal;
 use formwork_platform::Platform;
+use formwork_services::error::ControlError;
 use formwork_store_core::StoredObject;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;

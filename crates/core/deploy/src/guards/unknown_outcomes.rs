@@ -5,12 +5,12 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent, RefusalKind};
 use crate::assess::decisions::decided_steps;
 use crate::guards::modules::ModuleDecisions;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Path, Plan, Row, RowId, RowRef, Step, WireCode,
 };
 use formwork_engine_core::{is_decidable, needs_decision, shortest_name};
 use formwork_rules::shell_word;
+use formwork_services::error::ControlError;
 use serde_json::json;
 use std::collections::HashMap;
 

@@ -5,12 +5,12 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, InputLeaf, Observation, Path, Plan, Row, RowId, Step,
     Subject, is_target_stack,
 };
 use formwork_rules::Law;
+use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most targets that an error lists.

@@ -8,9 +8,9 @@ use crate::assess::assessment::{Assessment, Intent};
 use crate::locate::places::PlaceFinding;
 use crate::locate::scopes::{declared_target, is_target_named};
 use crate::refresh::Refresh;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, Step};
 use formwork_engine::Endpoint;
+use formwork_services::error::ControlError;
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 

@@ -5,8 +5,8 @@ use super::changed_objects::changed_targets;
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::locate::places::PlaceFinding;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Condition, Plan, Step, WireCode};
+use formwork_services::error::ControlError;
 
 /// Adds a foreseen failure for the first call to each unverified target that the plan does not change.
 pub(super) async fn check(

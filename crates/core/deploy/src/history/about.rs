@@ -2,10 +2,10 @@
 
 use crate::approval::ReviewRecord;
 use crate::assess::prepared::PreparedPlan;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{GroupChanges, InnerAction, destroyed_objects};
 use formwork_core_model::{Action, EditRole, Json, OperationId, OperationKind, is_target_stack};
 use formwork_identity::{ClientReport, Principal};
+use formwork_services::error::ControlError;
 use formwork_store_core::Reader;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -4,7 +4,6 @@
 use super::stand_in;
 use crate::effects::{Clearance, Effects};
 use crate::stages::Importer;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::borrowing_type;
 use formwork_core_model::{
     Failure, Json, Observation, ProjectId, Row, Secret, SecretSlots, SlotId, Stored, StoredLeaf, TargetName,
@@ -12,6 +11,7 @@ use formwork_core_model::{
 };
 use formwork_engine::{EditAnswer, EditQuestion, FreshPrivate, ImportQuestion, Share};
 use formwork_plugin::{ImportSource, Private};
+use formwork_services::error::ControlError;
 use std::sync::Arc;
 
 /// The caller of an edit, and the targets of its project.

@@ -5,7 +5,6 @@
 
 use crate::import::stand_in;
 use crate::stages::Importer;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Catalog as _, Certainty, Desired, Expr, ExprLeaf, Label, NativeId, Part, Path, ProjectId,
     ResourceDesired, Row, RowId, Secret, StackId, TypeName, Visibility,
@@ -14,6 +13,7 @@ use formwork_engine::{FreshPrivate, ImportAnswers, ImportQuestion, ImportedObjec
 use formwork_identity::Principal;
 use formwork_planner::{ImportKey, Imports};
 use formwork_plugin::ImportSource;
+use formwork_services::error::ControlError;
 use std::collections::BTreeMap;
 
 /// The instances of a Terraform state that resources adopt, by stack, type and label.

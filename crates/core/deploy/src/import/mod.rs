@@ -16,7 +16,6 @@ use crate::target_replacement::changed_keys;
 use formwork_access::actions::{Access, object_of};
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
     Catalog as _, Certainty, DeletionPolicy, Desired, Expr, ExprLeaf, Label, Matching, NativeId, Object,
@@ -26,6 +25,7 @@ use formwork_core_model::{
 use formwork_engine::{FreshPrivate, ImportedObject, Share};
 use formwork_planner::{Import, ImportKey, Imports};
 use formwork_platform::Platform;
+use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -4,7 +4,6 @@
 use super::import_calls::is_secret;
 use crate::effects::each_ref;
 use crate::stages::Importer;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Label, Part, ProjectId, Ref, RefPath, RefTarget, Row, Secret, Segment, Stored,
     TypeName, as_text,
@@ -12,6 +11,7 @@ use formwork_core_model::{
 use formwork_engine::{ImportAnswers, ImportQuestion, ImportedObject};
 use formwork_identity::Principal;
 use formwork_plugin::ImportSource;
+use formwork_services::error::ControlError;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::convert::Infallible;

@@ -5,8 +5,8 @@
 //!
 //! `guards/displaced.rs` keeps and enforces the record.
 
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Digest, ProjectId, RowId};
+use formwork_services::error::ControlError;
 use formwork_store_core::{ObjectWrite, Reader, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

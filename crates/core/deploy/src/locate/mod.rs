@@ -9,10 +9,10 @@ pub mod roots;
 pub mod scopes;
 
 use crate::stages::Locator;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Catalog as _, NativeId, ProjectId, ResourceKind, Row, TypeName};
 use formwork_engine::{ObserveRequest, Share};
 use formwork_identity::Principal;
+use formwork_services::error::ControlError;
 use formwork_store_core::OwnedObject;
 
 impl Locator {

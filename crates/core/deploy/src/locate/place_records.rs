@@ -8,10 +8,10 @@ use super::displacement::Displacements;
 use super::places::{Arrival, PlaceFinding, Places, Reason, known};
 use super::scopes::is_target_named;
 use crate::stages::Locator;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, Json, Plan, ProjectId, Row, RowId};
 use formwork_engine::{Ending, ScopeRecord};
 use formwork_plugin::Scope;
+use formwork_services::error::ControlError;
 use formwork_store_core::{DomainError, DomainTx, ObjectWrite, Reader, StoreError};
 use std::collections::BTreeSet;
 

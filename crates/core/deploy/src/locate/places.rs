@@ -8,7 +8,6 @@ use super::endpoints::Endpoints;
 use super::scopes::{ACTOR, is_target_named};
 use crate::observe::relocation::Relocations;
 use crate::stages::Locator;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
     Action, Catalog as _, Desired, Failure, InputLeaf, Mode, Observation, Plan, ProjectId, Row, RowId,
@@ -19,6 +18,7 @@ use formwork_engine::{Endpoint, ScopeRecord, Share, Standing};
 use formwork_identity::Principal;
 use formwork_plugin::Scope;
 use formwork_rules::Law;
+use formwork_services::error::ControlError;
 use formwork_store_core::StoreError;
 use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize};

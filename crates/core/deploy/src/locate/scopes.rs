@@ -7,7 +7,6 @@ use super::roots::Root;
 use crate::effects::Clearance;
 use crate::import::{is_stand_in, target_stand_in};
 use crate::stages::Locator;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
     Action, Catalog as _, DeletionPolicy, Failure, InputLeaf, Json, NativeId, Plan, ProjectId, Row, RowId,
@@ -16,6 +15,7 @@ use formwork_core_model::{
 };
 use formwork_engine::{Endpoint, Engine, ScopeRecord};
 use formwork_plugin::Scope;
+use formwork_services::error::ControlError;
 use formwork_store_core::{DomainTx, Reader, StoreError};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};

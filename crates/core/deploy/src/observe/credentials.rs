@@ -7,11 +7,11 @@ use crate::effects::{Clearance, Effect};
 use crate::locate::endpoints::{Endpoints, NewEndpoint};
 use crate::locate::places::{PlaceFinding, Places};
 use crate::stages::Observer;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::host::host_config::Config;
 use formwork_core_model::{Desired, Observation, ProjectId, Row, SecretSlots, SlotId, Stored, StoredLeaf};
 use formwork_engine::progress::{self, Phase};
 use formwork_engine::{Endpoint, ScopeRecord, Share};
+use formwork_services::error::ControlError;
+use formwork_services::host::host_config::Config;
 
 /// The most objects that are looked for with the declared credentials.
 const MAX_PROBED: usize = 16;

@@ -7,8 +7,8 @@ use super::relocation::Relocations;
 use crate::effects::{Clearance, Effect};
 use crate::locate::places::PlaceFinding;
 use crate::stages::Observer;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Desired, Failure, Row};
+use formwork_services::error::ControlError;
 
 /// The place at which a lookup may read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

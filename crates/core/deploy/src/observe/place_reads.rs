@@ -7,7 +7,6 @@ use crate::effects::Clearance;
 use crate::guards::place::check_none_redirected;
 use crate::locate::places::{PlaceFinding, Places};
 use crate::stages::{Importer, Locator, Observer};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Failure, Observation, ProjectId, Row, RowId};
 use formwork_engine::{
     DiscoverRequest, Discoveries, ImportAnswers, ImportQuestion, Misplaced, ObserveRequest, Reachability,
@@ -15,6 +14,7 @@ use formwork_engine::{
 };
 use formwork_plugin::Scope;
 use formwork_rules::Law;
+use formwork_services::error::ControlError;
 use std::collections::BTreeMap;
 
 /// The rows whose reads prove nothing, each with the reason.

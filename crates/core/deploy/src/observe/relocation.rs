@@ -9,7 +9,6 @@ use crate::locate::endpoints::{Endpoints, NewEndpoint};
 use crate::locate::places::Places;
 use crate::locate::scopes::recorded;
 use crate::stages::Observer;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Observation,
     OperationKind, ProjectId, ResourceDesired, Row, RowId, StackId, TargetName, is_target_stack, same,
@@ -18,6 +17,7 @@ use formwork_engine::progress::{self, Phase};
 use formwork_engine::{Endpoint, FreshPrivate, Share, addresses_differ};
 use formwork_planner::{Imports, KnownStacks, Move, MoveFacts, PlanRequest, possible_moves};
 use formwork_plugin::Scope;
+use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -4,9 +4,9 @@
 
 use crate::effects::Clearance;
 use crate::stages::Observer;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Json, ProjectId, Ref, Row, Secret, WireCode};
 use formwork_engine::OpenedRow;
+use formwork_services::error::ControlError;
 
 impl Observer {
     /// The value of a reference to a secret of `row`. The clearance must cover it, and have been audited.

@@ -20,10 +20,10 @@ use crate::locate::displacement::Displacements;
 use crate::locate::places::Places;
 use crate::locate::scopes::is_target_named;
 use crate::stages::Observer;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Catalog as _, Certainty, Label, Row, RowId, RowStatus, StackId, group, is_target_stack,
 };
+use formwork_services::error::ControlError;
 use read_log::{PlanningBasis, ReadLog};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

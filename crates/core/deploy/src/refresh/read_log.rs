@@ -6,15 +6,15 @@
 use super::target_of;
 use crate::assess::prepared::PreparedPlan;
 use crate::stages::Starter;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::records::damaged::to_replace;
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
     Action, Catalog as _, Json, Observation, OperationId, OperationKind, OperationStatus, PinnedType,
     Planned, Row, RowId, StackId, Step, Timestamp, TypeName, canonical_bytes, is_target_stack, same,
     sha256_hex,
 };
+use formwork_services::error::ControlError;
+use formwork_services::records::damaged::to_replace;
+use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{ObjectWrite, Original, Reader, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};

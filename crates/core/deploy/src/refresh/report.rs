@@ -8,11 +8,11 @@ use crate::consult::Consultation;
 use crate::describe::drift::DriftFound;
 use crate::describe::known_drift::KnownDrift;
 use crate::stages::Observer;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Label, Path, Plan, Row, Timestamp, TypeName, is_target_stack,
 };
 use formwork_rules::shell_word;
+use formwork_services::error::ControlError;
 use serde::{Deserialize, Serialize};
 
 /// The most resources with known drift that get a warning each.

@@ -15,14 +15,14 @@ pub use report::{
 use crate::approval::changes_state;
 use crate::assess::AssessedPlan;
 use crate::assess::assessment::Intent;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::attendance::Attendance;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     ErrorCode, Json, Label, OperationId, OperationStatus, OwnerId, Plan, ProjectId, Sealed, StackId,
     is_target_stack,
 };
 use formwork_engine::Ending;
+use formwork_services::error::ControlError;
+use formwork_services::services::attendance::Attendance;
 use formwork_store_core::{DomainTx, ObjectWrite, Reader, Record, Store, StoreError, StoredRecord};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -79,10 +79,8 @@ impl RestoreNote {
     pub async fn all(reader: &dyn Reader) -> Result<Vec<Self>, StoreError> {
         let objects = reader.objects(&Self::query()).await?.items;
         // A damaged note must not stop every other operation.
-        let notes = objects
-            .into_iter()
-            .map(Self::decode)
-            .filter_map(formwork_control_core::records::damaged::reported);
+        let notes =
+            objects.into_iter().map(Self::decode).filter_map(formwork_services::records::damaged::reported);
         Ok(notes.map(|record| record.doc).collect())
     }
 

@@ -2,12 +2,12 @@
 //! restore's journal. Reads of the objects then *complete* it.
 
 use super::RestoreNote;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{
     Action, Diagnostic, Entry, JournalEntry, Json, OperationId, OperationRecord, OperationStatus, Outcome,
     Plan, Sealed, StepId, Subject,
 };
+use formwork_services::error::ControlError;
 use formwork_store_core::{DomainTx, ObjectWrite, Reader, Record, Store};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,9 +3,9 @@
 use super::RuleRunner;
 use super::subjects::JudgedChange;
 use crate::approval::Requirements;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::request::environment::EnvironmentName;
 use formwork_core_model::ProjectId;
+use formwork_services::error::ControlError;
+use formwork_services::request::environment::EnvironmentName;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The circumstances of a plan.

@@ -1,12 +1,12 @@
 //! The types that a plan rule can name, with their properties: those of the catalog, and those of the objects inside
 //! groups.
 
-use formwork_control_core::services::rule_engine::BuiltInType;
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
     Catalog as _, Kind, PropertySchema, ResourceKind, Schema, Suggest, TypeName, TypeRules,
 };
 use formwork_rules::Wildcards;
+use formwork_services::services::rule_engine::BuiltInType;
+use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 

@@ -4,8 +4,8 @@
 use super::known_types::{KnownTypes, TypeShape};
 use super::properties::names_key;
 use super::verdict::{undecided, with_level};
-use formwork_control_core::services::rule_engine::{Mentions, RuleSettings};
 use formwork_core_model::{Diagnostic, NestedHints, Path, Suggest, TARGET_TYPE};
+use formwork_services::services::rule_engine::{Mentions, RuleSettings};
 use std::collections::BTreeSet;
 
 /// The most unknown properties of one rule that are reported.

@@ -4,11 +4,11 @@ use super::properties::{Properties, secret};
 use crate::assess::prepared::PreparedPlan;
 use crate::describe::attributes::mask_derived;
 use crate::describe::details::provider::{planned, put, with_provider_values};
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
     Action, Catalog as _, Json, Object, Observation, Patch, Path, Plan, Planned, ResourceKind, Row, RowId,
     Segment, Step, StepId, Stored, Tree, mask,
 };
+use formwork_services::types::catalog::TypeCatalog;
 use indexmap::IndexMap;
 use std::collections::HashMap;
 use std::sync::Arc;

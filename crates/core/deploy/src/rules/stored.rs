@@ -1,7 +1,7 @@
 //! The rules that an admin has stored for a project. They are one record, so a project without any costs one read.
 
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{ProjectId, Timestamp};
+use formwork_services::error::ControlError;
 use formwork_store_core::{DomainError, DomainTx, Original, Reader, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -11,7 +11,6 @@ use crate::describe::attributes::shown_inner_attributes;
 use crate::describe::changes::wire_action;
 use crate::describe::details::arguments;
 use crate::describe::details::provider::planned;
-use formwork_control_core::services::rule_engine::{FindingKind, RuleChange, RuleSettings};
 use formwork_core_model::group::{
     Declaration, GroupChanges, InnerAction, RESOURCES, data_type_in, destroyed_objects, type_in,
 };
@@ -20,6 +19,7 @@ use formwork_core_model::{
     mask,
 };
 use formwork_rules::Wildcards;
+use formwork_services::services::rule_engine::{FindingKind, RuleChange, RuleSettings};
 use std::collections::HashMap;
 
 /// The actions of a rule that names none.

@@ -5,12 +5,10 @@ use super::names::NameCheck;
 use super::properties::{Words, names_key};
 use super::subjects::JudgedChange;
 use crate::history::Notes;
-use formwork_control_core::services::rule_engine::{
-    Finding, FindingKind, LoadedRule, RuleChange, RuleSettings,
-};
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Place, Planned, Segment, Severity, Subject,
 };
+use formwork_services::services::rule_engine::{Finding, FindingKind, LoadedRule, RuleChange, RuleSettings};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// The most evaluations of a rule for one plan. One is enough, unless the rule computes the names of properties.

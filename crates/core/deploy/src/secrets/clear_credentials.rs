@@ -3,9 +3,9 @@
 //! Only an operation can write a resource's record, so they stay there until the next apply. Code that shows the record
 //! masks them.
 
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::target::is_target;
 use formwork_core_model::{Expr, Json, Object, Path, mask};
+use formwork_services::types::catalog::TypeCatalog;
 
 /// The paths of an object's credentials that are in the clear. The platform never returns a credential, so one in its
 /// response is from an earlier release.

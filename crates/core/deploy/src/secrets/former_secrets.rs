@@ -4,12 +4,12 @@
 //! gives up its object, so that discovery goes on masking them. Their digests are kept too, in case the object gets
 //! another id.
 
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, DeletionPolicy, Digest, NativeId, Object, Path, Plan, PlannedLeaf, PluginHints, ProjectId, Row,
     RowId, Segment, Step, TargetRev, TypeName, Undo, secret_paths_of, sha256_hex,
 };
 use formwork_engine::FormerSecrets;
+use formwork_services::error::ControlError;
 use formwork_store_core::{DomainError, DomainTx, ListQuery, ObjectWrite, Reader, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashSet};

@@ -5,9 +5,9 @@
 use super::kept_secrecy::rewritten;
 use crate::assess::prepared::open_row_slot;
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Desired, Expr, ExprLeaf, Json, Path, Row, Secret, StoredLeaf, Tree};
 use formwork_planner::is_placeholder;
+use formwork_services::error::ControlError;
 use std::convert::Infallible;
 
 /// Whether a declaration has a placeholder inside one of its properties.

@@ -1,7 +1,7 @@
 //! Finds the resources that were sent another resource's secret, in any stack.
 
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Object, ProjectId, Row, RowId, StackId, target_stack};
+use formwork_services::error::ControlError;
 use formwork_store_core::Reader;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};

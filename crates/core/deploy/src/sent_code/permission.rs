@@ -12,12 +12,12 @@ use crate::locate::scopes::is_target_named;
 use crate::stages::SentCode;
 use formwork_access::authorise::{AccessRequest, Permit, audit_record, forbidden_all};
 use formwork_access::stacks::TARGET_SRN_TYPE;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::host::host_access::SentCodeAccess;
-use formwork_control_core::host::is_limited;
 use formwork_core_model::{ProjectId, WireCode};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::host::host_access::SentCodeAccess;
+use formwork_services::host::is_limited;
 use formwork_store_core::Record as _;
 use std::collections::BTreeSet;
 

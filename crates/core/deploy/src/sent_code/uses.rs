@@ -2,14 +2,14 @@
 
 use crate::locate::scopes::is_target_named;
 use crate::stages::SentCode;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::host::host_config::Config;
 use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{Action, Desired, Path, Plan, Planned, ProjectId, Row, StackId, Step, Stored};
 use formwork_engine::ImportQuestion;
 use formwork_identity::Principal;
 use formwork_planner::Question;
 use formwork_plugin::ImportSource;
+use formwork_services::error::ControlError;
+use formwork_services::host::host_config::Config;
 
 /// The property of a call that names its code.
 const CHECKSUM: &str = "checksum";

@@ -4,7 +4,6 @@
 //! properties.
 
 use super::{ExtractInput, Extractor};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Catalog as _, Json, Label, ProjectId, RowId, Secret, TypeName, target_stack};
 use formwork_deploy::effects::{Effects, Purpose};
 use formwork_deploy::import::stand_in;
@@ -13,6 +12,7 @@ use formwork_engine::ImportQuestion;
 use formwork_forma_model::extract::{Linkable, Linker, Loss, UNMANAGED};
 use formwork_identity::Principal;
 use formwork_plugin::{ImportSource, Imported};
+use formwork_services::error::ControlError;
 use std::collections::BTreeMap;
 
 impl Extractor {

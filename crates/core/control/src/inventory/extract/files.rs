@@ -1,12 +1,12 @@
 //! Reads the content of unmanaged objects for which discovery stores none, if they cannot be declared without it.
 
 use super::{ExtractInput, Extractor};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Observation, PluginHints, ProjectId, RowId, target_stack};
 use formwork_deploy::effects::{Effects, Purpose};
 use formwork_deploy::import::stand_in;
 use formwork_forma_model::extract::{FoundResource, Loss, from_stored};
 use formwork_identity::Principal;
+use formwork_services::error::ControlError;
 
 const NOT_ALLOWED: &str =
     "discovery stores none of its content, and reading it needs the right to apply at its target";

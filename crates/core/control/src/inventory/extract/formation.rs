@@ -4,13 +4,13 @@ use super::output::one_file;
 use super::template::{Names, secret_parameter};
 use super::{ExtractForma, ExtractFormat, ExtractedForma, Extractor};
 use formwork_access::authorise;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::query::{Query, SearchableRow};
+use formwork_commands::formation::{FormationRecord, live_in};
 use formwork_core_model::{Json, Path, ProjectId, Row};
 use formwork_forma_model::extract::{Loss, Report};
 use formwork_formation::expression_kind;
 use formwork_identity::Principal;
-use formwork_stacks::formation::{FormationRecord, live_in};
+use formwork_services::error::ControlError;
+use formwork_services::query::{Query, SearchableRow};
 use serde_json::{Map, json};
 
 /// The maximum number of a project's formations that are searched.
@@ -127,7 +127,7 @@ fn is_name(value: &Json) -> bool {
 
 /// Makes a parameter default to its value in the last deploy.
 fn default_to_last(parameter: &mut Map<String, Json>, given: Option<&Json>) {
-    if given.is_some_and(|value| value == formwork_stacks::formation::notes::NO_ECHO) {
+    if given.is_some_and(|value| value == formwork_commands::formation::notes::NO_ECHO) {
         parameter.insert("no_echo".to_owned(), true.into());
     }
     if let Some(value) = given

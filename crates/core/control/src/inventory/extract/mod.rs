@@ -12,10 +12,11 @@ pub use terraform::{ExtractTerraform, TerraformObject};
 use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::stack_request;
 use formwork_access::{Authoriser, authorise};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::query::{Query, RESOURCES, SearchableRow};
-use formwork_control_core::services::{Services, blocking};
-use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_commands::forma::FormaStacks;
+use formwork_commands::forma::plan::api_versions::of_row;
+use formwork_commands::forma::state::from_rows::{Rows, by_id};
+use formwork_commands::forma::state::reaped::ReapedTargets;
+use formwork_commands::formation::FormationViews;
 use formwork_core_model::generator::{GENERATION, is_generator};
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
@@ -31,11 +32,10 @@ use formwork_forma_model::extract::{
 use formwork_forma_model::versions::{Configs, SchemaLocation};
 use formwork_forma_model::{Annotations, Schemas, stack_id};
 use formwork_identity::Principal;
-use formwork_stacks::forma::FormaStacks;
-use formwork_stacks::forma::plan::api_versions::of_row;
-use formwork_stacks::forma::state::from_rows::{Rows, by_id};
-use formwork_stacks::forma::state::reaped::ReapedTargets;
-use formwork_stacks::formation::FormationViews;
+use formwork_services::error::ControlError;
+use formwork_services::query::{Query, RESOURCES, SearchableRow};
+use formwork_services::services::{Services, blocking};
+use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use output::Renderer;
@@ -177,7 +177,7 @@ impl Extractor {
             if sees_all {
                 closed = self.pipeline.authoriser.unlisted_targets(p, &project).await?;
                 let mut skipped =
-                    formwork_stacks::selection::targets_of_others(&*self.reader, p, &project).await?;
+                    formwork_commands::selection::targets_of_others(&*self.reader, p, &project).await?;
                 skipped.extend(closed.iter().cloned());
                 self.add_unmanaged(&project, &query, &skipped, &mut input).await?;
             }

@@ -1,7 +1,6 @@
 //! Renders the collected resources as files. This evaluates schemas, which blocks.
 
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, template};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Catalog, Expr, Json, Path, ProjectId, TypeName, WireCode};
 use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::{
@@ -9,6 +8,7 @@ use formwork_forma_model::extract::{
     PackageShapes, Parents, Report, deletions,
 };
 use formwork_forma_model::versions::{Dispatch, Narrowing, SchemaLocation};
+use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

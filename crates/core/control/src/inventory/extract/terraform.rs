@@ -2,7 +2,7 @@
 
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, Extractor};
 use formwork_access::stacks::APPLY;
-use formwork_control_core::error::ControlError;
+use formwork_commands::forma::state::from_rows::expression;
 use formwork_core_model::{
     Catalog as _, Json, Label, ProjectId, Row, RowId, Secret, Stored, TargetName, TypeName, name_problem,
     target_stack,
@@ -19,7 +19,7 @@ use formwork_forma_model::stack_id;
 use formwork_forma_model::versions::SchemaLocation;
 use formwork_identity::Principal;
 use formwork_plugin::{ImportSource, Imported};
-use formwork_stacks::forma::state::from_rows::expression;
+use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -8,13 +8,13 @@ use crate::assess::GuardContext;
 use crate::import::{is_stand_in, target_stand_in};
 use crate::locate::places::{PlaceFinding, Places, known};
 use crate::locate::scopes::is_target_named;
-use formwork_control_core::error::ControlError;
-use formwork_control_core::host::host_config::Config;
 use formwork_core_model::{
     InputLeaf, Json, PlannedLeaf, Row, SecretSlots, StackId, Step, Stored, StoredLeaf, Tree, digest_of,
     is_target_stack, target_stack,
 };
 use formwork_engine::Endpoint;
+use formwork_services::error::ControlError;
+use formwork_services::host::host_config::Config;
 use std::collections::BTreeMap;
 
 /// The place that a used target leads to.

@@ -10,10 +10,10 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{GuardFacts, Intent};
 use crate::locate::roots::Root;
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, Catalog as _, ProjectId, Step, TypeName};
 use formwork_engine::ClosedScope;
 use formwork_plugin::Scope;
+use formwork_services::error::ControlError;
 use formwork_store_core::AuditRecord;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -6,8 +6,8 @@ use super::places::{LocatedTarget, covered_changes, guarded_changes};
 use super::touched::TouchedObjects;
 use crate::approval::Requirements;
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::ProjectId;
+use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
 impl Assessor {

@@ -7,8 +7,8 @@ use crate::assess::assessment::{Assessment, Intent, RefusalKind};
 use crate::assess::overwrite::{Overwrite, ResourceKey, key_of};
 use crate::describe::drift::DriftFound;
 use crate::start::outdated;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Subject, is_target_stack};
+use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The drift that a request may overwrite without a plain `--force`.

@@ -3,8 +3,8 @@
 use crate::assess::overwrite::Overwrite;
 use crate::assess::prepared::PreparedPlan;
 use crate::describe::drift::DriftFound;
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{Catalog as _, Diagnostic, DiagnosticCode, Path, Row};
+use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A warning for each installed plugin whose drift may have that cause. No sync has seen its object since it was written,

@@ -19,8 +19,8 @@ use crate::assess::assessment::Assessment;
 use crate::assess::prepared::PreparedPlan;
 use crate::effects::Clearance;
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, Certainty, Diagnostics, Row, RowRef, Step};
+use formwork_services::error::ControlError;
 
 /// Checks the safeguards of groups, and the objects that a group shares with another resource.
 pub(super) async fn check(

@@ -8,7 +8,6 @@ use crate::assess::prepared::PreparedPlan;
 use crate::effects::{Clearance, HIDDEN_RESOURCE};
 use crate::locate::scopes::{Location, ScopeSource, Scopes, is_target_named};
 use crate::stages::Assessor;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
@@ -18,6 +17,7 @@ use formwork_core_model::{
 use formwork_engine::{Reach, Registry, addresses_differ};
 use formwork_plugin::ResourcePlugin;
 use formwork_rules::shell_word;
+use formwork_services::error::ControlError;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

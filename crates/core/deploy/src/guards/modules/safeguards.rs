@@ -1,12 +1,12 @@
 //! Enforces `protect` and `retain` on a module call, and `prevent_destroy` inside its module. No I/O.
 
 use crate::assess::prepared::PreparedPlan;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{GroupChanges, RESOURCES};
 use formwork_core_model::{
     Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Expr, Json, Object, Observation, Path,
     Planned, RowRef, Step, Tree, same,
 };
+use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
 /// The property of a call with the addresses, without keys, of the resources that have `prevent_destroy`.

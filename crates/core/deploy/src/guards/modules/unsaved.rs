@@ -5,11 +5,11 @@
 
 use crate::assess::decisions::Decisions;
 use crate::assess::prepared::PreparedPlan;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{Decided, UNSAVED};
 use formwork_core_model::{Action, Json, NativeId, Observation, Path, RowId, RowRef, Step, WireCode};
 use formwork_engine_core::{decision_names, shortest_name};
 use formwork_rules::{ObjectAddress, shell_word};
+use formwork_services::error::ControlError;
 use serde_json::{Map, json};
 use std::collections::BTreeMap;
 

@@ -5,7 +5,6 @@
 
 use crate::secrets::clear_credentials;
 use crate::secrets::kept_secrecy::own_digest;
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
     Digest, InstanceKey, Json, Label, Path, Row, RowId, Segment, StackId, Tree, canonical, digest_of,
     secret_paths_of,
@@ -13,6 +12,7 @@ use formwork_core_model::{
 use formwork_engine::Recogniser;
 use formwork_planner::IgnoredChanges;
 use formwork_secret::MIN_SECRET_BYTES;
+use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// The keys of the objects that stand for a secret, an unknown value or a template's expression.

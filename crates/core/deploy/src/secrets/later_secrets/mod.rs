@@ -13,14 +13,14 @@ mod plans;
 pub use concealment::LaterSecrets;
 
 use crate::history::{EarlierRows, HistorySubject, NewSecrets, read_entry};
-use formwork_control_core::error::ControlError;
-use formwork_control_core::services::Services;
-use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
     Event, Failure, InstanceKey, OperationId, OperationRecord, Row, RowId, StackId, Timestamp,
     is_target_stack,
 };
 use formwork_engine::Recogniser;
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{HistoryKey, Reader};
 use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;

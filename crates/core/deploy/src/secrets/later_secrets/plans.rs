@@ -1,11 +1,11 @@
 //! Masks, in the plan of a past operation, the values that have become secret since.
 
 use super::{LaterSecrets, Moment, Scan, SecretHistory};
-use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     BoundRef, InputLeaf, InputPart, Inputs, OperationRecord, Patch, Path, Plan, Planned, PlannedLeaf,
     RefPath, RowId, Step, Stored, StoredLeaf,
 };
+use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;

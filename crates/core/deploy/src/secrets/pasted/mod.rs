@@ -13,7 +13,6 @@ use self::texts::{has_ignored_text, managed_texts, new_texts};
 use crate::describe::drift::{DriftFound, ResourceDrift};
 use crate::effects::Clearance;
 use crate::stages::Observer;
-use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{OUTPUTS, secret_marks_property};
 use formwork_core_model::{
     Catalog, Digest, Json, Observation, Path, ProjectId, Ref, RefPath, Row, RowId, Secret, StackId, Stored,
@@ -24,6 +23,7 @@ use formwork_identity::Principal;
 use formwork_planner::{IgnoredChanges, changed_inner_secrets, changed_secrets};
 use formwork_rules::without_id_suffix;
 use formwork_secret::{MIN_SECRET_BYTES, Redactor};
+use formwork_services::error::ControlError;
 use futures_util::future::{BoxFuture, join_all};
 use std::collections::{BTreeMap, BTreeSet};
 

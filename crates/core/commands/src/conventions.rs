@@ -1,0 +1,170 @@
+//! The differences between the stacks of the two front ends, as the deploy pipeline needs to know them. Also finds
+//! formations by name.
+
+use crate::forma::stacks::policies::users_of;
+use crate::forma::stacks::settings::SettingChange;
+use crate::forma::stacks::{all_stacks, stack_ids};
+use crate::formation::{FormationStatus, live_formations};
+use async_trait::async_trait;
+use formwork_access::authorise;
+use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId};
+use formwork_deploy::conventions::StackConventions;
+use formwork_forma_model::{Annotations, is_forma_stack, stack_id};
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::request::environment::EnvironmentName;
+use formwork_services::services::Services;
+use formwork_store_core::Reader;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Stacks of formae share the targets of their project and can refer to each other. A formation stands alone.
+pub struct FrontEndConventions;
+
+#[async_trait]
+impl StackConventions for FrontEndConventions {
+    fn shares_targets(&self, stack: &StackId) -> bool {
+        is_forma_stack(stack)
+    }
+
+    /// Whether this is the placeholder in the plan of a formation that has no id or name yet.
+    fn is_unnamed(&self, stack: &PlannedStack) -> bool {
+        // The plan of a review has the name already.
+        stack.id.as_str() == crate::formation::PLACEHOLDER_ID && &*stack.key.name == crate::formation::UNNAMED
+    }
+
+    async fn stacks_sharing_targets(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<Vec<StackId>, ControlError> {
+        stack_ids(reader, project).await
+    }
+
+    /// The environment, such as `prod`, of each forma stack that has one on record.
+    async fn stack_environments(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeMap<StackId, EnvironmentName>, ControlError> {
+        let stacks = all_stacks(reader, project).await?.into_iter();
+        Ok(stacks.filter_map(|record| Some((record.id, record.doc.source_environment?))).collect())
+    }
+
+    async fn environments_by_name(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeMap<String, EnvironmentName>, ControlError> {
+        let mut environments = BTreeMap::new();
+        for record in live_formations(reader, project).await? {
+            if let Some(environment) = record.doc.environment {
+                environments.insert(record.doc.name, environment);
+            }
+        }
+        for record in all_stacks(reader, project).await? {
+            if let Some(environment) = record.doc.source_environment {
+                environments.insert(record.doc.label, environment);
+            }
+        }
+        Ok(environments)
+    }
+
+    async fn stack_names(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeMap<StackId, String>, ControlError> {
+        let mut names = BTreeMap::new();
+        for record in all_stacks(reader, project).await? {
+            names.insert(record.id, record.doc.label);
+        }
+        for record in live_formations(reader, project).await? {
+            names.insert(record.id, record.doc.name);
+        }
+        Ok(names)
+    }
+
+    fn stack_id(&self, project: &ProjectId, name: &str) -> StackId {
+        stack_id(project, name)
+    }
+
+    /// The labels of the stacks that use a named policy which the plan changes.
+    async fn stacks_with_changed_policies(
+        &self,
+        reader: &dyn Reader,
+        plan: &Plan,
+    ) -> Result<Vec<String>, ControlError> {
+        let mut changed = SettingChange::of_plan(plan);
+        // A setting that belongs to no stack is a named policy.
+        changed.retain(|change| change.stack.is_none());
+        if changed.is_empty() {
+            return Ok(Vec::new());
+        }
+        let stacks = all_stacks(reader, &plan.project).await?;
+
+        Ok(changed.iter().flat_map(|change| users_of(&change.name, &stacks)).map(str::to_owned).collect())
+    }
+
+    /// The old and the new label of each stack that the plan renames.
+    fn renamed_stacks(&self, plan: &Plan) -> Vec<(String, String)> {
+        let renames = SettingChange::of_plan(plan).into_iter().filter(|change| change.kind == "label");
+        renames.filter_map(|change| Some((change.before?.as_str()?.to_owned(), change.stack?))).collect()
+    }
+
+    /// Omits a forma's record of how it wrote its values, which is encoded.
+    fn shown_metadata(&self, stack: &StackId, metadata: &Json) -> Option<Json> {
+        let mut metadata = metadata.clone();
+        if is_forma_stack(stack) {
+            let members = metadata.as_object_mut()?;
+            members.shift_remove("Values");
+            return (!members.is_empty()).then_some(metadata);
+        }
+        Some(metadata)
+    }
+
+    /// From a forma resource's old and new metadata, the ways of writing its values that differ.
+    fn changed_forms(&self, stack: &StackId, metadata: [Option<&Json>; 2]) -> [Option<Json>; 2] {
+        if is_forma_stack(stack) { Annotations::changed_forms(metadata) } else { [None, None] }
+    }
+}
+
+/// Finds formations by name, for the state edits and saved plans of formae that name one.
+pub struct FormationNames {
+    reader: Arc<dyn Reader>,
+}
+
+impl FormationNames {
+    pub fn new(services: &Services) -> Self {
+        Self { reader: services.reader.clone() }
+    }
+
+    /// The stored outputs of a formation whose last deploy has succeeded. They are not for the caller to see.
+    pub(crate) async fn active_outputs(
+        &self,
+        project: &ProjectId,
+        name: &str,
+    ) -> Result<Option<Json>, ControlError> {
+        let mut formations = live_formations(&*self.reader, project).await?.into_iter();
+        let found = formations.find(|record| record.doc.name == name);
+        let active = found.filter(|record| record.doc.status == FormationStatus::Active);
+        Ok(active.map(|record| record.doc.outputs.unwrap_or_else(|| serde_json::json!({}))))
+    }
+
+    /// The name of a formation that the caller may read and whose name or id passes a test.
+    pub(crate) async fn formation_named(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        is_named: &(dyn Fn(&str) -> bool + Sync),
+    ) -> Result<Option<String>, ControlError> {
+        for record in live_formations(&*self.reader, project).await? {
+            if (is_named(&record.doc.name) || is_named(record.id.as_str()))
+                && authorise::may(p, &record.access_request("formations:GetFormation"))
+            {
+                return Ok(Some(record.doc.name));
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,78 @@
+//! Applying a forma.
+
+use super::Formae;
+use super::stacks::origin::Origin;
+use super::start::show_or_start;
+use crate::forma::PlannedForma;
+use formwork_access::stacks::APPLY;
+use formwork_core_model::{Mode, OnFailure, OperationId, OperationKind, ProjectId};
+use formwork_deploy::assess::assessment::Intent;
+use formwork_deploy::effects::Purpose;
+use formwork_deploy::options::RequestOptions;
+use formwork_deploy::start::retry_if_outdated;
+use formwork_forma_model::Forma;
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+
+/// A request to apply a forma.
+#[derive(Clone, Debug)]
+pub struct ApplyForma {
+    /// The project.
+    pub project_id: Option<ProjectId>,
+    /// The evaluated forma.
+    pub forma: Arc<Forma>,
+    /// Whether undeclared resources of its stacks are deleted (reconcile) or kept (patch).
+    pub mode: Mode,
+    /// The effect of a failed step on the rest of the operation.
+    pub on_failure: OnFailure,
+    /// The options.
+    pub options: RequestOptions,
+}
+
+impl ApplyForma {
+    /// The project directory, file and environment that the request comes from.
+    pub(super) fn origin(&self) -> Origin {
+        Origin::of(&self.options)
+    }
+}
+
+/// The result of starting an apply, a destroy or a state edit.
+#[derive(Clone, Debug)]
+pub struct AppliedForma {
+    /// The operation to follow; `None` if there was nothing to do or the request was a simulation.
+    pub operation: Option<OperationId>,
+    /// The plan.
+    pub planned: PlannedForma,
+}
+
+impl Formae {
+    /// Applies a forma. Once this returns, the operation is durable and continues without the caller.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `DRIFTED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`. An
+    /// error stores nothing, except the audit record of a denial.
+    pub fn apply<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: ApplyForma,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move {
+            retry_if_outdated(request.options.plan_hash, || self.apply_once(p, &request)).await
+        })
+    }
+
+    /// One attempt: authorises, plans and checks the forma, and starts the operation if there is work to do.
+    async fn apply_once(&self, p: &Principal, request: &ApplyForma) -> Result<AppliedForma, ControlError> {
+        let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
+        let p = &self.planner.authorise(p, &project, Purpose::Apply, &request.forma).await?;
+        let assessed = self.assess_forma(p, &project, request, Intent::Run).await?;
+        let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
+        // Watch the operation, in order to restore the previous state if it fails and the request asks for
+        // that.
+        self.restorer.attend_started(&applied);
+        applied.planned.lookups.clone_from(&request.forma.lookups);
+        Ok(applied)
+    }
+}

@@ -1,0 +1,147 @@
+//! Stacks that a forma declares without resources.
+//!
+//! That means one of three things. The stack's last resource was removed, and is deleted like any other. Or the file
+//! holds only the stack's policies. Or it declares a stack for each environment, and fills one of them at a time.
+
+use crate::forma::plan::left_behind::destroy_command;
+use crate::forma::stacks::{NamedStack, StackDoc};
+use crate::forma::{ApplyForma, FormaStacks};
+use formwork_core_model::{
+    Desired, Diagnostic, DiagnosticCode, Matching, Mode, OperationRecord, Ownership, ProjectId, StackDesired,
+    StackId, StackKey, is_target_stack,
+};
+use formwork_forma_model::Stack;
+use formwork_services::error::ControlError;
+use formwork_store_core::HistoryKey;
+
+/// How many of a stack's latest operations are searched for one with the forma's other stacks.
+const MAX_OPERATIONS: usize = 20;
+
+/// The meaning of a stack without resources.
+enum EmptyStackMeaning {
+    /// Its last resource was removed.
+    Emptied,
+    /// This apply is not about its resources.
+    Untouched,
+    /// It may be either.
+    Doubtful,
+}
+
+impl FormaStacks {
+    /// Adds the stacks that a reconcile certainly empties to its desired state. Returns those that it may be meant to
+    /// empty, which is an [error](in_doubt) unless the plan moves their resources out.
+    pub(in crate::forma) async fn add_emptied(
+        &self,
+        request: &ApplyForma,
+        stacks: &[NamedStack],
+        desired: &mut Desired,
+    ) -> Result<Vec<StackId>, ControlError> {
+        let mut doubtful = Vec::new();
+        if request.mode != Mode::Reconcile {
+            return Ok(doubtful);
+        }
+        let filled: Vec<StackId> =
+            desired.stacks.iter().map(|stack| stack.id.clone()).filter(|id| !is_target_stack(id)).collect();
+        for declared in &request.forma.stacks {
+            let Some(stack) = stacks.iter().find(|stack| stack.label == *declared.label) else { continue };
+            let Some(doc) = stack.doc() else { continue };
+            if filled.contains(&stack.id) {
+                continue;
+            }
+            match self.meaning_of_empty_stack(request, &desired.project, &stack.id, doc, &filled).await? {
+                EmptyStackMeaning::Emptied => {
+                    let key = StackKey::new(desired.project.clone(), stack.label.as_str());
+                    let emptied = StackDesired::nothing(
+                        stack.id.clone(),
+                        key,
+                        Ownership::Full,
+                        Matching::TypeLabelTarget,
+                    );
+                    desired.stacks.push(StackDesired { on_failure: request.on_failure, ..emptied });
+                }
+                EmptyStackMeaning::Untouched => {}
+                EmptyStackMeaning::Doubtful => doubtful.push(stack.id.clone()),
+            }
+        }
+        Ok(doubtful)
+    }
+
+    /// Infers from a stack's history why the forma declares no resources in it.
+    ///
+    /// `filled` has the stacks for which the forma declares resources.
+    async fn meaning_of_empty_stack(
+        &self,
+        request: &ApplyForma,
+        project: &ProjectId,
+        id: &StackId,
+        doc: &StackDoc,
+        filled: &[StackId],
+    ) -> Result<EmptyStackMeaning, ControlError> {
+        let origin = request.origin();
+        let had_resources = origin.has_declared_resources(doc);
+        // An earlier release recorded the file, but not whether that had resources.
+        let may_have_had = doc.resources_file.is_none() && origin.has_applied(doc);
+        if !had_resources && !may_have_had {
+            return Ok(EmptyStackMeaning::Untouched);
+        }
+        let entries =
+            self.reader.history(&HistoryKey::of_stack(project, &doc.label), None, MAX_OPERATIONS).await?;
+        let operations: Vec<OperationRecord> =
+            entries.into_iter().map(|entry| entry.operation).collect::<Result<_, _>>()?;
+        if may_have_had && self.changed_only_settings(operations.first(), id).await? {
+            return Ok(EmptyStackMeaning::Untouched);
+        }
+        // The stacks of different environments are never filled at the same time.
+        let is_together = filled.is_empty() || self.planned_together(&operations, id, filled).await?;
+        // Other input variables suggest another environment, not a removal.
+        let has_same_inputs = doc.source_inputs == self.inputs_digest(&request.forma);
+        Ok(match (is_together, has_same_inputs) {
+            (true, true) if had_resources && origin.has_applied(doc) => EmptyStackMeaning::Emptied,
+            (false, false) => EmptyStackMeaning::Untouched,
+            _ => EmptyStackMeaning::Doubtful,
+        })
+    }
+
+    /// Whether one of these operations planned resources of a stack and of all the others.
+    async fn planned_together(
+        &self,
+        operations: &[OperationRecord],
+        stack: &StackId,
+        others: &[StackId],
+    ) -> Result<bool, ControlError> {
+        for operation in operations {
+            if !others.iter().all(|other| operation.stacks.contains(other)) {
+                continue;
+            }
+            let Some(plan) = self.reader.plan_outline(&operation.id).await? else { continue };
+            if others.iter().chain([stack]).all(|id| plan.steps.iter().any(|step| step.stack == *id)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether an operation planned none of a stack's resources, as that of a file with only policies does.
+    async fn changed_only_settings(
+        &self,
+        operation: Option<&OperationRecord>,
+        stack: &StackId,
+    ) -> Result<bool, ControlError> {
+        let Some(operation) = operation else { return Ok(false) };
+        let plan = self.reader.plan_outline(&operation.id).await?;
+        Ok(plan.is_some_and(|plan| plan.steps.iter().all(|step| step.stack != *stack)))
+    }
+}
+
+/// The error for a stack that keeps resources, although the forma may be meant to empty it.
+pub(in crate::forma) fn in_doubt(request: &ApplyForma, stack: &Stack) -> ControlError {
+    let message = format!("The stack `{}` is declared without resources, but still has some", stack.label);
+    let hint = format!(
+        "to delete them, run `{}`. To keep them, leave the stack out of this forma, or apply with `--mode patch`",
+        destroy_command(&stack.label, request.project_id.as_ref())
+    );
+    let error = Diagnostic::error(DiagnosticCode::BlockedDeletion, stack.path.clone(), message)
+        .at(request.forma.source_map.place(&stack.path))
+        .hint(hint);
+    ControlError::validation("Nothing was changed.").with_diagnostics([error])
+}

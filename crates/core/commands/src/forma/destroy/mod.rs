@@ -1,0 +1,542 @@
+//! Destroying the resources of a forma, a query or a stack.
+//!
+//! The submodules hold saved destroys, and the stacks that a forma declares without resources.
+
+pub(super) mod emptying;
+pub mod saved_destroy;
+
+use super::effects::PolicyEdits;
+use super::plan::left_behind::FormaRun;
+use super::plan::stack_labels;
+use super::stacks::origin::Origin;
+use super::stacks::{NamedStack, RecordChanges, StackRecord, all_stacks};
+use super::start::show_or_start;
+use super::{FormaPlanner, FormaStacks, Formae};
+use crate::forma::AppliedForma;
+use async_trait::async_trait;
+use formwork_access::actors::EXPIRER;
+use formwork_access::projects::check_project_known;
+use formwork_access::stacks::DESTROY;
+use formwork_core_model::{
+    Desired, Diagnostic, DiagnosticCode, Expr, Json, Label, Matching, Mode, OnFailure, OperationKind,
+    Ownership, Path, ProjectId, Row, RowId, SecretSlots, StackDesired, StackId, StackKey, TARGET_STACK,
+    TypeName, WireCode, is_target_stack, target_stack,
+};
+use formwork_deploy::assess::assessment::{Assessment, Intent};
+use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::assess::{AssessRequest, FrontEndChecks, GuardContext};
+use formwork_deploy::effects::{Clearance, Effect, Effects, Purpose, each_ref};
+use formwork_deploy::guards::modules::check_declared_protection;
+use formwork_deploy::locate::places::Places;
+use formwork_deploy::options::RequestOptions;
+use formwork_deploy::start::retry_if_outdated;
+use formwork_engine::progress::{self, Phase};
+use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
+use formwork_identity::{EnvironmentSelection, Principal};
+use formwork_planner::{KnownStacks, PlanRequest, plan};
+use formwork_services::error::ControlError;
+use formwork_services::query::{DESTROYABLE, Query, SearchableRow};
+use futures_util::future::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// A request to destroy resources.
+#[derive(Clone, Debug)]
+pub struct DestroyForma {
+    /// The project.
+    pub project_id: Option<ProjectId>,
+    /// The resources to destroy.
+    pub what: DestroySelector,
+    /// Whether only to plan.
+    pub simulate: bool,
+    /// The options.
+    pub options: RequestOptions,
+}
+
+/// Selects the resources to destroy.
+#[derive(Clone, Debug)]
+pub enum DestroySelector {
+    /// The resources that a forma declares.
+    Declared(Arc<Forma>),
+    /// The resources that match a query.
+    Found(String),
+    /// All resources of a stack.
+    Stack(String),
+}
+
+/// A parsed [`DestroySelector`].
+enum RowFilter<'a> {
+    Declared {
+        resources: BTreeSet<(&'a str, &'a TypeName, &'a Label)>,
+        /// The targets whose configuration refers to resources, which they must not outlive. If the forma declares
+        /// no resources, all of its targets.
+        targets: BTreeSet<&'a str>,
+    },
+    Found(Query),
+    Stack(&'a str),
+}
+
+impl RowFilter<'_> {
+    /// The stacks outside the request's environment, which a query searches only if it names them.
+    fn unsearched<'s>(&self, options: &RequestOptions, stacks: &'s [StackRecord]) -> BTreeSet<&'s str> {
+        let (Self::Found(query), Some(environment)) = (self, &options.environment) else {
+            return BTreeSet::new();
+        };
+        let selection = EnvironmentSelection {
+            project: options.source.project.clone(),
+            environment: environment.to_string(),
+            named: None,
+        };
+        let named = query.only("stack").unwrap_or_default();
+        let others = stacks.iter().filter(|stack| !stack.doc.owner().is_in(&selection));
+        others.map(|stack| stack.doc.label.as_str()).filter(|label| !named.contains(label)).collect()
+    }
+
+    /// Whether a row in the stack with this label is selected.
+    fn has(&self, stack: &str, row: &Row) -> bool {
+        match self {
+            Self::Declared { targets, .. } if stack == TARGET_STACK => targets.contains(row.label.as_str()),
+            Self::Declared { resources, .. } => resources.contains(&(stack, &row.type_name, &row.label)),
+            Self::Found(_) | Self::Stack(_) if stack == TARGET_STACK => false,
+            Self::Stack(wanted) => *wanted == stack,
+            Self::Found(query) => query.passes(&SearchableRow { stack, row }),
+        }
+    }
+}
+
+impl DestroySelector {
+    /// Parses the selector. Rejects an empty query, which would match everything.
+    fn row_filter(&self) -> Result<RowFilter<'_>, ControlError> {
+        match self {
+            Self::Declared(forma) => {
+                let resources = forma.resources.iter();
+                let is_deleted = |target: &&formwork_forma_model::Target| {
+                    forma.resources.is_empty() || has_reference(&target.config)
+                };
+                Ok(RowFilter::Declared {
+                    resources: resources
+                        .map(|resource| (&*resource.stack, &resource.type_name, &resource.label))
+                        .collect(),
+                    targets: forma
+                        .targets
+                        .iter()
+                        .filter(is_deleted)
+                        .map(|target| target.label.as_str())
+                        .collect(),
+                })
+            }
+            Self::Found(text) => {
+                let query = Query::parse(text, &DESTROYABLE)?;
+                if query.is_empty() {
+                    let message = "The query has no filter, so everything would be destroyed. Specify \
+                         what to destroy: `stack:NAME`.";
+                    return Err(ControlError::validation(message));
+                }
+                Ok(RowFilter::Found(query))
+            }
+            Self::Stack(label) => Ok(RowFilter::Stack(label)),
+        }
+    }
+
+    fn forma(&self) -> Option<&Forma> {
+        if let Self::Declared(forma) = self { Some(&**forma) } else { None }
+    }
+
+    /// The stacks that the selector names, whether or not any of their resources is destroyed.
+    fn named(&self) -> BTreeSet<String> {
+        match self {
+            Self::Declared(forma) => stack_labels(forma),
+            Self::Found(_) => BTreeSet::new(),
+            Self::Stack(label) => BTreeSet::from([label.clone()]),
+        }
+    }
+}
+
+/// The rows that a destroy removes: the selected ones and their dependents.
+struct DestroySet {
+    /// The selected rows and their transitive dependents.
+    to_delete: BTreeSet<RowId>,
+    /// The selected rows.
+    selected: BTreeSet<RowId>,
+    /// The dependents, as an error lists them.
+    dependents: Vec<Json>,
+}
+
+impl DestroySet {
+    /// Selects the live rows of a request in `all`, the rows by stack label, and follows the references to them.
+    fn of(
+        request: &DestroyForma,
+        stacks: &[StackRecord],
+        all: &[(String, Vec<Row>)],
+    ) -> Result<Self, ControlError> {
+        let wanted = request.what.row_filter()?;
+        let unsearched = wanted.unsearched(&request.options, stacks);
+        let is_selected = |label: &str, row: &Row| wanted.has(label, row) && !unsearched.contains(label);
+        let live = || {
+            let rows = all.iter().flat_map(|(label, rows)| rows.iter().map(move |row| (label, row)));
+            rows.filter(|(_, row)| row.is_live())
+        };
+        let selected: BTreeSet<RowId> =
+            live().filter(|(label, row)| is_selected(label, row)).map(|(_, row)| row.id.clone()).collect();
+        let mut referrers: BTreeMap<&RowId, Vec<(&String, &Row)>> = BTreeMap::new();
+        for (label, row) in live() {
+            for reference in &row.references {
+                referrers.entry(reference).or_default().push((label, row));
+            }
+        }
+        let mut to_delete = selected.clone();
+        let mut dependents = Vec::new();
+        let mut waiting: Vec<RowId> = to_delete.iter().cloned().collect();
+        while let Some(row) = waiting.pop() {
+            for (label, dependent) in referrers.get(&row).into_iter().flatten() {
+                if to_delete.insert(dependent.id.clone()) {
+                    dependents.push(serde_json::json!({
+                        "stack": label,
+                        "type": dependent.type_name,
+                        "label": dependent.label,
+                    }));
+                    waiting.push(dependent.id.clone());
+                }
+            }
+        }
+        dependents.sort_by_key(ToString::to_string);
+        Ok(Self { to_delete, selected, dependents })
+    }
+}
+
+/// The error for a destroy that has dependents and may not cascade.
+fn still_referenced(p: &Clearance, what: &DestroySelector, mut dependents: Vec<Json>) -> ControlError {
+    // Do not name the dependents in stacks that the caller may not see.
+    let is_hidden = |dependent: &&mut Json| {
+        dependent["stack"].as_str().is_some_and(|stack| stack != TARGET_STACK && !p.sees_stack(stack))
+    };
+    for hidden in dependents.iter_mut().filter(is_hidden) {
+        *hidden = serde_json::json!({ "stack": "(hidden)", "type": "(hidden)", "label": "(hidden)" });
+    }
+    let others = match what {
+        DestroySelector::Declared(_) => "outside the forma depend on resources that it declares",
+        DestroySelector::Stack(_) => "in other stacks depend on resources in this stack",
+        DestroySelector::Found(_) => "outside the query depend on resources that it matches",
+    };
+    let message = format!(
+        "{} resource(s) {others}; nothing was destroyed. Destroy them too with --on-dependents cascade.",
+        dependents.len()
+    );
+    ControlError::new(WireCode::StillReferenced, message)
+        .with_meta(serde_json::json!({ "dependents": dependents }))
+}
+
+/// The warning of a simulation whose destroy would fail with [`still_referenced`].
+fn would_cascade(dependents: usize) -> Diagnostic {
+    let message = format!(
+        "The destroy would fail: this plan includes {dependents} resource(s) that were not selected, but depend on selected ones"
+    );
+    Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message)
+        .hint("destroy them too with `--on-dependents cascade`")
+}
+
+/// The checks of a destroy that wait until its plan has passed the safety laws.
+struct DestroyChecks<'a> {
+    what: &'a DestroySelector,
+    warnings: Vec<Diagnostic>,
+}
+
+#[async_trait]
+impl FrontEndChecks for DestroyChecks<'_> {
+    /// Rejects the deletion of a resource that the forma declares as protected, and adds the collected warnings.
+    async fn check_request(
+        &self,
+        context: &GuardContext<'_>,
+        assessment: &mut Assessment,
+    ) -> Result<(), ControlError> {
+        if let DestroySelector::Declared(forma) = self.what {
+            check_declared_protection(context.prepared, |step| {
+                let declared = forma.resources.iter().find(|resource| {
+                    resource.label == step.label
+                        && resource.type_name == step.type_name
+                        && stack_id(&context.plan.project, &resource.stack) == step.stack
+                });
+                declared.map(|resource| &resource.properties)
+            })?;
+        }
+        assessment.warn(self.warnings.iter().cloned());
+        Ok(())
+    }
+}
+
+impl Formae {
+    /// Destroys the selected resources. Targets stay, since other resources may use them, unless their
+    /// configuration refers to a destroyed resource or the forma declares only targets. The resources on a
+    /// destroyed target count as its dependents.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
+    pub fn destroy<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a DestroyForma,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        let intent = Intent::of_simulation(request.simulate);
+        Box::pin(retry_if_outdated(request.options.plan_hash, move || self.destroy_once(p, request, intent)))
+    }
+
+    /// Plans a destroy, and shows or starts it. `intent` takes the place of the request's `simulate`.
+    pub fn destroy_once<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a DestroyForma,
+        intent: Intent,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
+            let origin = &Origin::of(&request.options);
+            let mut all = self.stacks.stack_rows(&project).await?;
+            let stacks = all_stacks(&*self.reader, &project).await?;
+            super::plan::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
+            let DestroySet { to_delete, selected, dependents } = DestroySet::of(request, &stacks, &all)?;
+            if to_delete.is_empty() {
+                check_project_known(&*self.reader, p, &project).await?;
+            }
+            // A preview shows the dependents instead of failing on them.
+            let may_cascade = request.options.cascade || intent == Intent::Preview;
+            // Authorise every stack that is named or loses a row.
+            let going = if may_cascade { &to_delete } else { &selected };
+            let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
+            let mut named = request.what.named();
+            named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
+            let p = &self.clear_destroy(p, &project, request, named, intent).await?;
+            p.authorise(target_deletions(&all, going)).await?;
+            let mut warnings = self.check_origin(&project, request, &all, &selected, &to_delete).await?;
+            if let DestroySelector::Declared(forma) = &request.what {
+                warnings.extend(self.planner.check_destroyed_targets(forma, origin, &all, &selected)?);
+            }
+            if !dependents.is_empty() && !request.options.cascade {
+                if !may_cascade {
+                    return Err(still_referenced(p, &request.what, dependents));
+                }
+                warnings.push(would_cascade(dependents.len()));
+            }
+            if p.actor.as_str() == EXPIRER {
+                // Objects on a reaped target may still exist, so only a user may decide to forget them.
+                let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| to_delete.contains(&row.id));
+                let targets: Vec<_> = rows.filter_map(Row::target).collect();
+                self.stacks.reaped(&project).await?.check_none_of(targets)?;
+            }
+            // The forma's named policies are deleted too, unless a remaining stack uses them.
+            let RecordChanges { writes: records, settings } = match &request.what {
+                DestroySelector::Declared(forma) => {
+                    // A stack whose first apply has only just begun has no resources yet, and survives too.
+                    let is_emptied = |rows: &[Row]| {
+                        let mut live = rows.iter().filter(|row| row.is_live()).peekable();
+                        live.peek().is_some() && live.all(|row| to_delete.contains(&row.id))
+                    };
+                    let remains =
+                        |label: &str| !all.iter().any(|(other, rows)| other == label && is_emptied(rows));
+                    self.stacks.policy_deletions(&project, forma, remains).await?
+                }
+                DestroySelector::Found(_) | DestroySelector::Stack(_) => RecordChanges::default(),
+            };
+            self.stacks.cover_policies(p, &project, PolicyEdits::deleting(&settings)).await?;
+            // Plan the deletions, with the forma's credentials where the stored ones do not work.
+            let mut known_places = Places::default();
+            let credentials = match &request.what {
+                DestroySelector::Declared(forma) => {
+                    self.credentials_of(p, &project, forma, &all, &to_delete, &mut known_places).await?
+                }
+                DestroySelector::Found(_) | DestroySelector::Stack(_) => SecretSlots::new(),
+            };
+            let mut prepared = PreparedPlan {
+                records,
+                known_places,
+                ..self.planner.plan_destroy(&project, &all, &to_delete).await?
+            };
+            prepared.secrets.extend(credentials);
+            Box::pin(self.pipeline.assessor.complete_hooks(p, &mut prepared, &all)).await?;
+            warnings.extend(self.stacks.lookup_readers(p, &prepared.plan).await?);
+            if let DestroySelector::Declared(forma) = &request.what {
+                let run = FormaRun { forma, origin, project_id: request.project_id.as_ref(), destroys: true };
+                warnings.extend(self.stacks.left_by_destroy(p, run, &all, &prepared.plan).await?);
+                prepared.notes = self.planner.notes(forma, &prepared.plan);
+            }
+            // The deleted policies are part of the plan, and so of its hash.
+            if !settings.is_empty() {
+                super::stacks::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
+                prepared.hash = prepared.plan.hash();
+            }
+            let checks = DestroyChecks { what: &request.what, warnings };
+            let request = AssessRequest { clearance: p, options: &request.options, intent };
+            let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
+            show_or_start(&self.pipeline, assessed, OperationKind::Delete).await
+        })
+    }
+
+    /// The credentials in a forma that deleting the `to_delete` rows needs, because the stored ones no longer work.
+    async fn credentials_of(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        forma: &Forma,
+        all: &[(String, Vec<Row>)],
+        to_delete: &BTreeSet<RowId>,
+        places: &mut Places,
+    ) -> Result<SecretSlots, ControlError> {
+        let mode = Mode::Reconcile;
+        let on_failure = OnFailure::Continue;
+        let mut declared =
+            desired(forma, &DesireRequest { project, mode, on_failure, catalog: &*self.catalog });
+        declared.stacks.retain(|stack| is_target_stack(&stack.id));
+        let stored = || all.iter().flat_map(|(_, rows)| rows);
+        let mut rows: Vec<Row> = stored().filter(|row| is_target_stack(&row.stack)).cloned().collect();
+        super::secrets::secret_settings::seal(&mut declared, forma, &rows);
+        // A target's configuration may refer to resources, so their rows are needed too.
+        let referred: BTreeSet<RowId> = rows.iter().flat_map(|row| &row.references).cloned().collect();
+        rows.extend(
+            stored().filter(|row| referred.contains(&row.id) && !is_target_stack(&row.stack)).cloned(),
+        );
+        let going: Vec<&Row> = stored().filter(|row| to_delete.contains(&row.id)).collect();
+        self.pipeline.observer.declared_credentials(p, &declared, &rows, &going, places).await
+    }
+
+    /// Authorises a destroy in these stacks.
+    async fn clear_destroy(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        request: &DestroyForma,
+        stacks: BTreeSet<String>,
+        intent: Intent,
+    ) -> Result<Clearance, ControlError> {
+        // The cascade of a TTL policy reaches only the stacks that the policy's authors may destroy.
+        if let (DestroySelector::Stack(expired), EXPIRER) = (&request.what, p.actor.as_str()) {
+            let others: Vec<String> = stacks.iter().filter(|stack| *stack != expired).cloned().collect();
+            self.stacks.cover_expiry(&self.pipeline, p, project, expired, &others).await?;
+        }
+        let ids = |labels: &BTreeSet<String>| -> BTreeSet<StackId> {
+            labels.iter().map(|label| stack_id(project, label)).collect()
+        };
+        // Choose the versions of providers before planning.
+        match request.what.forma() {
+            Some(forma) => self.pipeline.versions.adopt(ids(&stack_labels(forma))).await?,
+            None => self.pipeline.versions.follow(ids(&stacks)).await?,
+        }
+        let purpose = Purpose::Destroy.before_review(intent, p, project, &stacks);
+        let p = self.pipeline.authoriser.authorise(p, project, purpose, Effects::on_stacks(stacks)).await?;
+        if let DestroySelector::Stack(stack) = &request.what {
+            self.stacks.confine_policy_run(&p, project, stack).await?;
+        }
+        Ok(p)
+    }
+
+    /// Checks the request's origin against the stacks that it names, finds or cascades to.
+    async fn check_origin(
+        &self,
+        project: &ProjectId,
+        request: &DestroyForma,
+        all: &[(String, Vec<Row>)],
+        selected: &BTreeSet<RowId>,
+        to_delete: &BTreeSet<RowId>,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let named = request.what.named();
+        let mut stacks = Vec::new();
+        let mut reached = Vec::new();
+        for (label, rows) in all.iter().filter(|(label, _)| label != TARGET_STACK) {
+            if named.contains(label) || rows.iter().any(|row| selected.contains(&row.id)) {
+                stacks.push(self.stacks.known_stack(project, label).await?);
+            } else if request.options.cascade && rows.iter().any(|row| to_delete.contains(&row.id)) {
+                reached.push(self.stacks.known_stack(project, label).await?);
+            }
+        }
+        let forma = request.what.forma();
+        let origin = Origin::of(&request.options);
+        let mut warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&stacks), forma)?;
+        warnings.extend(origin.check_reached(&NamedStack::docs(&reached))?);
+        Ok(warnings)
+    }
+}
+
+impl FormaStacks {
+    /// The rows of all of a project's stacks, by label.
+    pub(super) async fn stack_rows(
+        &self,
+        project: &ProjectId,
+    ) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
+        let _phase = progress::enter(Phase::LoadingState);
+        let mut all = Vec::new();
+        // Dependents of a destroyed resource may be in any stack.
+        for stack in self.stack_records(project, &Query::default(), "stack").await? {
+            all.push((stack.doc.label, self.reader.rows(&stack.id).await?));
+        }
+        all.push((TARGET_STACK.to_owned(), self.reader.rows(&target_stack(project)).await?));
+        Ok(all)
+    }
+}
+
+impl FormaPlanner {
+    /// Plans the deletion of the `to_delete` rows.
+    pub(super) async fn plan_destroy(
+        &self,
+        project: &ProjectId,
+        all: &[(String, Vec<Row>)],
+        to_delete: &BTreeSet<RowId>,
+    ) -> Result<PreparedPlan, ControlError> {
+        let _phase = progress::enter(Phase::Planning);
+        let mut stacks = Vec::new();
+        let mut rows = Vec::new();
+        let targets = target_stack(project);
+        let key = StackKey::new(project.clone(), TARGET_STACK);
+        for (label, of_stack) in all.iter().filter(|(label, _)| label != TARGET_STACK) {
+            let going: Vec<Row> =
+                of_stack.iter().filter(|row| to_delete.contains(&row.id)).cloned().collect();
+            if !going.is_empty() {
+                let key = StackKey::new(project.clone(), label.as_str());
+                let ownership = Ownership::Full;
+                let matching = Matching::TypeLabelTarget;
+                stacks.push(StackDesired::nothing(stack_id(project, label), key, ownership, matching));
+                rows.extend(going);
+            }
+        }
+        // The remaining targets are loaded too, since the deletions use their configuration.
+        let of_targets = self.reader.rows(&targets).await?;
+        let mut known = KnownStacks::new();
+        if of_targets.iter().any(|row| to_delete.contains(&row.id)) {
+            let ownership = Ownership::Full;
+            let matching = Matching::TypeLabel;
+            let stack = StackDesired::nothing(targets, key, ownership, matching);
+            stacks.push(StackDesired { mode: Mode::Patch, ..stack });
+        } else {
+            known.insert(key, targets);
+        }
+        rows.extend(of_targets);
+        let desired = Desired { project: project.clone(), stacks, source_map: Arc::default() };
+        let planning = plan(&PlanRequest {
+            kind: OperationKind::Delete,
+            desired: &desired,
+            rows: &rows,
+            known: &known,
+            going: to_delete,
+            moves: &formwork_planner::MoveFacts::default(),
+            observations: &BTreeMap::new(),
+            imports: &BTreeMap::new(),
+            catalog: &*self.catalog,
+            hints: self.catalog.hints(),
+            key: &self.key,
+            incomplete: false,
+        });
+        let output = planning.map_err(|found| super::plan::safeguards::unplannable(&found))?;
+        self.pipeline.assessor.prepare(output, rows).await
+    }
+}
+
+/// Whether a value contains a reference.
+fn has_reference(value: &Expr) -> bool {
+    let mut found = false;
+    value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |_| found = true));
+    found
+}
+
+/// The effects of deleting the targets among the rows in `going`.
+fn target_deletions(all: &[(String, Vec<Row>)], going: &BTreeSet<RowId>) -> Effects {
+    let targets = all.iter().filter(|(label, _)| label == TARGET_STACK).flat_map(|(_, rows)| rows);
+    let deleted = targets.filter(|row| going.contains(&row.id));
+    deleted.map(|row| Effect::ChangeTarget(row.label.to_string())).collect()
+}

@@ -1,0 +1,105 @@
+//! Finds the resources that use a generated value, directly or through the secrets of others, in any stack.
+//!
+//! They are the generator's *followers*. One is *behind* if it has an older value.
+
+use super::{key_of_resource, key_of_row, referent};
+use crate::forma::FormaPlanner;
+use crate::forma::plan::FormaPlanInput;
+use formwork_core_model::generator::draws_again;
+use formwork_core_model::{Desired, OnFailure, Plan, Planned, ProjectId, Row, RowId, same};
+use formwork_deploy::assess::overwrite::ResourceKey;
+use formwork_deploy::effects::{Clearance, each_ref};
+use formwork_deploy::secrets::users::with_users;
+use formwork_planner::{Opinions, plan_with};
+use formwork_services::error::ControlError;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+impl FormaPlanner {
+    /// The rows that must get a new value, and that are not yet in the plan or its cascade.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` if `--exclude` names one of them.
+    pub(in crate::forma) async fn new_followers(
+        &self,
+        input: &mut FormaPlanInput,
+        plan: &Plan,
+    ) -> Result<Vec<Row>, ControlError> {
+        let mut sources = input.rotations.behind.clone();
+        let drawing = plan.steps.iter().filter(|step| draws_again(step));
+        sources.extend(drawing.filter_map(|step| step.row.existing().cloned()));
+        if sources.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut followers = with_users(&*self.reader, &plan.project, sources).await?;
+        if let Some(row) = input.exclusion.rows().find(|row| followers.contains_key(&row.id)) {
+            return Err(ControlError::validation(format!(
+                "Cannot exclude `{}`: it uses a generated value that the plan changes. Exclude the generator too, or neither.",
+                row.label
+            )));
+        }
+        let planned: BTreeSet<&RowId> = plan.steps.iter().filter_map(|step| step.row.existing()).collect();
+        followers.retain(|id, _| !planned.contains(id) && !input.cascade.has(id));
+        input.rotations.followers.extend(followers.keys().cloned());
+        Ok(followers.into_values().collect())
+    }
+
+    /// The rows that use a generator but still hold an older value of it. They are found by planning from the state alone.
+    pub(super) async fn rows_behind(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        generator: &Row,
+    ) -> Result<BTreeSet<RowId>, ControlError> {
+        let mut users = with_users(&*self.reader, project, BTreeSet::from([generator.id.clone()])).await?;
+        let sources: BTreeSet<ResourceKey> = users.values().map(key_of_row).collect();
+        users.remove(&generator.id);
+        if users.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        // Plan the users as they are stored, without reading or asking any provider.
+        let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
+        let mut input = FormaPlanInput::new(nothing);
+        self.add_following(p, &mut input, users.values().cloned().collect(), OnFailure::Continue).await?;
+        let (rows, known) = self.stored_rows(&input).await?;
+        input.rows = rows;
+        input.known = known;
+        self.prepare_generated(&mut input).await?;
+        let opinions = Opinions { trusted: users.keys().cloned().collect(), ..Opinions::default() };
+        let round = plan_with(&input.request(self), &opinions);
+
+        // A provider that plans is asked exactly if its declaration differs from what it was sent.
+        let mut planned: BTreeMap<&RowId, &Planned> = BTreeMap::new();
+        for step in round.result.iter().flat_map(|output| &output.plan.steps) {
+            planned.extend(step.row.existing().zip(step.after.as_ref()));
+        }
+        for question in &round.questions {
+            if let Some(row) = &question.properties.row {
+                planned.entry(row).or_insert(&question.properties.planned);
+            }
+        }
+        let rows: BTreeMap<ResourceKey, &Row> = users.values().map(|row| (key_of_row(row), row)).collect();
+        // A row is behind if a secret that is bound to the generator is planned with another value than was
+        // sent.
+        let mut behind = BTreeSet::new();
+        for stack in &input.desired.stacks {
+            for resource in &stack.resources {
+                let Some(row) = rows.get(&key_of_resource(&stack.id, resource)) else { continue };
+                let (Some(object), Some(after)) = (&row.current, planned.get(&row.id)) else { continue };
+                resource.properties.for_each_leaf(&mut |path, leaf| {
+                    let mut is_bound = false;
+                    each_ref(leaf, &mut |reference| {
+                        is_bound |= referent(&stack.id, reference).is_some_and(|key| sources.contains(&key));
+                    });
+                    // An unknown value comes from another user, which is behind itself or has changed otherwise.
+                    let secret = after.at(path).filter(|value| value.as_plain().is_none());
+                    let values = secret.and_then(|secret| secret.comparable()).zip(object.sent.at(path));
+                    if is_bound && values.is_some_and(|(new, sent)| !same(&new, &sent.comparable())) {
+                        behind.insert(row.id.clone());
+                    }
+                });
+            }
+        }
+        Ok(behind)
+    }
+}

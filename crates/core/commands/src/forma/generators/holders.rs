@@ -1,0 +1,55 @@
+//! Finds the *holders*: the objects that hold only a secret, such as a secret's version. A rotation may replace those.
+
+use super::key_of_resource;
+use super::rotating::generated;
+use crate::forma::plan::FormaPlanInput;
+use formwork_core_model::group::type_in;
+use formwork_core_model::{Catalog as _, ImmutableRule, LookupRule, Metadata, ReplaceOrder, TypeName};
+use formwork_forma_model::Annotations;
+use formwork_services::types::catalog::TypeCatalog;
+
+/// Whether a resource's own object is a holder. Its declaration takes precedence over its type.
+pub(in crate::forma) fn is_holder(type_name: &TypeName, metadata: &Metadata, catalog: &TypeCatalog) -> bool {
+    let declared = Annotations::of(metadata).holds_only_secret.and_then(|holders| holders.includes(None));
+    let is_replaceable = catalog
+        .get(type_name)
+        .is_some_and(|rules| !matches!(rules.capabilities().on_immutable, ImmutableRule::Refuse { .. }));
+    is_replaceable && declared.unwrap_or_else(|| catalog.hints().holds_only_secret(type_name.as_str()))
+}
+
+/// Whether the object at an address in a group is a holder.
+pub(in crate::forma) fn is_inner_holder(address: &str, metadata: &Metadata, catalog: &TypeCatalog) -> bool {
+    let declared =
+        Annotations::of(metadata).holds_only_secret.and_then(|holders| holders.includes(Some(address)));
+    declared.unwrap_or_else(|| catalog.hints().holds_only_secret(type_in(address)))
+}
+
+/// Gives each holder of a generated value the order of its replacement, and notes those that only follow a rotation.
+pub(super) fn prepare(input: &mut FormaPlanInput, catalog: &TypeCatalog) {
+    let bound = generated(input);
+    for stack in &mut input.desired.stacks {
+        for resource in &mut stack.resources {
+            let follower =
+                resource.handling.follows.clone().filter(|row| input.rotations.followers.contains(row));
+            let is_bound = follower.is_some() || bound.contains_key(&key_of_resource(&stack.id, resource));
+            if is_bound && is_holder(&resource.type_name, &resource.metadata, catalog) {
+                let declared = Annotations::of(&resource.metadata).replace_order;
+                resource.handling.order = declared.or_else(|| best_order(&resource.type_name, catalog));
+                input.rotations.holders.extend(follower);
+            }
+        }
+    }
+}
+
+/// Creates first where both objects can exist at once, so that readers always find a secret.
+fn best_order(type_name: &TypeName, catalog: &TypeCatalog) -> Option<ReplaceOrder> {
+    if let Some(order) = catalog.hints().secret_holder_order(type_name.as_str()) {
+        return Some(order);
+    }
+    let rules = catalog.get(type_name)?;
+    let has_fixed_name =
+        matches!(rules.capabilities().lookup, LookupRule::ByNativeId(_) | LookupRule::ByUnique(_));
+    // Such a create may take over the old object, instead of reporting that it exists.
+    let may_overwrite = rules.abilities().plans || rules.abilities().dry_runs;
+    if has_fixed_name || may_overwrite { None } else { Some(ReplaceOrder::CreateFirst) }
+}

@@ -1,0 +1,211 @@
+//! Lists generators with their rotations, their users, and the obstacles that a rotation would meet now.
+
+use super::obstacles::Obstacle;
+use crate::forma::stacks::StackRecord;
+use crate::forma::{Formae, Rotate};
+use formwork_access::authorise;
+use formwork_access::stacks::{APPLY, PLAN, stack_request};
+use formwork_core_model::generator::{generation, is_generator};
+use formwork_core_model::{ProjectId, Row, TARGET_STACK, Timestamp, TypeName};
+use formwork_deploy::assess::assessment::Intent;
+use formwork_deploy::effects::{Clearance, Effect, Effects, Purpose};
+use formwork_deploy::options::RequestOptions;
+use formwork_deploy::secrets::users::with_users;
+use formwork_engine::versions::VersionChoice;
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::query::{GENERATORS, Query, Searchable};
+use formwork_services::types::generator_type::{drawn_at, due_at};
+use futures_util::future::BoxFuture;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+/// A generator, without its value.
+#[derive(Clone, Debug)]
+pub struct ListedGenerator {
+    pub stack: String,
+    pub label: String,
+    pub type_name: TypeName,
+    /// The number of its draws.
+    pub generation: u64,
+    /// The time of its last draw, which may be its first.
+    pub last_rotation: Option<Timestamp>,
+    /// The time at which its schedule is due, if it has one.
+    pub next_rotation: Option<Timestamp>,
+    /// The users that the caller may list.
+    pub users: Vec<GeneratorUser>,
+    /// The number of the others.
+    pub hidden_users: usize,
+    /// The reasons why it cannot rotate now; `None` if the caller may not plan that.
+    pub obstacles: Option<Vec<String>>,
+}
+
+/// A resource or a target that has a generator's value, directly or through the secret of another.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct GeneratorUser {
+    pub stack: String,
+    pub label: String,
+    pub type_name: TypeName,
+    /// Whether the last rotation has not reached it.
+    pub has_older_value: bool,
+}
+
+impl Searchable for ListedGenerator {
+    fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
+        match field {
+            "label" => vec![self.label.as_str().into()],
+            "type" => vec![self.type_name.as_str().into()],
+            "stack" => vec![self.stack.as_str().into()],
+            _ => Vec::new(),
+        }
+    }
+}
+
+impl Formae {
+    /// The generators that the caller may list. A rotation of each is planned, which reads its users and changes nothing.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
+    pub fn generators<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        query: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<ListedGenerator>, ControlError>> {
+        Box::pin(async move {
+            let project = &authorise::project_of(p, project)?;
+            let query = Query::maybe(query, &GENERATORS)?;
+            let p =
+                &self.pipeline.authoriser.authorise(p, project, Purpose::List, Effects::default()).await?;
+            let mut all = Vec::new();
+            for stack in self.stacks.visible_stacks(p, project, &query, "stack").await? {
+                for row in self.reader.rows(&stack.id).await? {
+                    let Some(mut listed) = ListedGenerator::of(&stack, &row) else { continue };
+                    if query.passes(&listed) {
+                        // Each has the providers' versions of its own stacks, as on a schedule.
+                        let completing = Box::pin(self.complete_listed(p, project, &stack, row, &mut listed));
+                        VersionChoice::default().scope(completing).await?;
+                        all.push(listed);
+                    }
+                }
+            }
+            all.sort_by(|left, right| (&left.stack, &left.label).cmp(&(&right.stack, &right.label)));
+            Ok(all)
+        })
+    }
+
+    /// Adds a generator's users and obstacles.
+    async fn complete_listed(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        stack: &StackRecord,
+        generator: Row,
+        listed: &mut ListedGenerator,
+    ) -> Result<(), ControlError> {
+        let behind = match Box::pin(self.planner.rows_behind(p, project, &generator)).await {
+            // The rotation's plan fails for the same reason, which makes it an obstacle.
+            Err(error) if !error.diagnostics.is_empty() => BTreeSet::new(),
+            behind => behind?,
+        };
+        let mut users = with_users(&*self.reader, project, BTreeSet::from([generator.id.clone()])).await?;
+        users.remove(&generator.id);
+        let lost = self.lost_users(project, &generator).await?;
+        for user in users.into_values().chain(lost) {
+            if !p.sees_row(&user).await? {
+                listed.hidden_users += 1;
+                continue;
+            }
+            listed.users.push(GeneratorUser {
+                stack: self.stacks.name_of_stack(&user.stack).await?,
+                label: user.label.to_string(),
+                has_older_value: user.current.is_none() || behind.contains(&user.id),
+                type_name: user.type_name,
+            });
+        }
+        listed.users.sort();
+        if listed.may_be_planned_by(p, project) {
+            let mut obstacles = Vec::from_iter(pause(stack, listed).map(str::to_owned));
+            for Obstacle { message, flag } in
+                Box::pin(self.rotation_obstacles(p, project, stack, generator)).await?
+            {
+                obstacles.push(match flag {
+                    Some(flag) => format!("{message}, so `rotate` needs `{flag}`"),
+                    None => message,
+                });
+            }
+            listed.obstacles = Some(obstacles);
+        }
+        Ok(())
+    }
+
+    /// The obstacles to `rotate` in the generator's own environment.
+    async fn rotation_obstacles(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        stack: &StackRecord,
+        generator: Row,
+    ) -> Result<Vec<Obstacle>, ControlError> {
+        let label = &stack.doc.label;
+        let request = Rotate {
+            project_id: Some(project.clone()),
+            generator: format!("{label}/{}", generator.label),
+            is_scheduled: false,
+            simulate: true,
+            options: RequestOptions {
+                environment: stack.doc.source_environment.clone(),
+                ..RequestOptions::default()
+            },
+        };
+        let p = &self
+            .pipeline
+            .authoriser
+            .authorise(p, project, Purpose::Plan, Effect::Stack(label.clone()).into())
+            .await?;
+        let preview = self.assess_rotation(p, project, &request, generator, Intent::Preview).await;
+        Obstacle::all(preview, &BTreeSet::new())
+    }
+}
+
+impl ListedGenerator {
+    /// The facts that a row has; `None` unless it is a generator with a value.
+    fn of(stack: &StackRecord, row: &Row) -> Option<Self> {
+        let object = row.current.as_ref().filter(|_| is_generator(&row.type_name))?;
+        Some(Self {
+            stack: stack.doc.label.clone(),
+            label: row.label.to_string(),
+            type_name: row.type_name.clone(),
+            generation: generation(&object.sent).unwrap_or_default(),
+            last_rotation: drawn_at(object),
+            next_rotation: due_at(&object.sent, object),
+            users: Vec::new(),
+            hidden_users: 0,
+            obstacles: None,
+        })
+    }
+
+    /// Asked beforehand, so that a list leaves no denial in the audit log.
+    fn may_be_planned_by(&self, p: &Principal, project: &ProjectId) -> bool {
+        let may_plan = |stack: &String| {
+            stack == TARGET_STACK
+                || [PLAN, APPLY]
+                    .into_iter()
+                    .any(|action| authorise::may(p, &stack_request(action, project, stack)))
+        };
+        self.hidden_users == 0 && may_plan(&self.stack) && self.users.iter().all(|user| may_plan(&user.stack))
+    }
+}
+
+/// The reason why a server leaves a generator's schedule alone, if it does.
+fn pause(stack: &StackRecord, generator: &ListedGenerator) -> Option<&'static str> {
+    generator.next_rotation?;
+    if stack.doc.rotations_paused {
+        return Some("Its schedule is paused since a backup was restored. Run `formwork resume-automation`");
+    }
+    let is_discarded =
+        stack.doc.rotations_discarded_at.is_some_and(|time| generator.last_rotation < Some(time));
+    is_discarded.then_some(
+        "Its schedule was discarded after a backup was restored. `formwork rotate` starts it again",
+    )
+}

@@ -1,0 +1,50 @@
+//! Finds the users of a generator whose replacement has stopped between its delete and its create. The state no longer has
+//! their declarations, so no rotation reaches them.
+
+use crate::forma::Formae;
+use crate::forma::stacks::all_stacks;
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, ProjectId, Row};
+use formwork_deploy::effects::Clearance;
+use formwork_services::error::ControlError;
+
+impl Formae {
+    /// The rows of any stack that refer to a generator and have no object.
+    pub(super) async fn lost_users(
+        &self,
+        project: &ProjectId,
+        generator: &Row,
+    ) -> Result<Vec<Row>, ControlError> {
+        let mut rows = Vec::new();
+        // The index of references between stacks answers only with live rows.
+        for stack in all_stacks(&*self.reader, project).await? {
+            // A damaged row of another stack must not stop a rotation.
+            let mut own = self.reader.rows(&stack.id).await.unwrap_or_default();
+            own.retain(|row| row.current.is_none() && row.references.contains(&generator.id));
+            rows.extend(own);
+        }
+        Ok(rows)
+    }
+
+    /// A warning for each of them. A refusal could last for ever, since such a row stays if its resource leaves the source.
+    pub(in crate::forma) async fn lost_user_warnings(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        generator: &Row,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let mut warnings = Vec::new();
+        for user in self.lost_users(project, generator).await? {
+            let name = if p.sees_row(&user).await? {
+                let stack = self.stacks.name_of_stack(&user.stack).await?;
+                format!("`{stack}/{}`", user.label)
+            } else {
+                "A resource that you may not see".to_owned()
+            };
+            let message =
+                format!("{name} has no object, so it does not get the new value of `{}`", generator.label);
+            let warning = Diagnostic::warning(DiagnosticCode::SecretUnavailable, Path::root(), message);
+            warnings.push(warning.hint("to create it again, apply the forma that declares it"));
+        }
+        Ok(warnings)
+    }
+}

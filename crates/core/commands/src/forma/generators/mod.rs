@@ -1,0 +1,292 @@
+//! Decides which generators draw in a plan, and adds the resources that use their values to that plan.
+//!
+//! A *rotation* is a draw together with the updates of all resources that use the value.
+
+mod followers;
+mod holders;
+mod keepers;
+mod list;
+mod lost_users;
+mod new_bindings;
+mod obstacles;
+mod own_login;
+mod pending;
+mod replacements;
+mod rotating;
+mod stand_ins;
+mod texts;
+mod versions;
+
+pub(super) use holders::{is_holder, is_inner_holder};
+pub use list::{GeneratorUser, ListedGenerator};
+pub(super) use pending::RotationChoice;
+pub(super) use replacements::lost_objects;
+
+use super::FormaPlanner;
+use super::plan::FormaPlanInput;
+use formwork_core_model::generator::{self, GENERATION, ROTATION, is_generator};
+use formwork_core_model::{
+    Certainty, Desired, Expr, Json, Observation, Path, Place, Ref, RefTarget, ResourceDesired, Row, RowId,
+    SecretSlots, StackId, Stored, Timestamp,
+};
+use formwork_deploy::assess::overwrite::ResourceKey;
+use formwork_deploy::effects::{Clearance, each_ref};
+use formwork_deploy::secrets::users::with_users;
+use formwork_forma_model::stack_id;
+use formwork_planner::{PlanOutput, matched_rows};
+use formwork_services::error::ControlError;
+use formwork_services::types::catalog::TypeCatalog;
+use formwork_services::types::generator_type::{Settings, due_at, in_words};
+use pending::{PendingRotation, PendingWork};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The rotations in one planning.
+#[derive(Debug, Default)]
+pub struct Rotations {
+    /// The generators that draw although their settings stay, each with the reason. It continues a sentence that begins
+    /// with the label.
+    pub(crate) draws: BTreeMap<RowId, String>,
+    /// The rows that an earlier operation has left with an old value.
+    pub(crate) behind: BTreeSet<RowId>,
+    /// The undeclared rows that are in the plan because they use a generated value.
+    pub(crate) followers: BTreeSet<RowId>,
+    /// The followers that hold only the secret.
+    pub(crate) holders: BTreeSet<RowId>,
+    /// The slots with the [texts](formwork_core_model::Metadata::texts_slot) of the desired resources.
+    pub(super) texts: SecretSlots,
+}
+
+impl Rotations {
+    fn add(&mut self, rotation: PendingRotation) {
+        match rotation.work {
+            PendingWork::Draw(since) => {
+                self.draws.insert(rotation.generator, format!("is due for rotation since {since}"));
+            }
+            PendingWork::Finish(behind) => self.behind.extend(behind),
+        }
+    }
+}
+
+/// Rejects a complete plan whose draws, or the later ones of a schedule, cannot reach every bound property safely. Warns
+/// of the properties that opt out.
+///
+/// # Errors
+/// `VALIDATION_FAILED`, with the location of each such property.
+pub(super) fn check(
+    input: &FormaPlanInput,
+    planning: &mut PlanOutput,
+    catalog: &TypeCatalog,
+) -> Result<(), ControlError> {
+    replacements::check_no_replacement(input, &planning.plan, catalog)?;
+    versions::check_values_taken(input, &planning.plan, catalog)?;
+    own_login::check_no_lockout(input, &planning.plan)?;
+    planning.warnings.extend(keepers::keeper_warnings(&input.desired, &planning.plan));
+    Ok(())
+}
+
+impl FormaPlanner {
+    /// Finishes the earlier rotations of the desired generators, and begins those that are due.
+    pub(crate) async fn add_due_rotations(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+        now: Timestamp,
+    ) -> Result<(), ControlError> {
+        for rotation in self.pending_rotations(p, input, now).await? {
+            input.rotations.add(rotation);
+        }
+        Ok(())
+    }
+
+    /// Like [`add_due_rotations`](Self::add_due_rotations), for the accepted generators only. Notes the others in `choice`.
+    pub(super) async fn add_chosen_rotations(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+        choice: &mut RotationChoice,
+    ) -> Result<(), ControlError> {
+        for rotation in self.pending_rotations(p, input, self.stacks.clock.now()).await? {
+            if choice.accepted.contains(&rotation.generator)
+                || self.is_planned_anyway(input, &rotation).await?
+            {
+                input.rotations.add(rotation);
+            } else {
+                choice.left_out.push(rotation);
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a rotation only updates resources that are declared.
+    async fn is_planned_anyway(
+        &self,
+        input: &FormaPlanInput,
+        rotation: &PendingRotation,
+    ) -> Result<bool, ControlError> {
+        let PendingWork::Finish(behind) = &rotation.work else { return Ok(false) };
+        let mut updated = with_users(&*self.reader, &input.desired.project, behind.clone()).await?;
+        for position in matched_rows(&input.request(self)).into_iter().flatten() {
+            updated.remove(&input.rows[position].id);
+        }
+        Ok(updated.is_empty())
+    }
+
+    /// The unfinished and the due rotations of the desired generators. Never both for one generator: a resource that keeps
+    /// failing would cause endless draws.
+    async fn pending_rotations(
+        &self,
+        p: &Clearance,
+        input: &FormaPlanInput,
+        now: Timestamp,
+    ) -> Result<Vec<PendingRotation>, ControlError> {
+        let mut pending = Vec::new();
+        if !resources(&input.desired).any(|resource| is_generator(&resource.type_name)) {
+            return Ok(pending);
+        }
+        let mut matched = matched_rows(&input.request(self)).into_iter();
+        for stack in &input.desired.stacks {
+            for (resource, position) in stack.resources.iter().zip(matched.by_ref()) {
+                let Some(row) = position.map(|position| &input.rows[position]) else { continue };
+                let Some(object) = row.current.as_ref().filter(|_| is_generator(&resource.type_name)) else {
+                    continue;
+                };
+                let behind = Box::pin(self.rows_behind(p, &input.desired.project, row)).await?;
+                let work = match due_at(&resource.properties, object) {
+                    _ if !behind.is_empty() => PendingWork::Finish(behind),
+                    Some(due) if due <= now => PendingWork::Draw(in_words(due)),
+                    _ => continue,
+                };
+                let address = format!("{}/{}", stack.key.name, resource.label);
+                pending.push(PendingRotation { generator: row.id.clone(), address, work });
+            }
+        }
+        Ok(pending)
+    }
+
+    /// Gives each desired generator its generation and stand-in, and each desired resource its texts.
+    pub(super) async fn prepare_generated(&self, input: &mut FormaPlanInput) -> Result<(), ControlError> {
+        let has_texts = |row: &Row| row.declared_metadata().texts_slot().is_some();
+        let is_concerned = input.rows.iter().any(|row| is_generator(&row.type_name) || has_texts(row))
+            || resources(&input.desired).any(|resource| {
+                is_generator(&resource.type_name) || resource.metadata.texts_slot().is_some()
+            });
+        if !is_concerned {
+            return Ok(());
+        }
+        let mut matched = matched_rows(&input.request(self));
+        set_generations(input, &matched);
+        if self.restore_texts(input, &matched).await? {
+            // The texts may refer to stacks that nothing else does.
+            let (rows, known) = self.stored_rows(input).await?;
+            input.rows = rows;
+            input.known = known;
+            matched = matched_rows(&input.request(self));
+        }
+        holders::prepare(input, &self.catalog);
+        stand_ins::add(input, &matched, &self.catalog).await?;
+        input.rotations.texts = texts::record(&mut input.desired, &input.rows, &self.key);
+        Ok(())
+    }
+}
+
+/// Sets each generator's generation, which counts its draws: the stored one, or the next if it must draw. The
+/// declaration's is ignored, so a rollback keeps the present value. `matched` has the index of each resource's
+/// row.
+fn set_generations(input: &mut FormaPlanInput, matched: &[Option<usize>]) {
+    let FormaPlanInput { desired, rows, observed, rotations, view, .. } = input;
+    let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
+    for (resource, position) in resources.zip(matched) {
+        if !is_generator(&resource.type_name) {
+            continue;
+        }
+        let Expr::Plain(declared @ Json::Object(_)) = &mut resource.properties else { continue };
+        let row = position.map(|position| &rows[position]);
+        let Some((row, object)) = row.and_then(|row| Some((row, row.current.as_ref()?))) else {
+            declared[GENERATION] = 1.into();
+            continue;
+        };
+        let sent = object.sent.comparable();
+        // A restore never draws. Its declaration has the present settings, and the earlier schedule.
+        if view.is_some() {
+            declared[GENERATION] = sent[GENERATION].clone();
+            continue;
+        }
+        let stored = generator::generation(&object.sent).unwrap_or_default();
+        let attempted = row.intent.as_ref().and_then(|intent| generator::generation(&intent.sent));
+        let seen = match observed.get(&row.id) {
+            Some(Observation::Present { properties, .. }) => generator::generation(properties),
+            _ => None,
+        };
+        // An interrupted draw may have got further than the state says, and its generation must not be reused.
+        let latest = stored.max(attempted.unwrap_or_default()).max(seen.unwrap_or_default());
+        let settings = |properties: &Json| Settings::read(&row.type_name, properties).ok();
+        let reason = if let Some(reason) = rotations.draws.get(&row.id) {
+            Some(reason.as_str())
+        } else if settings(declared) != settings(&sent) {
+            Some("draws a value for its new settings")
+        } else if latest != stored || seen.is_none() && object.certainty != Certainty::Certain {
+            Some("draws again, since its last draw was interrupted")
+        } else {
+            None
+        };
+        // A replacement counts too, or a version that is bound to the generation would stay.
+        let draws = reason.is_some() || resource.handling.fixed.iter().any(Path::is_root);
+        declared[GENERATION] = Json::from(if draws { latest + 1 } else { stored });
+        resource.handling.draw_reason = reason.map(Into::into);
+    }
+}
+
+/// Gives a generator's earlier declaration the `present` settings, since the earlier ones would draw another value. Its
+/// schedule stays the earlier one. Returns whether the settings differed.
+pub(super) fn keep_settings(earlier: &mut ResourceDesired, present: &Stored) -> bool {
+    let ResourceDesired { type_name, properties: Expr::Plain(declared), .. } = earlier else { return false };
+    if !is_generator(type_name) {
+        return false;
+    }
+    let mut kept = present.comparable();
+    if Settings::read(type_name, declared).ok() == Settings::read(type_name, &kept).ok() {
+        return false;
+    }
+    if let Some(members) = kept.as_object_mut() {
+        members.shift_remove(ROTATION);
+        members.extend(declared.get(ROTATION).map(|schedule| (ROTATION.to_owned(), schedule.clone())));
+    }
+    *declared = kept;
+    true
+}
+
+fn resources(desired: &Desired) -> impl Iterator<Item = &ResourceDesired> {
+    desired.stacks.iter().flat_map(|stack| &stack.resources)
+}
+
+/// The path and the place of a property in the source. A resource that the source does not declare has only its label.
+fn locate(desired: &Desired, resource: &ResourceDesired, path: &Path) -> (Path, Option<Place>) {
+    if resource.handling.follows.is_some() {
+        return (Path::of([resource.label.as_str()]).join(path), None);
+    }
+    let full = resource.properties_path.join(path);
+    let place = desired.source_map.place(&full);
+    (full, place)
+}
+
+fn key_of_row(row: &Row) -> ResourceKey {
+    (row.stack.clone(), row.type_name.clone(), row.label.clone())
+}
+
+fn key_of_resource(stack: &StackId, resource: &ResourceDesired) -> ResourceKey {
+    (stack.clone(), resource.type_name.clone(), resource.label.clone())
+}
+
+/// The resource that a reference in a stack names.
+fn referent(within: &StackId, reference: &Ref) -> Option<ResourceKey> {
+    let RefTarget::Resource { stack, type_name: Some(type_name), label } = &reference.to else { return None };
+    let stack = stack.as_ref().map_or_else(|| within.clone(), |key| stack_id(&key.project, &key.name));
+    Some((stack, type_name.clone(), label.clone()))
+}
+
+/// The references in a value.
+fn references(value: &Expr) -> Vec<Ref> {
+    let mut found = Vec::new();
+    value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| found.push(reference.clone())));
+    found
+}

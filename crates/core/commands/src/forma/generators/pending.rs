@@ -1,0 +1,143 @@
+//! Chooses the *pending* rotations that an apply carries out: those that are due, or unfinished outside its forma.
+//!
+//! Nobody has asked for them, so one that adds an obstacle is postponed with a warning. Previews decide that for every
+//! request, so that a plan and its run agree.
+
+use super::obstacles::Obstacle;
+use crate::forma::plan::checks::CommandChecks;
+use crate::forma::plan::stack_labels;
+use crate::forma::{ApplyForma, Formae};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, ProjectId, RowId};
+use formwork_deploy::assess::AssessRequest;
+use formwork_deploy::assess::assessment::Intent;
+use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::effects::{Clearance, Purpose};
+use formwork_identity::Principal;
+use formwork_rules::shell_word;
+use formwork_services::error::ControlError;
+use std::collections::BTreeSet;
+
+/// The work of one generator's schedule.
+#[derive(Clone, Debug)]
+pub(in crate::forma) struct PendingRotation {
+    pub(super) generator: RowId,
+    /// `STACK/LABEL`, as the generator is declared.
+    pub(super) address: String,
+    pub(super) work: PendingWork,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum PendingWork {
+    /// A draw, which is due since this time.
+    Draw(String),
+    /// The updates of these rows, which have an older value.
+    Finish(BTreeSet<RowId>),
+}
+
+/// The pending rotations in one planning of a forma.
+#[derive(Default)]
+pub(in crate::forma) struct RotationChoice {
+    /// The generators whose rotations are planned.
+    pub(super) accepted: BTreeSet<RowId>,
+    /// The others that planning has found.
+    pub(super) left_out: Vec<PendingRotation>,
+}
+
+impl RotationChoice {
+    fn of(accepted: BTreeSet<RowId>) -> Self {
+        Self { accepted, left_out: Vec::new() }
+    }
+}
+
+impl Formae {
+    /// Plans a forma with those of its pending rotations that can run.
+    pub(in crate::forma) async fn prepare_with_rotations<'a>(
+        &'a self,
+        p: &Clearance,
+        project: &ProjectId,
+        request: &'a ApplyForma,
+    ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
+        let mut choice = RotationChoice::default();
+        let mut planned = Box::pin(self.planner.prepare_forma(p, project, request, &mut choice)).await?;
+        let mut accepted = BTreeSet::new();
+        let mut warnings = Vec::new();
+        for rotation in choice.left_out {
+            let mut tried = accepted.clone();
+            tried.insert(rotation.generator.clone());
+            let mut added = Box::pin(self.obstacles_with(p, project, request, &tried)).await?;
+            if !added.is_empty() {
+                let anyway = Box::pin(self.obstacles_with(p, project, request, &accepted)).await?;
+                added.retain(|obstacle| !anyway.contains(obstacle));
+            }
+            if added.is_empty() {
+                accepted = tried;
+            } else {
+                warnings.push(rotation.postponed(added));
+            }
+        }
+        if !accepted.is_empty() {
+            let mut choice = RotationChoice::of(accepted);
+            planned = Box::pin(self.planner.prepare_forma(p, project, request, &mut choice)).await?;
+        }
+        let (mut prepared, checks) = planned;
+        prepared.warnings.extend(warnings);
+        Ok((prepared, checks))
+    }
+
+    /// The obstacles to an apply with the rotations of some generators.
+    async fn obstacles_with(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        request: &ApplyForma,
+        generators: &BTreeSet<RowId>,
+    ) -> Result<Vec<Obstacle>, ControlError> {
+        let mut request = request.clone();
+        request.options.plan_hash = None;
+        // The request's own clearance must not gain the effects of a rotation that is postponed.
+        let clearance = &self.planner.authorise(p, project, Purpose::Plan, &request.forma).await?;
+        let mut choice = RotationChoice::of(generators.clone());
+        let preview = match Box::pin(self.planner.prepare_forma(clearance, project, &request, &mut choice))
+            .await
+        {
+            Ok((prepared, checks)) => {
+                let request = AssessRequest { clearance, options: &request.options, intent: Intent::Preview };
+                self.pipeline.assessor.assess(prepared, request, &checks).await
+            }
+            Err(error) => Err(error),
+        };
+        // Any change of the forma's own stacks needs their approval.
+        let mut obstacles = Obstacle::all(preview, &stack_labels(&request.forma))?;
+        if !clearance.may_connect() {
+            obstacles.push(Obstacle::new("You may not change all resources that use it".to_owned()));
+        }
+        Ok(obstacles)
+    }
+}
+
+impl PendingRotation {
+    fn postponed(&self, obstacles: Vec<Obstacle>) -> Diagnostic {
+        let address = &self.address;
+        let message = match &self.work {
+            PendingWork::Draw(since) => {
+                format!("The rotation of `{address}` is due since {since}, but is postponed")
+            }
+            PendingWork::Finish(_) => format!(
+                "The last rotation of `{address}` stays unfinished: `formwork inventory generators` names the resources with an older value"
+            ),
+        };
+        let flags: BTreeSet<&str> = obstacles.iter().filter_map(|obstacle| obstacle.flag).collect();
+        let mut command = format!("formwork rotate {}", shell_word(address));
+        for flag in flags {
+            command = format!("{command} {flag}");
+        }
+        let hint = if obstacles.iter().all(|obstacle| obstacle.flag.is_some()) {
+            format!("run `{command}`")
+        } else {
+            format!("resolve the following, then run `{command}`")
+        };
+        let mut warning = Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message).hint(hint);
+        warning.notes = obstacles.into_iter().map(|obstacle| obstacle.message).collect();
+        warning
+    }
+}

@@ -1,0 +1,315 @@
+//! Stores and restores *texts*: the declarations of strings built from references, such as a connection string, in a
+//! resource that uses a generated value.
+//!
+//! A row's properties have only the digest of a secret one, and a rotation has no source. So the row keeps these
+//! declarations in a slot of their own, encrypted, since their other parts may be secret too.
+
+use super::{key_of_resource, key_of_row, references, referent};
+use crate::forma::FormaPlanner;
+use crate::forma::plan::FormaPlanInput;
+use crate::forma::state::from_rows::{expression, names, relabel};
+use formwork_core_model::generator::is_generator;
+use formwork_core_model::{
+    Desired, Expr, ExprLeaf, InstanceKey, Json, Mode, Part, Path, ProjectId, Ref, RefPath, RefTarget,
+    ResourceDesired, Row, RowId, Secret, SecretSlots, Segment, StackId, StackKey, Stored, StoredLeaf, Tree,
+    Visibility, WireCode, digest_of,
+};
+use formwork_deploy::assess::overwrite::ResourceKey;
+use formwork_deploy::secrets::kept_secrecy::rewritten;
+use formwork_forma_model::extract::from_stored;
+use formwork_forma_model::wire;
+use formwork_planner::is_placeholder;
+use formwork_services::error::ControlError;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// One string of a resource.
+#[derive(Serialize, Deserialize)]
+struct StoredText {
+    path: Path,
+    /// The plain members of the list element that has it. A reordered set is not sent again, so its index may differ.
+    beside: BTreeMap<String, Json>,
+    /// The declaration, in wire format.
+    declared: Json,
+}
+
+impl StoredText {
+    /// Whether it can be the string at a path of the sent properties.
+    fn fits(&self, path: &Path, sent: &Stored) -> bool {
+        let is_alike = |(own, other): (&Segment, &Segment)| {
+            own == other || matches!((own, other), (Segment::Index(_), Segment::Index(_)))
+        };
+        let there = beside(sent, path);
+        self.path.segments().len() == path.segments().len()
+            && self.path.segments().iter().zip(path.segments()).all(is_alike)
+            && self.beside.iter().all(|(name, value)| there.get(name).is_none_or(|other| other == value))
+    }
+}
+
+/// The scalar members of the innermost list element on a path.
+fn beside<L: Clone>(properties: &Tree<L>, path: &Path) -> BTreeMap<String, Json> {
+    let segments = path.segments();
+    let end = segments.iter().rposition(|segment| matches!(segment, Segment::Index(_)));
+    let element = end.and_then(|end| properties.at(&segments[..=end].iter().cloned().collect()));
+    let members = element.and_then(|element| element.members()).unwrap_or_default();
+    let plain = members.into_iter().filter_map(|(name, value)| Some((name.to_string(), value.into_plain()?)));
+    plain.filter(|(_, value)| !value.is_array() && !value.is_object()).collect()
+}
+
+/// Names the texts of each desired resource in its metadata, and returns their slots.
+pub(super) fn record(desired: &mut Desired, rows: &[Row], key: &InstanceKey) -> SecretSlots {
+    // Only a resource that a rotation can reach needs its texts.
+    let carriers = SecretCarriers::of(desired, rows);
+    let mut slots = SecretSlots::new();
+    for stack in &mut desired.stacks {
+        for resource in &mut stack.resources {
+            let mut texts = Vec::new();
+            // An update sends all of them, also those without a generated value.
+            if carriers.0.contains_key(&key_of_resource(&stack.id, resource)) {
+                resource.properties.for_each_leaf(&mut |path, leaf| {
+                    if matches!(leaf, ExprLeaf::Template(_) | ExprLeaf::Formula(..)) {
+                        let declared = wire::write_value(&Expr::Leaf(leaf.clone()));
+                        texts.push(StoredText {
+                            path: path.clone(),
+                            beside: beside(&resource.properties, path),
+                            declared,
+                        });
+                    }
+                });
+            }
+            if texts.is_empty() {
+                resource.metadata.set_texts(None);
+                continue;
+            }
+            texts.sort_by(|left, right| left.path.cmp(&right.path));
+            let texts = Secret::new(serde_json::json!(texts));
+            // The metadata holds only a digest, which names the slot.
+            resource.metadata.set_texts(Some(digest_of(key, texts.expose())));
+            slots.extend(resource.metadata.texts_slot().map(|slot| (slot, texts)));
+        }
+    }
+    slots
+}
+
+/// The resources whose secrets may be generated values, each with the paths that it declares as expressions.
+struct SecretCarriers(BTreeMap<ResourceKey, Vec<Path>>);
+
+impl SecretCarriers {
+    /// Finds them among the declared resources and the undeclared rows, by following references from the generators.
+    fn of(desired: &Desired, rows: &[Row]) -> Self {
+        let mut carriers = Self(BTreeMap::new());
+        let mut declared = BTreeSet::new();
+        let mut open = Vec::new();
+        for stack in &desired.stacks {
+            for resource in &stack.resources {
+                declared.insert(key_of_resource(&stack.id, resource));
+                open.push((key_of_resource(&stack.id, resource), resource.properties.clone(), false));
+            }
+        }
+        for row in rows.iter().filter(|row| !declared.contains(&key_of_row(row))) {
+            let Some(object) = &row.current else { continue };
+            let has_texts = row.declared_metadata().texts_slot().is_some();
+            open.push((key_of_row(row), expression(&from_stored(&object.sent)), has_texts));
+        }
+        // A resource that refers to a carrier is one too. Repeat until a pass finds no more.
+        loop {
+            let before = open.len();
+            open.retain(|(key, properties, has_texts)| {
+                if !has_texts
+                    && !references(properties)
+                        .iter()
+                        .any(|reference| carriers.may_be_generated(&key.0, reference))
+                {
+                    return true;
+                }
+                let mut paths = Vec::new();
+                properties.for_each_leaf(&mut |path, _| paths.push(path.clone()));
+                carriers.0.insert(key.clone(), paths);
+                false
+            });
+            if open.len() == before {
+                return carriers;
+            }
+        }
+    }
+
+    /// Whether a reference in a stack may give a generated value.
+    fn may_be_generated(&self, within: &StackId, reference: &Ref) -> bool {
+        let (Some(key), RefPath::Property(path)) = (referent(within, reference), &reference.path) else {
+            return false;
+        };
+        is_generator(&key.1)
+            || self.0.get(&key).is_some_and(|paths| {
+                reference.visibility == Visibility::Opaque
+                    || paths.iter().any(|own| own.contains(path) || path.contains(own))
+            })
+    }
+}
+
+impl FormaPlanner {
+    /// Puts a row's texts back wherever its declaration only keeps their values: it was rebuilt from the row, or has
+    /// `keepStored`. Returns whether there were any.
+    ///
+    /// # Errors
+    /// `SECRET_UNAVAILABLE` if a resource that must follow a rotation cannot.
+    pub(super) async fn restore_texts(
+        &self,
+        input: &mut FormaPlanInput,
+        matched: &[Option<usize>],
+    ) -> Result<bool, ControlError> {
+        let addresses = PlannedAddresses::of(input, matched);
+        let FormaPlanInput { desired, rows, rotations, .. } = input;
+        let project = desired.project.clone();
+        let mut is_restored = false;
+        let resources: Vec<&mut ResourceDesired> =
+            desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources).collect();
+        for (resource, position) in resources.into_iter().zip(matched) {
+            let Some(row) = position.map(|position| &rows[position]) else { continue };
+            let Some(object) = &row.current else { continue };
+            let mut keeps = false;
+            resource.properties.for_each_leaf(&mut |_, leaf| keeps |= is_placeholder(leaf));
+            if !keeps || row.declared_metadata().texts_slot().is_none() {
+                continue;
+            }
+            match self.texts_of(&project, row, &addresses).await? {
+                Some(texts) => {
+                    resource.properties = restored(&resource.properties, &Path::root(), &texts, &object.sent);
+                    is_restored = true;
+                }
+                None if rotations.followers.contains(&row.id) => {
+                    let message = format!(
+                        "Cannot update `{}`: it has a generated value in a string that cannot be built again. Apply the \
+                         forma that declares it, then try again.",
+                        row.label
+                    );
+                    return Err(ControlError::new(WireCode::SecretUnavailable, message));
+                }
+                None => {}
+            }
+        }
+        Ok(is_restored)
+    }
+
+    /// A declaration that was rebuilt from a row, with the row's texts in place of their placeholders.
+    pub(in crate::forma) async fn with_texts(
+        &self,
+        project: &ProjectId,
+        row: &Row,
+        declared: &Expr,
+    ) -> Result<Expr, ControlError> {
+        let addresses = PlannedAddresses { declared: BTreeMap::new(), reconciled: BTreeSet::new() };
+        Ok(match (self.texts_of(project, row, &addresses).await?, &row.current) {
+            (Some(texts), Some(object)) => restored(declared, &Path::root(), &texts, &object.sent),
+            _ => declared.clone(),
+        })
+    }
+
+    /// The texts of a row, whose references name their resources as the plan does. `None` if one of those is gone.
+    async fn texts_of(
+        &self,
+        project: &ProjectId,
+        row: &Row,
+        addresses: &PlannedAddresses,
+    ) -> Result<Option<Vec<(StoredText, Expr)>>, ControlError> {
+        // Decrypt the row's slot.
+        let wanted = row.declared_metadata().texts_slot();
+        let slots = self.reader.row_slots(&row.id).await?;
+        let found = slots.iter().find(|(slot, _)| Some(slot) == wanted.as_ref());
+        let opened = found.and_then(|(slot, sealed)| {
+            self.key.open(format!("row:{}:{slot}", row.id).as_bytes(), sealed).ok()
+        });
+        let Some(texts) =
+            opened.and_then(|bytes| serde_json::from_slice::<Vec<StoredText>>(bytes.expose()).ok())
+        else {
+            return Ok(None);
+        };
+        // The referred resources may have been renamed or moved since the texts were stored.
+        let mut referred = Vec::new();
+        for id in &row.references {
+            if let Some(row) = self.reader.row(id).await?.filter(Row::is_live) {
+                referred.push((
+                    StackKey::new(project.clone(), self.stacks.name_of_stack(&row.stack).await?),
+                    row,
+                ));
+            }
+        }
+        let referred: Vec<(StackKey, &Row)> =
+            referred.iter().map(|(stack, row)| (stack.clone(), row)).collect();
+        let read = |mut text: StoredText| {
+            let mut declared = wire::read_value(text.declared.take(), project).ok()?;
+            let Expr::Leaf(ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) = &mut declared else {
+                return None;
+            };
+            for part in parts {
+                if let Part::Ref(reference) = part {
+                    addresses.update(reference, &referred)?;
+                }
+            }
+            Some((text, declared))
+        };
+        Ok(texts.into_iter().map(read).collect())
+    }
+}
+
+/// The names of rows in a plan.
+struct PlannedAddresses {
+    declared: BTreeMap<RowId, RefTarget>,
+    /// The stacks whose other rows are deleted.
+    reconciled: BTreeSet<StackId>,
+}
+
+impl PlannedAddresses {
+    /// `matched` has the index of each desired resource's row.
+    fn of(input: &FormaPlanInput, matched: &[Option<usize>]) -> Self {
+        let stacks = &input.desired.stacks;
+        let resources =
+            stacks.iter().flat_map(|stack| stack.resources.iter().map(move |resource| (stack, resource)));
+        let mut declared = BTreeMap::new();
+        for ((stack, resource), position) in resources.zip(matched) {
+            let Some(position) = position else { continue };
+            let address = RefTarget::Resource {
+                stack: Some(stack.key.clone()),
+                type_name: Some(resource.type_name.clone()),
+                label: resource.label.clone(),
+            };
+            declared.insert(input.rows[*position].id.clone(), address);
+        }
+        let reconciled = stacks.iter().filter(|stack| stack.mode == Mode::Reconcile);
+        Self { declared, reconciled: reconciled.map(|stack| stack.id.clone()).collect() }
+    }
+
+    /// Points a stored reference at the one of the `referred` rows that it means. `None` if there is none after the plan.
+    fn update(&self, reference: &mut Ref, referred: &[(StackKey, &Row)]) -> Option<()> {
+        if !referred.iter().any(|(_, row)| names(reference, row)) {
+            relabel(reference, None, referred);
+        }
+        let (_, row) = referred.iter().find(|(_, row)| names(reference, row))?;
+        match self.declared.get(&row.id) {
+            Some(address) => reference.to.clone_from(address),
+            None if self.reconciled.contains(&row.stack) => return None,
+            None => {}
+        }
+        Some(())
+    }
+}
+
+/// Rewrites `value`, which is at the path `at`, replacing each placeholder for a kept secret with its stored
+/// text.
+fn restored(value: &Expr, at: &Path, texts: &[(StoredText, Expr)], sent: &Stored) -> Expr {
+    rewritten(value, at, &mut |path, part| {
+        if !matches!(part, Expr::Leaf(leaf) if is_placeholder(leaf)) {
+            return None;
+        }
+        let kept = sent.at(path)?;
+        if matches!(kept, Stored::Object(_) | Stored::Array(_)) {
+            let has_text = texts.iter().any(|(text, _)| path.contains(&text.path));
+            return has_text.then(|| restored(&expression(&from_stored(&kept)), path, texts, sent));
+        }
+        let mut fitting = texts.iter().filter(|(text, _)| text.fits(path, sent));
+        let exact = fitting.clone().find(|(text, _)| text.path == *path);
+        // An element without plain members cannot be told from the others.
+        let (_, declared) = exact.or_else(|| fitting.find(|(text, _)| !text.beside.is_empty()))?;
+        // Only a string that was built from references is stored as a bare digest.
+        matches!(kept, Stored::Leaf(StoredLeaf::Digest(_))).then(|| declared.clone())
+    })
+}

@@ -1,0 +1,74 @@
+//! Rejects a saved plan that would change an existing object if outputs that it looked up have changed since.
+
+use super::WantedOutputs;
+use crate::forma::Formae;
+use formwork_core_model::{Action, Json, Plan, ProjectId, WireCode};
+use formwork_forma_model::{Lookup, LookupKind};
+use formwork_services::error::ControlError;
+use formwork_store_core::HistoryKey;
+
+impl Formae {
+    /// Compares the outputs that a saved plan has looked up with the present ones. The caller learns only whether they
+    /// differ, and so needs no permission to read them.
+    ///
+    /// # Errors
+    /// `PLAN_OUTDATED`; `OPERATION_IN_PROGRESS` if it is too early to tell.
+    pub(in crate::forma) async fn check_lookups_unchanged(
+        &self,
+        plan: &Plan,
+        lookups: &[Lookup],
+    ) -> Result<(), ControlError> {
+        let mut actions = plan.steps.iter().map(|step| &step.action);
+        let changes_existing_object = actions
+            .any(|action| *action == Action::Forget || action.has_effect() && *action != Action::Create);
+        if !changes_existing_object {
+            return Ok(());
+        }
+        for lookup in lookups.iter().filter(|lookup| lookup.kind != LookupKind::Data) {
+            if self.present_outputs(&plan.project, lookup).await?.as_ref() != Some(&lookup.values) {
+                self.check_source_idle(&plan.project, lookup).await?;
+                let message =
+                    format!("The plan was made with {lookup}, which have changed since. Plan again.");
+                return Err(ControlError::new(WireCode::PlanOutdated, message));
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails while an operation runs on the stack or formation of a lookup, whose outputs may be the same afterwards.
+    async fn check_source_idle(&self, project: &ProjectId, lookup: &Lookup) -> Result<(), ControlError> {
+        let last = self.reader.history(&HistoryKey::of_stack(project, &lookup.name), None, 1).await?.pop();
+        if last
+            .map(|entry| entry.operation)
+            .transpose()?
+            .is_none_or(|operation| operation.finished_at.is_some())
+        {
+            return Ok(());
+        }
+        let message =
+            format!("An operation is changing {lookup}, which the plan uses. Try again when it has ended.");
+        Err(ControlError::new(WireCode::OperationInProgress, message))
+    }
+
+    /// The answer that a lookup of outputs would get; `None` if it would fail.
+    async fn present_outputs(
+        &self,
+        project: &ProjectId,
+        lookup: &Lookup,
+    ) -> Result<Option<Json>, ControlError> {
+        let wanted = WantedOutputs::new(lookup.kind, &lookup.name, &lookup.arguments)?;
+        let answer = if lookup.kind == LookupKind::Stack {
+            self.stacks.stack_outputs(None, project, wanted).await
+        } else {
+            let Some(outputs) = self.formation_names.active_outputs(project, &lookup.name).await? else {
+                return Ok(None);
+            };
+            self.stacks.formation_outputs(wanted, outputs)
+        };
+        match answer {
+            Ok(answer) => Ok(Some(answer.values)),
+            Err(error) if error.code == WireCode::ValidationFailed => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! The lookups that a forma was evaluated with: their checks in a plan, and their record in a stack.
+
+use super::too_early;
+use crate::forma::FormaStacks;
+use crate::forma::plan::stack_labels;
+use crate::forma::stacks::outputs::references;
+use formwork_access::authorise;
+use formwork_access::stacks::{DESTROY, PLAN, stack_request};
+use formwork_core_model::{
+    Action, Diagnostic, DiagnosticCode, ErrorCode, Expr, Json, Patch, Path, Plan, ProjectId, Ref, RefPath,
+    RefTarget, Step,
+};
+use formwork_deploy::effects::{Clearance, Effect, Effects};
+use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id, wire};
+use formwork_services::error::ControlError;
+use formwork_services::query::Query;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most bytes of lookups that the record of a stack keeps. Every list of stacks reads them.
+const MAX_KEPT_BYTES: usize = 256 << 10;
+
+/// Decodes the references that a lookup's answer depends on, as one list.
+fn referred(lookup: &Lookup, project: &ProjectId) -> Expr {
+    wire::read_value(Json::Array(lookup.references.clone()), project).unwrap_or_default()
+}
+
+/// Authorises the lookups of a forma again, so that they count for whoever applies its plan file. Rejects one that reads
+/// the outputs of the forma's own stack: each apply would see those of the apply before.
+///
+/// # Errors
+/// `FORBIDDEN`, `VALIDATION_FAILED`.
+pub(in crate::forma) async fn cover(p: &Clearance, forma: &Forma) -> Result<(), ControlError> {
+    if forma.lookups.is_empty() {
+        return Ok(());
+    }
+    if let Some(excess) = Lookup::excess(&forma.lookups) {
+        return Err(ControlError::validation(format!("Too many lookups: {excess}.")));
+    }
+    let mut own = stack_labels(forma);
+    own.extend(forma.stacks.iter().filter_map(|stack| Some(stack.alias.as_ref()?.to_string())));
+    let mut effects = Effects::default();
+    // A lookup of a target's capabilities needs no check: the resources that it is made for use that target anyway.
+    for lookup in forma.lookups.iter().filter(|lookup| !lookup.is_of_capabilities()) {
+        if lookup.kind == LookupKind::Stack {
+            if own.contains(&lookup.name) {
+                let hint =
+                    "use references (`.res`) within one forma, or apply that stack from a forma of its own";
+                return Err(too_early(lookup, "this forma changes that stack", hint));
+            }
+            effects.add(Effect::Refer(lookup.name.clone()));
+        }
+        effects.add_use(lookup.target.as_deref().unwrap_or_default());
+    }
+    p.authorise(effects).await
+}
+
+/// Rejects a plan that changes a value which one of the forma's lookups was made with. `--only` is the way to change it.
+///
+/// # Errors
+/// `VALIDATION_FAILED`.
+pub(in crate::forma) fn check_undisturbed(forma: &Forma, plan: &Plan) -> Result<(), ControlError> {
+    if !forma.selection.only.is_empty() {
+        return Ok(());
+    }
+    for lookup in &forma.lookups {
+        for reference in references(&referred(lookup, &plan.project)) {
+            let RefTarget::Resource { stack: Some(key), label, .. } = &reference.to else { continue };
+            let stack = stack_id(&plan.project, &key.name);
+            if plan
+                .steps
+                .iter()
+                .any(|step| step.label == *label && step.stack == stack && changes(step, &reference))
+            {
+                let why = format!("it depends on `{reference}`, which this plan changes");
+                let hint = format!("apply with `--only {label}` first, and then apply the whole forma");
+                return Err(too_early(lookup, &why, &hint));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Whether a step changes the value that a reference reads from its resource.
+fn changes(step: &Step, reference: &Ref) -> bool {
+    if matches!(&reference.to, RefTarget::Resource { type_name: Some(name), .. } if *name != step.type_name) {
+        return false;
+    }
+    match (&step.action, &step.patch, &reference.path) {
+        (Action::Create | Action::Replace | Action::Delete { .. }, ..) => true,
+        (Action::Update, Patch::Final(patch), RefPath::Property(path)) => {
+            patch.iter().any(|change| change.path.segments().first() == path.segments().first())
+        }
+        _ => false,
+    }
+}
+
+/// The lookups as the record of a stack keeps them. Values that do not fit are left out.
+pub(in crate::forma) fn kept(forma: &Forma) -> Vec<Lookup> {
+    let mut room = MAX_KEPT_BYTES;
+    let mut kept = Vec::new();
+    for lookup in &forma.lookups {
+        let whole = Lookup { references: Vec::new(), ..lookup.clone() };
+        let question = Lookup { values: Json::Null, ..whole.clone() };
+        if let Some(fitting) = [whole, question].into_iter().find(|candidate| candidate.size() <= room) {
+            room -= fitting.size();
+            kept.push(fitting);
+        }
+    }
+    kept
+}
+
+impl FormaStacks {
+    /// The records of a lookup in the stacks on which the caller has an action.
+    async fn records_of(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        asked: &Lookup,
+        action: &str,
+    ) -> Result<Vec<(String, Lookup)>, ControlError> {
+        let mut found = Vec::new();
+        for stack in self.stack_records(project, &Query::default(), "stack").await? {
+            let label = stack.doc.label;
+            if authorise::may(p, &stack_request(action, project, &label)) {
+                let same = stack.doc.lookups.into_iter().filter(|lookup| lookup.asks_as(asked));
+                found.extend(same.map(|lookup| (label.clone(), lookup)));
+            }
+        }
+        Ok(found)
+    }
+
+    /// Whether a stack that the caller may plan was applied with this lookup.
+    pub(super) async fn was_applied(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        asked: &Lookup,
+    ) -> Result<bool, ControlError> {
+        Ok(!self.records_of(p, project, asked, PLAN).await?.is_empty())
+    }
+
+    /// The answers to a lookup that the stacks which the caller may destroy were last applied with.
+    pub async fn recorded_answers(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        asked: &Lookup,
+    ) -> Result<Vec<(String, Lookup)>, ControlError> {
+        let mut found = self.records_of(p, project, asked, DESTROY).await?;
+        found.retain(|(_, lookup)| lookup.values.is_object());
+        Ok(found)
+    }
+
+    /// A warning for each stack that a destroy takes resources from, and whose outputs a remaining stack has looked up.
+    /// Unlike a reference, a lookup copies the value, so it does not keep the destroy from running.
+    pub(in crate::forma) async fn lookup_readers(
+        &self,
+        p: &Clearance,
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let destroyed: BTreeSet<&str> = plan.stacks.iter().map(|stack| &*stack.key.name).collect();
+        let mut readers: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for stack in self.stack_records(&plan.project, &Query::default(), "stack").await? {
+            let label = &stack.doc.label;
+            let read = stack.doc.lookups.iter().filter(|lookup| lookup.kind == LookupKind::Stack);
+            for lookup in
+                read.filter(|lookup| destroyed.contains(&*lookup.name) && !destroyed.contains(&**label))
+            {
+                let reader =
+                    if p.sees_stack(label) { format!("`{label}`") } else { "a hidden stack".to_owned() };
+                readers.entry(lookup.name.clone()).or_default().insert(reader);
+            }
+        }
+        let warning = |(stack, readers): (String, BTreeSet<String>)| {
+            let readers = Vec::from_iter(readers).join(", ");
+            let message = format!("The outputs of the stack `{stack}` were looked up by {readers}");
+            Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message)
+                .refined(ErrorCode::OutputsInUse)
+                .hint("destroy those stacks first. They keep the values, and cannot be applied without the outputs")
+        };
+        Ok(readers.into_iter().map(warning).collect())
+    }
+}

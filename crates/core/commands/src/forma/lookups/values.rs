@@ -1,0 +1,103 @@
+//! The form in which the arguments and values of a lookup leave the server: without secrets, and as nothing but data.
+
+use super::failed;
+use formwork_core_model::{Expr, ExprLeaf, Json, Part, Stored, StoredLeaf, Tree};
+use formwork_forma_model::references::has_frame;
+use formwork_forma_model::{Lookup, wire};
+use formwork_planner::ReferenceNames;
+use formwork_services::error::ControlError;
+use serde_json::json;
+
+/// The keys that make an object a reference or a secret when a forma is read from JSON.
+const RESERVED_KEYS: [&str; 4] = ["$res", "$gen", "$embed", "$value"];
+
+/// The marker that replaces a secret.
+fn secret() -> Json {
+    json!({ "$secret": 0 })
+}
+
+/// Whether a declared leaf holds a secret that its masked form would not tell from another.
+pub(super) fn is_masked(leaf: &ExprLeaf) -> bool {
+    match leaf {
+        ExprLeaf::Ref(_) => false,
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
+            parts.iter().any(|part| matches!(part, Part::Secret(_)))
+        }
+        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious | ExprLeaf::Once(_) => true,
+    }
+}
+
+/// The properties of a data source, with references by name.
+pub(super) fn arguments(properties: &Expr) -> Json {
+    encoded(properties, &|leaf| {
+        if is_masked(leaf) {
+            return secret();
+        }
+        let stored = wire::write_value(&Expr::Leaf(leaf.clone()));
+        escaped(&crate::forma::stacks::outputs::readable(&stored, &ReferenceNames::default()))
+    })
+}
+
+/// Completes a lookup with its values.
+///
+/// # Errors
+/// They are too large, or would be taken for references. Whoever controls a provider's answer or an output could
+/// otherwise make the forma send a secret somewhere.
+pub(super) fn complete_lookup(asked: Lookup, values: &Stored) -> Result<Lookup, ControlError> {
+    let values = encoded(values, &|leaf| match leaf {
+        StoredLeaf::Resolved { sent, .. } => escaped(sent),
+        StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) | StoredLeaf::Held { .. } => secret(),
+    });
+    let instead = "use a reference (`.res`), which passes the value on unread";
+    if !values.is_object() || values.get("$secret").is_some() {
+        return Err(failed(&asked, "the answer has no attributes that can be shown", instead));
+    }
+    if imitates_reference(&values) {
+        return Err(failed(&asked, "the answer contains the encoding of a reference", instead));
+    }
+    let lookup = Lookup { values, ..asked };
+    if lookup.size() > Lookup::MAX_BYTES {
+        let why = format!("the answer is larger than {} MiB", Lookup::MAX_BYTES >> 20);
+        return Err(failed(&lookup, &why, &format!("narrow the lookup, or {instead}")));
+    }
+    Ok(lookup)
+}
+
+/// Whether an escaped value has a key or a string that a forma would read as a reference or a secret.
+fn imitates_reference(value: &Json) -> bool {
+    let is_reserved = |key: &str| key.strip_prefix('$').is_some_and(|key| RESERVED_KEYS.contains(&key));
+    match value {
+        Json::String(text) => has_frame(text),
+        Json::Array(items) => items.iter().any(imitates_reference),
+        Json::Object(members) => members
+            .iter()
+            .any(|(key, member)| is_reserved(key) || has_frame(key) || imitates_reference(member)),
+        Json::Null | Json::Bool(_) | Json::Number(_) => false,
+    }
+}
+
+/// Converts a tree to JSON with escaped keys. `leaf` converts its references and secrets.
+fn encoded<L>(value: &Tree<L>, leaf: &dyn Fn(&L) -> Json) -> Json {
+    match value {
+        Tree::Plain(value) => escaped(value),
+        Tree::Leaf(value) => leaf(value),
+        Tree::Array(items) => items.iter().map(|item| encoded(item, leaf)).collect(),
+        Tree::Object(members) => {
+            members.iter().map(|(name, member)| (key(name), encoded(member, leaf))).collect()
+        }
+    }
+}
+
+/// Escapes all keys in a value.
+fn escaped(value: &Json) -> Json {
+    match value {
+        Json::Array(items) => items.iter().map(escaped).collect(),
+        Json::Object(members) => members.iter().map(|(name, member)| (key(name), escaped(member))).collect(),
+        scalar => scalar.clone(),
+    }
+}
+
+/// Doubles the leading `$` of a key, so that data cannot imitate a marker such as `$secret`.
+fn key(name: &str) -> String {
+    if name.starts_with('$') { format!("${name}") } else { name.to_owned() }
+}

@@ -1,0 +1,170 @@
+//! Plans, applies and destroys formae. A forma may declare resources across any number of stacks.
+//!
+//! Each stack has its own record, which is created with its first resource and deleted with its last. Targets
+//! belong to the project: they are the rows of one special stack, which every other stack may refer to.
+//!
+//! # Terms
+//!
+//! - A *stack* is a set of resources that is applied and locked together.
+//! - A *sealed* value is stored encrypted.
+
+mod apply;
+pub mod destroy;
+pub(crate) mod effects;
+mod export;
+mod generators;
+pub mod lookups;
+pub mod objects;
+pub mod plan;
+mod plan_file;
+pub mod restore;
+mod rollback;
+mod secrets;
+pub mod stacks;
+pub mod start;
+pub mod state;
+mod undo;
+
+pub use apply::{AppliedForma, ApplyForma};
+pub use destroy::{DestroyForma, DestroySelector};
+pub use generators::{GeneratorUser, ListedGenerator};
+pub use plan::PlannedForma;
+pub use plan_file::ApplyPlanFile;
+pub use rollback::RollBack;
+pub use secrets::rotate::Rotate;
+pub use secrets::secret_outputs::secret_output_names;
+pub use stacks::STACK;
+pub use stacks::origin::Origin;
+pub use stacks::{confirmed, emptied};
+
+use crate::conventions::FormationNames;
+use formwork_access::Authoriser;
+use formwork_access::projects::ProjectRecords;
+use formwork_core_model::InstanceKey;
+use formwork_deploy::stages::Pipeline;
+use formwork_engine::{Clock, Registry};
+use formwork_forma_model::Schemas;
+use formwork_identity::Authenticator;
+use formwork_services::services::Services;
+use formwork_services::types::catalog::TypeCatalog;
+use formwork_store_core::Reader;
+use std::sync::Arc;
+
+/// Reads the stored side of formae: stacks, rows, policies, outputs and discovered resources.
+pub struct FormaStacks {
+    reader: Arc<dyn Reader>,
+    clock: Arc<dyn Clock>,
+    key: InstanceKey,
+    /// Finds the current permissions of a policy's author.
+    authenticator: Arc<Authenticator>,
+    catalog: Arc<TypeCatalog>,
+}
+
+impl FormaStacks {
+    pub fn new(services: &Services) -> Self {
+        Self {
+            reader: services.reader.clone(),
+            clock: services.clock.clone(),
+            key: services.key.clone(),
+            authenticator: services.authenticator.clone(),
+            catalog: services.catalog.clone(),
+        }
+    }
+}
+
+/// Plans the apply or destroy of a forma, with its patches, imports, moves and cascades.
+pub struct FormaPlanner {
+    stacks: Arc<FormaStacks>,
+    reader: Arc<dyn Reader>,
+    pipeline: Arc<Pipeline>,
+    registry: Arc<Registry>,
+    catalog: Arc<TypeCatalog>,
+    schemas: Option<Arc<dyn Schemas>>,
+    key: InstanceKey,
+}
+
+impl FormaPlanner {
+    pub fn new(services: &Services, stacks: &Arc<FormaStacks>, pipeline: &Arc<Pipeline>) -> Self {
+        Self {
+            stacks: stacks.clone(),
+            reader: services.reader.clone(),
+            pipeline: pipeline.clone(),
+            registry: services.registry.clone(),
+            catalog: services.catalog.clone(),
+            schemas: services.schemas.clone(),
+            key: services.key.clone(),
+        }
+    }
+}
+
+/// Checks, plans, applies and destroys formae.
+pub struct Formae {
+    projects: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    formation_names: FormationNames,
+    stacks: Arc<FormaStacks>,
+    planner: Arc<FormaPlanner>,
+    pub restorer: Arc<restore::Restorer>,
+    reader: Arc<dyn Reader>,
+    pipeline: Arc<Pipeline>,
+    catalog: Arc<TypeCatalog>,
+    key: InstanceKey,
+    clock: Arc<dyn Clock>,
+}
+
+impl Formae {
+    pub fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+        stacks: &Arc<FormaStacks>,
+        planner: &Arc<FormaPlanner>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            authoriser: authoriser.clone(),
+            formation_names: FormationNames::new(services),
+            restorer: Arc::new(restore::Restorer::new(services, stacks, planner, pipeline)),
+            stacks: stacks.clone(),
+            planner: planner.clone(),
+            reader: services.reader.clone(),
+            pipeline: pipeline.clone(),
+            catalog: services.catalog.clone(),
+            key: services.key.clone(),
+            clock: services.clock.clone(),
+        }
+    }
+}
+
+/// Shows and edits the state of forma stacks, and resolves their outputs.
+pub struct State {
+    authoriser: Arc<Authoriser>,
+    formation_names: Arc<FormationNames>,
+    stacks: Arc<FormaStacks>,
+    planner: Arc<FormaPlanner>,
+    reader: Arc<dyn Reader>,
+    pipeline: Arc<Pipeline>,
+    catalog: Arc<TypeCatalog>,
+}
+
+impl State {
+    pub fn new(
+        services: &Services,
+        authoriser: &Arc<Authoriser>,
+        formation_names: &Arc<FormationNames>,
+        stacks: &Arc<FormaStacks>,
+        planner: &Arc<FormaPlanner>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
+        Self {
+            authoriser: authoriser.clone(),
+            formation_names: formation_names.clone(),
+            stacks: stacks.clone(),
+            planner: planner.clone(),
+            reader: services.reader.clone(),
+            pipeline: pipeline.clone(),
+            catalog: services.catalog.clone(),
+        }
+    }
+}

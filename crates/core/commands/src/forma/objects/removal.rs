@@ -1,0 +1,56 @@
+//! `state rm CALL/ADDRESS`: stops managing single objects of a group.
+
+use super::steps::{EditedRow, edited_group, without_target};
+use super::{NamedObjects, check_answer, settled_object};
+use crate::forma::State;
+use crate::forma::state::ListedRow;
+use formwork_core_model::group::{Edit, InnerAction, ObjectChange};
+use formwork_core_model::{EditRole, Patch, RowId};
+use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::effects::Clearance;
+use formwork_deploy::import::group_edits::EditContext;
+use formwork_engine::EditQuestion;
+use formwork_services::error::ControlError;
+use std::collections::BTreeMap;
+
+impl State {
+    /// Adds a step for each group that loses some of these objects. They stay at their providers.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` for an address without an object; `OUTCOME_UNKNOWN`, `OPERATION_IN_PROGRESS`.
+    pub(in crate::forma) async fn add_removals(
+        &self,
+        clearance: &Clearance,
+        named: &[NamedObjects<'_>],
+        prepared: &mut PreparedPlan,
+    ) -> Result<(), ControlError> {
+        let mut by_group: BTreeMap<&RowId, (&ListedRow, Vec<String>)> = BTreeMap::new();
+        for NamedObjects { group, address } in named {
+            by_group.entry(&group.1.id).or_insert((*group, Vec::new())).1.push(address.to_string());
+        }
+        let project = prepared.plan.project.clone();
+        let context = EditContext { clearance, project: &project, targets: &[] };
+        for (listed, addresses) in by_group.into_values() {
+            let (stack, row) = listed;
+            self.pipeline.locks.ensure_idle(clearance, &row.stack).await?;
+            let group = settled_object(listed)?;
+            let edit = Edit::Remove(addresses);
+            let question = EditQuestion { edit: &edit, row: Some(row), parcel: None };
+            let answer =
+                self.pipeline.importer.edit_group(context, without_target(listed, group), question).await?;
+            let answer = check_answer(&format!("Cannot remove objects of `{}`", row.label), answer)?;
+
+            let cause = format!(
+                "objects of `{}` are removed from the state; they stay at their providers",
+                row.label
+            );
+            let outcome = Some(edited_group(group, &answer, None)?);
+            let edited = EditedRow { outcome, ..EditedRow::of(stack, row, EditRole::Changes, cause) };
+            let removed = answer.edited.removed.iter();
+            let patch =
+                removed.flat_map(|address| ObjectChange::new(address, InnerAction::Forget).to_patch());
+            edited.add_to(prepared, &self.catalog).patch = Patch::Final(patch.collect());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,137 @@
+//! `state show CALL/ADDRESS`: shows one object of a group.
+
+use super::steps::without_target;
+use super::{NamedObjects, StateObject};
+use crate::forma::State;
+use crate::forma::state::{ListedRow, StateEntry, entry};
+use formwork_access::authorise;
+use formwork_access::stacks::{PLAN, stack_request};
+use formwork_core_model::group::{Edit, RESOURCES};
+use formwork_core_model::{NativeId, Path, ProjectId, Stored, WireCode, mask, omitted_secrets};
+use formwork_deploy::describe::attributes::shown_inner_attributes;
+use formwork_deploy::effects::{Effects, Purpose};
+use formwork_deploy::import::group_edits::EditContext;
+use formwork_engine::EditQuestion;
+use formwork_identity::Principal;
+use formwork_rules::{ObjectAddress, shell_word};
+use formwork_services::error::ControlError;
+use formwork_services::types::catalog::TypeCatalog;
+
+/// The most addresses that an error lists.
+const MAX_LISTED: usize = 10;
+
+impl State {
+    /// If the last run of a group failed, fills its row with the objects in its plugin's state, which the response to such
+    /// a run lacks.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub(in crate::forma) async fn add_objects_of_failed_run(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        listed: &mut ListedRow,
+    ) -> Result<(), ControlError> {
+        let (stack, row) = &*listed;
+        let applies = row.is_unready()
+            && self.catalog.is_group(&row.type_name)
+            && authorise::may(p, &stack_request(PLAN, project, stack));
+        if !applies {
+            return Ok(());
+        }
+        let Some(group) = row.current.as_ref() else { return Ok(()) };
+        let effects = Effects::on_stacks([stack.clone()]);
+        let clearance = &self.pipeline.authoriser.authorise(p, project, Purpose::Plan, effects).await?;
+        let context = EditContext { clearance, project, targets: &[] };
+        // Removing nothing makes the plugin list the objects in its state.
+        let unchanged = Edit::Remove(Vec::new());
+        let question = EditQuestion { edit: &unchanged, row: Some(row), parcel: None };
+        let answer =
+            self.pipeline.importer.edit_group(context, without_target(listed, group), question).await?;
+        // While a run or its doubts are open, the stored response is all that is known.
+        if let Some((group, answer)) = listed.1.current.as_mut().zip(answer.ok()) {
+            group.echo = answer.properties;
+        }
+        Ok(())
+    }
+}
+
+impl NamedObjects<'_> {
+    /// Checks that the caller may see a group's objects.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` unless the caller `may_plan` the stack.
+    pub fn check_visible(&self, may_plan: bool) -> Result<(), ControlError> {
+        if may_plan {
+            return Ok(());
+        }
+        let (stack, row) = self.group;
+        let message =
+            format!("Showing the objects of `{}` needs the permission to plan `{stack}`.", row.label);
+        Err(ControlError::new(WireCode::Forbidden, message))
+    }
+}
+
+/// The entry of the one object that is named, with its secrets masked.
+///
+/// # Errors
+/// `FORBIDDEN` unless the caller `may_plan` the stack; `VALIDATION_FAILED` unless exactly one object is named.
+pub fn entry_of(
+    named: &NamedObjects<'_>,
+    may_plan: bool,
+    catalog: &TypeCatalog,
+) -> Result<StateEntry, ControlError> {
+    named.check_visible(may_plan)?;
+    let (_, row) = named.group;
+    // Search the response to the last write, and then the last read.
+    let responses = row
+        .current
+        .iter()
+        .flat_map(|group| std::iter::once(&group.echo).chain(group.observed.as_ref().map(|(seen, _)| seen)));
+    let mut found = responses.map(|response| (response, selected(response, &named.address)));
+    let Some((response, objects)) = found.find(|(_, objects)| !objects.is_empty()) else {
+        return Err(ControlError::validation(format!(
+            "There is no object `{}` in `{}`. `formwork state show {}` lists its objects.",
+            named.address,
+            row.label,
+            shell_word(row.label.as_str())
+        )));
+    };
+    let [address] = &objects[..] else {
+        let names: Vec<&str> = objects.iter().take(MAX_LISTED).map(String::as_str).collect();
+        return Err(ControlError::validation(format!(
+            "`{}` matches {} objects in `{}`. Use one of `{}`.",
+            named.address,
+            objects.len(),
+            row.label,
+            names.join("`, `")
+        )));
+    };
+
+    // The response omits secret attributes. Show their names, with masks.
+    let omitted = omitted_secrets(response).and_then(|all| all.at(&Path::of([RESOURCES, address.as_str()])));
+    let names = omitted.and_then(|omitted| omitted.members()).unwrap_or_default();
+    let mut attributes = shown_inner_attributes(response, address, catalog.hints()).unwrap_or_default();
+    if let Some(members) = attributes.as_object_mut() {
+        members.extend(names.into_iter().map(|(name, _)| (name.to_string(), mask())));
+    }
+    let object =
+        StateObject { address: address.clone(), native_id: attributes["id"].as_str().map(NativeId::new) };
+    Ok(StateEntry { attributes: Some(attributes), ..object.entry_in(entry(named.group)) })
+}
+
+/// The addresses of the objects in a response that a selector stands for. A deposed one counts only if no current one does.
+fn selected(response: &Stored, selector: &ObjectAddress) -> Vec<String> {
+    let members =
+        response.at(&Path::of([RESOURCES])).and_then(|objects| objects.members()).unwrap_or_default();
+    let mut current = Vec::new();
+    let mut deposed = Vec::new();
+    for (text, _) in members {
+        let Some(address) = ObjectAddress::parse(&text).filter(|address| selector.selects(address)) else {
+            continue;
+        };
+        let list = if address.deposed.is_some() { &mut deposed } else { &mut current };
+        list.push(text.to_string());
+    }
+    if current.is_empty() { deposed } else { current }
+}

@@ -1,0 +1,201 @@
+//! Imports in a forma: an apply that only adopts the objects of a Terraform state, and each `importId` whose object has
+//! already been imported.
+
+use super::FormaPlanInput;
+use crate::forma::FormaPlanner;
+use formwork_core_model::{
+    Action, Catalog as _, Certainty, Desired, Json, Label, Mode, NativeId, Object, Observation, Path, Plan,
+    ProjectId, ResourceDesired, Row, RowId, Secret, StackId, TypeName, is_target_stack,
+};
+use formwork_deploy::assess::overwrite::ResourceKey;
+use formwork_deploy::effects::Clearance;
+use formwork_deploy::import::import_calls::{Instance, Instances};
+use formwork_deploy::import::stand_in;
+use formwork_forma_model::extract::TerraformInstance;
+use formwork_forma_model::{Forma, stack_id};
+use formwork_planner::Move;
+use formwork_plugin::ImportSource;
+use formwork_services::error::ControlError;
+use std::collections::BTreeMap;
+
+impl FormaPlanner {
+    /// Drops an `importId` if its resource already manages that object, or manages another and that object is gone.
+    /// The id can therefore stay in the source, as `extract` writes it, when the object is replaced or created again.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub(in crate::forma) async fn drop_spent_imports(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+    ) -> Result<(), ControlError> {
+        let mut doubtful = Vec::new();
+        let mut probes = Vec::new();
+        let mut managed = None;
+        let mut may_move = false;
+        let declared = input.desired.stacks.iter().map(|stack| (&stack.key, &stack.id));
+        let names: BTreeMap<StackId, _> =
+            declared.chain(&input.known).map(|(key, id)| (id.clone(), key.name.clone())).collect();
+        for stack in &mut input.desired.stacks {
+            for resource in &mut stack.resources {
+                let (Some(id), Some(target)) = (&resource.import, &resource.target) else { continue };
+                let managed = managed.get_or_insert_with(|| {
+                    by_name(&input.desired.project, &input.rows, &input.relocations.moves)
+                });
+                let keys = possible_keys(&input.desired.project, &stack.id, resource);
+                let Some((row, object)) = keys.iter().find_map(|key| managed.get(key)) else { continue };
+                let follows = input.relocations.facts.reachable.get(&(row.id.clone(), target.clone()));
+                // A plugin that imports by itself takes other ids than native ones, so its id hides a move.
+                let imports =
+                    self.catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().imports);
+                if object.target.name != *target && follows != Some(&true) {
+                    if !imports || row.stack != stack.id {
+                        continue;
+                    }
+                    may_move = true;
+                }
+                // The id may be all that ties a relabelled resource to its row.
+                if let Some(name) = names.get(&row.stack)
+                    && (row.stack != stack.id || row.label != resource.label)
+                {
+                    resource.alias.get_or_insert_with(|| format!("{name}/{}", row.label).as_str().into());
+                }
+                if imports || object.native_id == *id || self.declares_both(resource, [id, &object.native_id])
+                {
+                    resource.import = None;
+                } else {
+                    // The id names another object than the managed one. Read it below, to see whether it still exists.
+                    let probe = RowId::from(format!("import/{}", probes.len()));
+                    probes.push(stand_in(
+                        probe.clone(),
+                        &stack.id,
+                        &resource.type_name,
+                        &resource.label,
+                        &object.target.name,
+                        id.clone(),
+                    ));
+                    doubtful.push((probe, &mut resource.import));
+                }
+            }
+        }
+        let seen = self.pipeline.observer.observe(p, &input.desired.project, &probes, &input.rows).await?;
+        for (probe, import) in doubtful {
+            if matches!(seen.get(&probe), Some(Observation::Gone { .. })) {
+                *import = None;
+            }
+        }
+        // Without its `importId`, a resource may be a move to another target, which loading checks.
+        if may_move { self.load(p, input).await } else { Ok(()) }
+    }
+
+    /// Whether two ids both name the declared object, as those of a Kubernetes object in two API versions do.
+    fn declares_both(&self, resource: &ResourceDesired, ids: [&NativeId; 2]) -> bool {
+        // A value that is not known yet equals nothing.
+        let text_at = |path: &Path| {
+            let value = resource.properties.at(path)?;
+            Some(value.as_plain().and_then(Json::as_str).unwrap_or_default().to_owned())
+        };
+        let rules = self.catalog.get(&resource.type_name);
+        rules.is_some_and(|rules| ids.iter().all(|id| rules.declares_id(id, &text_at)))
+    }
+}
+
+/// The keys that a resource's row may have, in the order in which the planner tries them: its own, then its alias's.
+pub(in crate::forma) fn possible_keys(
+    project: &ProjectId,
+    stack: &StackId,
+    resource: &ResourceDesired,
+) -> Vec<ResourceKey> {
+    let key = |stack: StackId, label: &str| (stack, resource.type_name.clone(), Label::from(label));
+    let mut keys = vec![key(stack.clone(), resource.label.as_str())];
+    if let Some(alias) = resource.alias.as_ref().map(Label::as_str) {
+        keys.push(key(stack.clone(), alias));
+        // An alias may be `STACK/LABEL`, and both parts may contain slashes.
+        let slashes = alias.match_indices('/');
+        keys.extend(slashes.map(|(at, _)| key(stack_id(project, &alias[..at]), &alias[at + 1..])));
+    }
+    keys
+}
+
+/// The row and the current object of each resource that has one. A row that moves is also found under its new name.
+pub(in crate::forma) fn by_name<'r>(
+    project: &ProjectId,
+    rows: &'r [Row],
+    moves: &[Move],
+) -> BTreeMap<ResourceKey, (&'r Row, &'r Object)> {
+    let moves: BTreeMap<&RowId, &Move> = moves.iter().map(|row_move| (&row_move.row, row_move)).collect();
+    let new_key = |row: &Row| {
+        moves
+            .get(&row.id)
+            .map(|to| (stack_id(project, &to.stack.name), row.type_name.clone(), to.label.clone()))
+    };
+    let key = |row: &Row| (row.stack.clone(), row.type_name.clone(), row.label.clone());
+    let moved = rows.iter().filter_map(|row| Some((new_key(row)?, row)));
+    let named = rows.iter().map(|row| (key(row), row)).chain(moved);
+    named.filter_map(|(key, row)| Some((key, (row, row.current.as_ref()?)))).collect()
+}
+
+/// Marks the resources that adopt an instance as imports, and returns the instances. If there are any, every
+/// stack is planned as a patch, so that undeclared resources are not deleted.
+///
+/// # Errors
+/// `VALIDATION_FAILED` for an instance whose resource is not declared, or cannot be imported.
+pub(in crate::forma) fn prepare(
+    forma: &Forma,
+    desired: &mut Desired,
+    imports: impl Fn(&TypeName) -> bool,
+) -> Result<Instances, ControlError> {
+    let key = |adoption: &formwork_forma_model::Adoption| {
+        (stack_id(&desired.project, &adoption.stack), adoption.type_name.clone(), adoption.label.clone())
+    };
+    let instances: Instances =
+        forma.selection.adopt.iter().map(|adoption| (key(adoption), instance(&adoption.instance))).collect();
+    if instances.is_empty() {
+        return Ok(instances);
+    }
+    let mut marked = 0;
+    for stack in &mut desired.stacks {
+        stack.mode = Mode::Patch;
+        for resource in stack.resources.iter_mut().filter(|resource| imports(&resource.type_name)) {
+            if instances.contains_key(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone()))
+            {
+                // A placeholder until the plugin returns the native id.
+                resource.import = Some(NativeId::new(resource.label.as_str()));
+                marked += 1;
+            }
+        }
+    }
+    if marked < instances.len() {
+        let message = "`Selection.Adopt` names a resource that the forma does not declare, or whose plugin cannot import";
+        return Err(ControlError::validation(message));
+    }
+    Ok(instances)
+}
+
+/// Converts an instance of a Terraform state to the importer's input.
+fn instance(of: &TerraformInstance) -> Instance {
+    Instance {
+        source: ImportSource::TerraformState(Secret::new(of.expose().clone())),
+        certainty: if of.is_tainted() { Certainty::Tainted } else { Certainty::Certain },
+    }
+}
+
+/// Rejects a plan that would do more than adopt.
+///
+/// # Errors
+/// `VALIDATION_FAILED`.
+pub(in crate::forma) fn check_no_writes(plan: &Plan) -> Result<(), ControlError> {
+    let writes = |step: &&formwork_core_model::Step| match step.action {
+        Action::NoOp | Action::Adopt { .. } | Action::Record | Action::Read => false,
+        Action::Create | Action::Update => !is_target_stack(&step.stack),
+        _ => true,
+    };
+    match plan.steps.iter().find(writes) {
+        Some(step) => Err(ControlError::validation(format!(
+            "Nothing was imported: the forma would also {} `{}`, and an import changes no object. Make that change afterwards",
+            step.action.name(),
+            step.label
+        ))),
+        None => Ok(()),
+    }
+}

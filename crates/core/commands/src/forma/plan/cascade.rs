@@ -1,0 +1,341 @@
+//! Cascades: changes to resources that the forma does not declare, because their target or a resource that they
+//! refer to is replaced or deleted. They are re-applied from their rows, or deleted.
+
+use super::FormaPlanInput;
+use super::targets::TargetReplacements;
+use crate::forma::stacks::StackDoc;
+use crate::forma::state::from_rows::Rows;
+use crate::forma::{FormaPlanner, FormaStacks};
+use formwork_core_model::{
+    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, GainedSafeguard, Matching, Mode, OnFailure,
+    Ownership, Path, Plan, Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK,
+    is_target_stack, stricter, target_stack,
+};
+use formwork_deploy::effects::{Clearance, HIDDEN_RESOURCE};
+use formwork_deploy::target_replacement::{cannot_move, last_key, leaving};
+use formwork_forma_model::Forma;
+use formwork_planner::KnownStacks;
+use formwork_services::error::ControlError;
+use formwork_store_core::{Record as _, UnreadableRecord};
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The rows that a plan changes although the forma does not declare them.
+#[derive(Debug, Default)]
+pub struct Cascade {
+    /// The rows to delete, because a resource that they refer to is deleted.
+    pub(in crate::forma) going: BTreeSet<RowId>,
+    /// The rows to re-apply, because a resource that they refer to is replaced, or one in their `dependsOn` is deleted.
+    pub following: BTreeSet<RowId>,
+    /// Additional stacks to load, which the references in the declarations may not reveal.
+    pub(crate) known: KnownStacks,
+}
+
+/// A row that depends on one that the plan replaces or deletes.
+struct Dependent {
+    row: Row,
+    /// Whether a resource that it takes a value from is deleted without replacement.
+    is_deleted: bool,
+}
+
+impl Cascade {
+    /// Whether a row is already part of the cascade.
+    pub(crate) fn has(&self, row: &RowId) -> bool {
+        self.going.contains(row) || self.following.contains(row)
+    }
+}
+
+impl FormaPlanner {
+    /// Adds to `input` the dependents of the resources that a plan replaces, deletes or gives a new generated value.
+    /// Returns whether there were any, in which case the caller must plan again.
+    ///
+    /// # Errors
+    /// A dependent that cannot be changed: it belongs to a formation, or has no object to re-apply.
+    pub(super) async fn extend(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+        plan: &Plan,
+        on_failure: OnFailure,
+    ) -> Result<bool, ControlError> {
+        let mut reached = self.new_dependents(plan, &input.rows, &input.cascade).await?;
+        for row in Box::pin(self.new_followers(input, plan)).await? {
+            if reached.iter().all(|dependent| dependent.row.id != row.id) {
+                reached.push(Dependent { row, is_deleted: false });
+            }
+        }
+        let known = relabelled(plan, &input.rows, &reached);
+        self.add_dependents(p, input, &reached, known, on_failure).await?;
+        Ok(!reached.is_empty())
+    }
+
+    /// Adds rows to `input` as they were last applied.
+    pub(in crate::forma) async fn add_following(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+        rows: Vec<Row>,
+        on_failure: OnFailure,
+    ) -> Result<(), ControlError> {
+        let dependents: Vec<Dependent> =
+            rows.into_iter().map(|row| Dependent { row, is_deleted: false }).collect();
+        self.add_dependents(p, input, &dependents, Rows::new(), on_failure).await
+    }
+
+    /// Adds each dependent to `input`: as a row to delete, or with a declaration rebuilt from its row. Fails for one
+    /// that belongs to a formation (a deployed template), or that has no object to rebuild it from.
+    async fn add_dependents<'r>(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+        reached: &'r [Dependent],
+        mut known: Rows<'r>,
+        on_failure: OnFailure,
+    ) -> Result<(), ControlError> {
+        let FormaPlanInput { desired, cascade, rows, sources, .. } = input;
+        sources.add(reached.iter().map(|dependent| &dependent.row));
+        let mut found = Diagnostics::default();
+        for Dependent { row, is_deleted } in reached {
+            let Some(key) = self.stacks.key_of_stack(desired, &row.stack).await? else {
+                found.push(if p.sees_row(row).await? {
+                    formation_dependent_error(row)
+                } else {
+                    hidden_error()
+                });
+                continue;
+            };
+            let resource = self.stacks.rebuild_declaration(&desired.project, row, &mut known).await?;
+            let is_new = desired.stacks.iter().all(|stack| stack.id != row.stack);
+            let stack = find_or_add_stack(desired, &row.stack, key, on_failure);
+            // `protect` and `retain` apply even if the apply that declared them has not succeeded yet.
+            if is_new && let Some(record) = StackDoc::load(&*self.reader, row.stack.as_str()).await? {
+                stack.gained.policy = record.doc.unconfirmed_flags().policy();
+            }
+            if *is_deleted {
+                cascade.going.insert(row.id.clone());
+                continue;
+            }
+            let Some(mut resource) = resource else {
+                found.push(if p.sees_row(row).await? { unknown_outcome_error(row) } else { hidden_error() });
+                continue;
+            };
+            resource.deletion_policy = stricter(resource.deletion_policy, stack.gained.policy);
+            stack.resources.push(resource);
+            cascade.following.insert(row.id.clone());
+            // The rebuilt declaration may refer to stacks that are not loaded yet.
+            for reference in row.references.iter().filter(|id| rows.iter().all(|row| row.id != **id)) {
+                let Some(referred) = self.reader.row(reference).await? else { continue };
+                if let Some(key) = self.stacks.key_of_stack(desired, &referred.stack).await? {
+                    cascade.known.insert(key, referred.stack);
+                }
+            }
+        }
+        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+    }
+
+    /// The rows that refer to a replaced or deleted resource and are not yet in the plan or the cascade.
+    async fn new_dependents(
+        &self,
+        plan: &Plan,
+        rows: &[Row],
+        cascade: &Cascade,
+    ) -> Result<Vec<Dependent>, ControlError> {
+        // The rows whose dependents are affected: `true` if deleted, `false` if replaced or renamed.
+        let mut changing = BTreeMap::new();
+        let mut stacks = BTreeSet::new();
+        let mut planned = Vec::new();
+        for step in &plan.steps {
+            let RowRef::Existing(row) = &step.row else { continue };
+            planned.push(row);
+            let is_deleted = match step.action {
+                _ if step.may_replace() => false,
+                Action::Update if formwork_planner::renames_object(plan, step) => false,
+                Action::Delete { replacing: false } => true,
+                _ => continue,
+            };
+            changing.insert(row, is_deleted);
+            stacks.insert(&step.stack);
+        }
+        if changing.is_empty() {
+            return Ok(Vec::new());
+        }
+        let planned = BTreeSet::from_iter(planned);
+        let mut reached: BTreeMap<RowId, Row> = BTreeMap::new();
+        let is_new = |row: &RowId| !planned.contains(row) && !cascade.has(row);
+        for row in rows.iter().filter(|row| row.is_live() && is_new(&row.id)) {
+            if row.references.iter().any(|on| changing.contains_key(on)) {
+                reached.insert(row.id.clone(), row.clone());
+            }
+        }
+        // Dependents may be in stacks that are not loaded.
+        for stack in stacks {
+            for (referrer, on) in self.reader.inbound(stack).await? {
+                if changing.contains_key(&on) && is_new(&referrer) && !reached.contains_key(&referrer) {
+                    let row = self.reader.row(&referrer).await?.filter(Row::is_live);
+                    reached.extend(row.map(|row| (referrer, row)));
+                }
+            }
+        }
+        let mut dependents = Vec::with_capacity(reached.len());
+        for row in reached.into_values() {
+            // A dependent survives a deletion if its `dependsOn` is the only link.
+            let ordering = self.stacks.ordering_references(&plan.project, &row).await?;
+            let is_deleted =
+                row.references.iter().any(|on| changing.get(on) == Some(&true) && !ordering.contains(on));
+            dependents.push(Dependent { row, is_deleted });
+        }
+        Ok(dependents)
+    }
+
+    /// Rejects the replacement of a target if any stack has a resource there that is not portable or whose state is
+    /// unknown.
+    ///
+    /// # Errors
+    /// The blocking resources, at the source location of each changed configuration key.
+    pub(in crate::forma) async fn check_replacements_portable(
+        &self,
+        p: &Clearance,
+        forma: &Forma,
+        replacements: &TargetReplacements,
+        plan: &Plan,
+        rows: &[Row],
+    ) -> Result<(), ControlError> {
+        if replacements.is_empty() {
+            return Ok(());
+        }
+        let targets = target_stack(&plan.project);
+        let inbound = self.reader.inbound(&targets).await?;
+        let leaving = leaving(plan);
+        let mut found = Diagnostics::default();
+        for target in &forma.targets {
+            let Some(fixed) = replacements.get(target.label.as_str()) else { continue };
+            let is_target_row =
+                |row: &&Row| row.stack == targets && row.label.as_str() == target.label.as_str();
+            let Some(id) = rows.iter().find(is_target_row).map(|row| &row.id) else { continue };
+            let mut blockers = Vec::new();
+            for (referrer, _) in inbound.iter().filter(|(_, on)| on == id) {
+                let Some(row) = self.reader.row(referrer).await?.filter(Row::is_live) else { continue };
+                if let Some(why) =
+                    self.pipeline.describer.why_stuck(&row, target.label.as_str(), leaving.contains(referrer))
+                {
+                    let stack = self.stacks.name_of_stack(&row.stack).await?;
+                    blockers.push(if p.sees_row(&row).await? {
+                        format!("`{stack}/{}/{}` {why}", row.type_name, row.label)
+                    } else {
+                        format!("{HIDDEN_RESOURCE} {why}")
+                    });
+                }
+            }
+            blockers.sort();
+            if blockers.is_empty() {
+                continue;
+            }
+            for key in fixed.iter().filter_map(last_key) {
+                let path = target.path.key("Config").key(key.clone());
+                let place = forma.source_map.place(&path);
+                let hint = format!(
+                    "if the same objects are at the new address, pass `--readdress {}`; otherwise declare another target",
+                    target.label
+                );
+                found.push(cannot_move(target.label.as_str(), key, (path, place), &blockers).hint(hint));
+            }
+        }
+        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+    }
+}
+
+impl FormaStacks {
+    /// The name of a stack of the desired project; `None` for a formation, which only its own template changes.
+    async fn key_of_stack(
+        &self,
+        desired: &Desired,
+        stack: &StackId,
+    ) -> Result<Option<StackKey>, ControlError> {
+        if is_target_stack(stack) {
+            return Ok(Some(StackKey::new(desired.project.clone(), TARGET_STACK)));
+        }
+        let known = desired.stacks.iter().find(|known| known.id == *stack);
+        if let Some(known) = known {
+            return Ok(Some(known.key.clone()));
+        }
+        let record = StackDoc::load(&*self.reader, stack.as_str()).await?;
+        Ok(record.map(|record| StackKey::new(desired.project.clone(), record.doc.label)))
+    }
+
+    /// The label of a stack or the name of a formation; the id if it has no record.
+    pub(in crate::forma) async fn name_of_stack(&self, stack: &StackId) -> Result<String, ControlError> {
+        if is_target_stack(stack) {
+            return Ok(TARGET_STACK.to_owned());
+        }
+        let Some(record) = self.reader.object(stack.as_str()).await? else { return Ok(stack.to_string()) };
+        let member = if record.type_name == crate::forma::STACK { "label" } else { "name" };
+        let name = record.doc[member].as_str().ok_or_else(|| UnreadableRecord::at(&record, member))?;
+        Ok(name.to_owned())
+    }
+}
+
+/// The desired stack with this id. If it is missing, it is added as an empty patch.
+fn find_or_add_stack<'d>(
+    desired: &'d mut Desired,
+    id: &StackId,
+    key: StackKey,
+    on_failure: OnFailure,
+) -> &'d mut StackDesired {
+    let at = desired.stacks.iter().position(|stack| stack.id == *id).unwrap_or_else(|| {
+        desired.stacks.push(StackDesired {
+            id: id.clone(),
+            key,
+            mode: Mode::Patch,
+            ownership: Ownership::DeclaredOnly,
+            matching: Matching::TypeLabelTarget,
+            on_failure,
+            resources: Vec::new(),
+            outputs: indexmap::IndexMap::new(),
+            metadata: None,
+            gained: GainedSafeguard::default(),
+            deleted_first: Vec::new(),
+        });
+        desired.stacks.len() - 1
+    });
+    &mut desired.stacks[at]
+}
+
+fn formation_dependent_error(row: &Row) -> Diagnostic {
+    let message = format!(
+        "`{}` in the formation `{}` refers to a resource that is being replaced or deleted, and cannot be \
+         updated without its template",
+        row.label, row.stack
+    );
+    Diagnostic::error(DiagnosticCode::DependentNotDeclared, Path::root(), message)
+        .hint("deploy the formation without that reference first")
+}
+
+fn hidden_error() -> Diagnostic {
+    let message = format!("This change would also affect {HIDDEN_RESOURCE}");
+    Diagnostic::error(DiagnosticCode::DependentNotDeclared, Path::root(), message)
+        .hint("ask an admin to plan this change")
+}
+
+fn unknown_outcome_error(row: &Row) -> Diagnostic {
+    let message = format!(
+        "`{}` refers to a resource that is being replaced, and has an earlier call whose outcome is unknown",
+        row.label
+    );
+    Diagnostic::error(DiagnosticCode::OutcomeUnknown, Path::root(), message)
+        .hint("apply the forma that declares it first")
+}
+
+/// The rows that dependents refer to and that a plan gives new labels, with those labels.
+fn relabelled<'r>(plan: &Plan, rows: &[Row], dependents: &'r [Dependent]) -> Rows<'r> {
+    let referred: BTreeSet<&RowId> =
+        dependents.iter().flat_map(|dependent| &dependent.row.references).collect();
+    let mut known = Rows::new();
+    for step in &plan.steps {
+        if let Some(&id) = step.row.existing().and_then(|id| referred.get(id))
+            && let Some(row) = rows.iter().find(|row| row.id == *id && row.label != step.label)
+        {
+            known.insert(id, Cow::Owned(Row { label: step.label.clone(), ..row.clone() }));
+        }
+    }
+    known
+}

@@ -1,0 +1,146 @@
+//! The parts of the guards that need a command's source, or the records of stacks.
+
+use super::command::{Apply, Command};
+use super::drift::{drift_error, rollback_drift_error, rotation_drift_error};
+use super::whole_numbers::WholeNumber;
+use super::{new_roots, partly_applied, stack_labels};
+use crate::forma::stacks::NamedStack;
+use crate::forma::{FormaPlanner, Origin};
+use async_trait::async_trait;
+use formwork_core_model::{Action, Diagnostic, Mode, Plan, is_target_stack};
+use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
+use formwork_deploy::assess::overwrite::{Overwrite, stack_name};
+use formwork_deploy::assess::{FrontEndChecks, GuardContext};
+use formwork_forma_model::Forma;
+use formwork_services::error::ControlError;
+use std::collections::BTreeSet;
+
+const ROTATE_ELSEWHERE: &str = "pass `--take-over` to rotate there too; no stack changes its environment";
+
+/// The checks of a planned desired state that its guards call.
+pub struct CommandChecks<'a> {
+    pub(super) planner: &'a FormaPlanner,
+    pub(super) command: Command<'a>,
+    /// The warnings of planning.
+    pub(super) warnings: Vec<Diagnostic>,
+}
+
+#[async_trait]
+impl FrontEndChecks for CommandChecks<'_> {
+    async fn check_request(
+        &self,
+        context: &GuardContext<'_>,
+        assessment: &mut Assessment,
+    ) -> Result<(), ControlError> {
+        assessment.warn(self.warnings.iter().cloned());
+        match &self.command {
+            Command::Apply(_) => {
+                new_roots::check(context, assessment);
+                partly_applied::check_restore(context, assessment);
+                assessment.warn(self.planner.managed_elsewhere(context.clearance, context.plan).await?);
+            }
+            Command::Restore(survey) => survey.check_nothing_lost(context, assessment).await?,
+            Command::Rotate(request) => {
+                partly_applied::check(context, assessment);
+                request.refuse_replacements(context.plan, &self.planner.catalog, assessment);
+            }
+            Command::Policy => partly_applied::check(context, assessment),
+            Command::RollBack(_) => {}
+        }
+        Ok(())
+    }
+
+    async fn check_environments(
+        &self,
+        context: &GuardContext<'_>,
+        assessment: &mut Assessment,
+    ) -> Result<(), ControlError> {
+        if !self.command.choices().checks_environments {
+            return Ok(());
+        }
+        let plan = context.plan;
+        let origin = Origin::of(context.options);
+        let stacks = &self.planner.stacks;
+        let reached = stacks.stacks_labelled(&plan.project, &self.reached_stacks(context)).await?;
+        let changed = stacks.stacks_labelled(&plan.project, &changed_stacks(plan)).await?;
+        let of_stacks = origin.check_reached(&NamedStack::docs(&reached)).and_then(|mut warnings| {
+            // A patch already has these warnings for the stacks that it names.
+            warnings.retain(|warning| self.warnings.iter().all(|earlier| earlier.message != warning.message));
+            // A generated value may reach another project's stack without a flag, but not another environment's.
+            origin.check(Mode::Patch, &NamedStack::docs(&changed), None)?;
+            Ok(warnings)
+        });
+        let shared = stacks.shared_targets(context.clearance, &origin, plan).await?;
+        for result in [of_stacks, origin.check_shared(shared)] {
+            match result {
+                Ok(warnings) => assessment.warn(warnings),
+                Err(mut error) => {
+                    // The usual hint leads to the other environment, where the rotation is refused for this one.
+                    if matches!(self.command, Command::Rotate(_)) {
+                        for diagnostic in &mut error.diagnostics {
+                            diagnostic.hint = Some(ROTATE_ELSEWHERE.to_owned());
+                        }
+                    }
+                    assessment.refuse(RefusalKind::Invalid, error);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn drift_error(&self, context: &GuardContext<'_>, unforced: &[&Overwrite]) -> ControlError {
+        match &self.command {
+            Command::Apply(apply) => drift_error(&apply.request.forma, context.prepared, unforced),
+            Command::RollBack(_) => rollback_drift_error(context, unforced),
+            Command::Rotate(request) => rotation_drift_error(request, unforced),
+            Command::Restore(_) | Command::Policy => {
+                drift_error(&Forma::default(), context.prepared, unforced)
+            }
+        }
+    }
+
+    /// Refuses an apply that loses data or relabels a stack because of how a whole number is formatted.
+    async fn check_blockers(
+        &self,
+        context: &GuardContext<'_>,
+        assessment: &mut Assessment,
+    ) -> Result<(), ControlError> {
+        let Command::Apply(Apply { request, .. }) = &self.command else { return Ok(()) };
+        let numbers = WholeNumber::all(&request.forma);
+        if numbers.is_empty() {
+            return Ok(());
+        }
+        let stacks = &self.planner.stacks;
+        let losses =
+            stacks.losses_by_numbers(&numbers, &request.forma, context.prepared, &assessment.changes).await?;
+        let relabelled = stacks.stacks_relabelled_by_numbers(&numbers, request, context.plan).await?;
+        for error in losses.into_iter().chain(relabelled) {
+            assessment.refuse(RefusalKind::Rejected, error);
+        }
+        Ok(())
+    }
+}
+
+impl CommandChecks<'_> {
+    /// The stacks that the plan cascades to or moves resources out of. Those that an apply reconciles are left out, since
+    /// they were checked by name.
+    fn reached_stacks(&self, context: &GuardContext<'_>) -> BTreeSet<String> {
+        let sources = context.plan.steps.iter().filter_map(|step| step.move_source()?.stack);
+        let mut labels: BTreeSet<String> = sources.map(str::to_owned).collect();
+        labels.extend(context.cascaded().iter().map(|change| change.stack.to_owned()));
+        match &self.command {
+            Command::Apply(apply) if apply.request.mode == Mode::Reconcile && !labels.is_empty() => {
+                &labels - &stack_labels(&apply.selected)
+            }
+            _ => labels,
+        }
+    }
+}
+
+/// The labels of the stacks in which a plan has anything to do.
+fn changed_stacks(plan: &Plan) -> BTreeSet<String> {
+    let changes = plan.steps.iter().filter(|step| !matches!(step.action, Action::NoOp | Action::Read));
+    let stacks: BTreeSet<_> =
+        changes.map(|step| &step.stack).filter(|stack| !is_target_stack(stack)).collect();
+    stacks.into_iter().map(|stack| stack_name(plan, stack).to_owned()).collect()
+}

@@ -1,0 +1,112 @@
+//! `--force`, `--force=LABEL` and `--update-adopted`: which objects a request may overwrite.
+
+use super::command::Command;
+use crate::forma::state::address::{Address, find};
+use formwork_core_model::{Action, Desired, Mode, Plan, is_target_stack};
+use formwork_deploy::assess::overwrite::{Overwrite, ResourceKey, key_of};
+use formwork_deploy::guards::drift::OverwriteConsent;
+use formwork_forma_model::{Forma, Resource, stack_id};
+use formwork_rules::shell_word;
+use formwork_services::error::ControlError;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Resolves the names with which a command allows overwriting drift.
+///
+/// # Errors
+/// `VALIDATION_FAILED` for a name that does not match exactly one resource.
+pub(super) fn consent(command: &Command<'_>, plan: &Plan) -> Result<OverwriteConsent, ControlError> {
+    match command {
+        Command::Apply(apply) => {
+            let Forma { resources, selection, .. } = &*apply.request.forma;
+            let named = by_names(resources, plan, &selection.force, &selection.replace)?;
+            Ok(OverwriteConsent { is_patch: apply.request.mode == Mode::Patch, ..named })
+        }
+        Command::RollBack(request) => by_names(&[], plan, &request.force, &[]),
+        Command::Restore(_) | Command::Rotate(_) | Command::Policy => Ok(OverwriteConsent::default()),
+    }
+}
+
+/// The consent that the names of `--force` and `--replace` give.
+fn by_names(
+    declared: &[Resource],
+    plan: &Plan,
+    force: &[String],
+    replace: &[String],
+) -> Result<OverwriteConsent, ControlError> {
+    let mut consent = OverwriteConsent::default();
+    if force.is_empty() && replace.is_empty() {
+        return Ok(consent);
+    }
+    let (addresses, keys): (Vec<_>, Vec<_>) = nameable(declared, plan).into_iter().unzip();
+    for name in force {
+        let at = find(name, &addresses, "in the forma or its plan (`--force`)")?;
+        consent.forced.insert(keys[at].clone());
+    }
+    let replaced = replace.iter().filter_map(|name| find(name, &addresses, "").ok());
+    consent.replaced = replaced.map(|at| keys[at].clone()).collect();
+    Ok(consent)
+}
+
+/// The resources that may adopt a discovered object only as it is. A plain `--force` is about drift, and so takes over
+/// no object.
+pub(super) fn adopt_unchanged(
+    forma: &Forma,
+    consent: &OverwriteConsent,
+    desired: &Desired,
+) -> BTreeSet<ResourceKey> {
+    if forma.selection.update_adopted {
+        return BTreeSet::new();
+    }
+    let mut unchanged = BTreeSet::new();
+    for stack in &desired.stacks {
+        let found = stack.resources.iter().filter(|resource| resource.handling.found);
+        let keys =
+            found.map(|resource| (stack.id.clone(), resource.type_name.clone(), resource.label.clone()));
+        unchanged.extend(keys.filter(|key| !consent.forced.contains(key)));
+    }
+    unchanged
+}
+
+/// For each overwrite, the word that names its resource on a command line.
+pub(super) fn names_in_flags(declared: &[Resource], plan: &Plan, overwrites: &[&Overwrite]) -> Vec<String> {
+    let names = shortest_names(&nameable(declared, plan));
+    let mut words = Vec::new();
+    for overwrite in overwrites {
+        let name = names.get(&overwrite.resource).unwrap_or(&overwrite.drift.logical_id);
+        words.push(shell_word(name));
+    }
+    words
+}
+
+/// The resources that a flag can name: the declared ones and those that the plan changes. One that the plan renames also
+/// has its old label, under which its drift is reported.
+fn nameable<'a>(declared: &'a [Resource], plan: &'a Plan) -> Vec<(Address<'a>, ResourceKey)> {
+    let stacks: BTreeMap<_, &str> = plan.stacks.iter().map(|stack| (&stack.id, &*stack.key.name)).collect();
+    let mut all = BTreeMap::new();
+    for resource in declared {
+        let key =
+            (stack_id(&plan.project, &resource.stack), resource.type_name.clone(), resource.label.clone());
+        all.insert((&*resource.stack, resource.type_name.as_str(), resource.label.as_str()), key);
+    }
+    for step in plan.steps.iter().filter(|step| !is_target_stack(&step.stack)) {
+        let Some(stack) = stacks.get(&step.stack) else { continue };
+        let label = if let Action::Rename { from } = &step.action { from } else { &step.label };
+        all.entry((*stack, step.type_name.as_str(), label.as_str())).or_insert_with(|| key_of(step));
+    }
+    all.into_iter()
+        .map(|((stack, type_name, label), key)| (Address { stack, type_name, label }, key))
+        .collect()
+}
+
+/// The label of each resource or, if another has it too, its full address.
+fn shortest_names(all: &[(Address<'_>, ResourceKey)]) -> BTreeMap<ResourceKey, String> {
+    let mut uses: BTreeMap<&str, usize> = BTreeMap::new();
+    for (address, _) in all {
+        *uses.entry(address.label).or_default() += 1;
+    }
+    let current = all.iter().filter(|(address, (_, _, label))| address.label == label.as_str());
+    let name = |address: &Address<'_>| {
+        if uses[address.label] == 1 { address.label.to_owned() } else { address.full() }
+    };
+    current.map(|(address, key)| (key.clone(), name(address))).collect()
+}

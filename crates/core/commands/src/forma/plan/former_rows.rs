@@ -1,0 +1,55 @@
+//! Pairs declarations with the rows that have changed their labels or names in a way that the source may not reflect: by
+//! a rollback, or by an [interrupted operation](formwork_deploy::interrupted_renames).
+
+use super::FormaPlanInput;
+use crate::forma::FormaPlanner;
+use crate::forma::stacks::{NamedStack, StackDoc};
+use formwork_core_model::{Ownership, ProjectId, Row, StackId};
+use formwork_deploy::effects::Clearance;
+use formwork_deploy::interrupted_renames::find_aliases;
+use formwork_engine::Ending;
+use formwork_forma_model::{Forma, stack_id};
+use formwork_services::error::ControlError;
+
+impl FormaPlanner {
+    /// Like [`load`](Self::load), and gives declarations the aliases of such rows. `forma` is the whole one.
+    pub(in crate::forma) async fn load_with_former_rows(
+        &self,
+        p: &Clearance,
+        forma: &Forma,
+        stacks: &[NamedStack],
+        input: &mut FormaPlanInput,
+    ) -> Result<(), ControlError> {
+        self.load(p, input).await?;
+        let project = &input.desired.project;
+        let is_declared = |row: &Row| declares(forma, project, row);
+        let docs = stacks.iter().filter_map(|stack| stack.doc().or(stack.inherited.as_ref()));
+        let recorded: Vec<_> = docs.map(|doc| &doc.interrupted_renames).collect();
+        let aliases = find_aliases(&*self.reader, &input.request(self), &recorded, &is_declared).await?;
+        // An alias may move a row to another target, which loading checks.
+        if aliases.add_to(&mut input.desired) {
+            self.load(p, input).await?;
+        }
+        if self.add_rolled_back_labels(forma, input).await? {
+            self.load(p, input).await?;
+        }
+        self.check_none_moved_away(p, forma, input).await
+    }
+}
+
+/// Whether a forma has a resource with a row's stack, type and label.
+pub(in crate::forma) fn declares(forma: &Forma, project: &ProjectId, row: &Row) -> bool {
+    forma.resources.iter().any(|resource| {
+        resource.label == row.label
+            && resource.type_name == row.type_name
+            && stack_id(project, &resource.stack) == row.stack
+    })
+}
+
+/// Updates the interrupted renames of a stack when an operation ends. Returns whether `doc` has changed.
+pub(in crate::forma) fn record(stack: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> bool {
+    // Auto-reconcile, a cascade and a state edit plan from the rows, and so say nothing about the source.
+    let is_reconciled =
+        ending.plan.stacks.iter().any(|planned| planned.id == *stack && planned.ownership == Ownership::Full);
+    doc.interrupted_renames.update(stack, ending, is_reconciled)
+}

@@ -1,0 +1,249 @@
+//! Warnings about resources that a request leaves in the state although its forma does not declare them.
+
+use super::stack_labels;
+use crate::forma::stacks::NamedStack;
+use crate::forma::stacks::origin::Origin;
+use crate::forma::{ApplyForma, FormaStacks};
+use formwork_access::authorise;
+use formwork_access::stacks::stack_request;
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, ErrorCode, Mode, Path, Plan, ProjectId, Row, RowId, StackId,
+};
+use formwork_forma_model::{Forma, Stack};
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::query::Query;
+use std::collections::BTreeSet;
+
+/// The most resources that a warning names.
+const MAX_NAMED: usize = 20;
+
+/// An apply or a destroy of a whole forma.
+#[derive(Clone, Copy)]
+pub(in crate::forma) struct FormaRun<'a> {
+    pub(in crate::forma) forma: &'a Forma,
+    pub(in crate::forma) origin: &'a Origin,
+    /// The project that the request names. A suggested command must name it too.
+    pub(in crate::forma) project_id: Option<&'a ProjectId>,
+    pub(in crate::forma) destroys: bool,
+}
+
+impl FormaStacks {
+    /// A warning for each stack that a forma declares without resources and that keeps some.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` if it is one of the `doubtful` ones, which the forma may be meant to empty.
+    pub(in crate::forma) async fn emptied_stacks(
+        &self,
+        request: &ApplyForma,
+        known: &[NamedStack],
+        doubtful: &[StackId],
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let forma = &request.forma;
+        let mut warnings = Vec::new();
+        if request.mode != Mode::Reconcile {
+            return Ok(warnings);
+        }
+        for stack in &forma.stacks {
+            let is_empty = forma.resources.iter().all(|resource| resource.stack != stack.label);
+            let Some(known) = known.iter().find(|candidate| is_empty && candidate.label == *stack.label)
+            else {
+                continue;
+            };
+            let count = untouched(&self.reader.rows(&known.id).await?, plan).len();
+            if count == 0 {
+                continue;
+            }
+            if doubtful.contains(&known.id) {
+                return Err(crate::forma::destroy::emptying::in_doubt(request, stack));
+            }
+            let label = &stack.label;
+            let message = format!(
+                "The stack `{label}` is declared without resources, so it is left as it is and keeps its {}",
+                resources(count)
+            );
+            let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, stack.path.clone(), message)
+                .refined(ErrorCode::EmptyStack);
+            let command = destroy_command(label, request.project_id.as_ref());
+            let hint = format!("to delete the stack's resources, run `{command}`");
+            warnings.push(warning.at(forma.source_map.place(&stack.path)).hint(hint));
+        }
+        Ok(warnings)
+    }
+
+    /// [`undeclared_stacks`](Self::undeclared_stacks) for an apply. A patch is not meant to declare everything.
+    pub(in crate::forma) async fn left_by_apply(
+        &self,
+        p: &Principal,
+        request: &ApplyForma,
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        if request.mode == Mode::Patch {
+            return Ok(Vec::new());
+        }
+        let project_id = request.project_id.as_ref();
+        let origin = &request.origin();
+        let run = FormaRun { forma: &request.forma, origin, project_id, destroys: false };
+        self.undeclared_stacks(p, run, plan).await
+    }
+
+    /// A warning for each stack that a destroy names and does not empty, and for those that its file no longer names.
+    /// `all` holds the rows of each stack.
+    pub(in crate::forma) async fn left_by_destroy(
+        &self,
+        p: &Principal,
+        run: FormaRun<'_>,
+        all: &[(String, Vec<Row>)],
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let named = stack_labels(run.forma);
+        let mut warnings = Vec::new();
+        for (label, rows) in all.iter().filter(|(label, _)| named.contains(label)) {
+            let staying = untouched(rows, plan);
+            if staying.is_empty() {
+                continue;
+            }
+            let message = format!(
+                "The stack `{label}` keeps {} that this forma does not declare: {}",
+                resources(staying.len()),
+                names(&staying)
+            );
+            let declared = run.forma.stacks.iter().find(|stack| *stack.label == **label);
+            let command = destroy_command(label, run.project_id);
+            warnings.push(
+                warning(DiagnosticCode::BlockedDeletion, run.forma, declared, message)
+                    .refined(ErrorCode::ResourcesRemain)
+                    .hint(format!("to delete the whole stack, run `{command}`")),
+            );
+        }
+        warnings.extend(self.undeclared_stacks(p, run, plan).await?);
+        Ok(warnings)
+    }
+
+    /// A warning for each stack that was last applied from the request's file, and that the file no longer declares.
+    ///
+    /// One file often serves several environments. A stack therefore counts only if it was applied with the same
+    /// variables, or if the forma has a new stack and the variables do not explain the difference between the labels.
+    async fn undeclared_stacks(
+        &self,
+        p: &Principal,
+        run: FormaRun<'_>,
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let forma = run.forma;
+        let Some(inputs) = &forma.inputs else { return Ok(Vec::new()) };
+        let records = self.stack_records(&plan.project, &Query::default(), "stack").await?;
+        let is_new = |stack: &&Stack| {
+            records.iter().all(|record| record.doc.label != *stack.label)
+                && forma.resources.iter().any(|resource| resource.stack == stack.label)
+        };
+        let new: Vec<&Stack> = forma.stacks.iter().filter(is_new).collect();
+        let mut named = stack_labels(forma);
+        named.extend(forma.known_stacks.iter().map(|stack| stack.label.to_string()));
+        let digest = self.inputs_digest(forma);
+        let mut warnings = Vec::new();
+        for record in records.iter().filter(|record| run.origin.has_applied(&record.doc)) {
+            let label = record.doc.label.as_str();
+            // A new stack that may be this one under another label.
+            let similar = new.iter().copied().find(|stack| {
+                stack
+                    .alias
+                    .as_deref()
+                    .map_or_else(|| inputs.could_rename(&stack.label, label), |alias| alias == label)
+            });
+            if named.contains(label)
+                || (similar.is_none() && record.doc.source_inputs != digest)
+                || !authorise::may(p, &stack_request("stacks:ListStacks", &plan.project, label))
+            {
+                continue;
+            }
+            let rows = self.reader.rows(&record.id).await?;
+            let staying = untouched(&rows, plan);
+            if !staying.is_empty() {
+                let successor = similar.or_else(|| new.first().copied());
+                warnings.push(undeclared_stack(run, label, &staying, successor));
+            }
+        }
+        Ok(warnings)
+    }
+}
+
+/// The warning for a stack that its file has stopped declaring. `successor` is a new stack that may be the same
+/// one under another label.
+fn undeclared_stack(
+    run: FormaRun<'_>,
+    label: &str,
+    staying: &[&Row],
+    successor: Option<&Stack>,
+) -> Diagnostic {
+    let message = format!(
+        "The stack `{label}` was last applied from this file, which no longer declares it. It keeps its {}: {}",
+        resources(staying.len()),
+        names(staying)
+    );
+    let delete = format!("to delete it, run `{}`", destroy_command(label, run.project_id));
+    let hint = match successor {
+        _ if run.destroys => delete,
+        Some(new) => {
+            format!("if `{}` is its new label, add `alias = {label:?}` to that stack; {delete}", new.label)
+        }
+        None => format!("{delete}; if it has moved to another file, apply that file with `--take-over` once"),
+    };
+    warning(DiagnosticCode::LooksRenamed, run.forma, successor, message)
+        .refined(ErrorCode::StackLeftBehind)
+        .hint(hint)
+}
+
+/// A warning at the declaration of a stack, if there is one.
+fn warning(code: DiagnosticCode, forma: &Forma, stack: Option<&Stack>, message: String) -> Diagnostic {
+    let path = stack.map_or_else(|| Path::of(["Stacks"]), |stack| stack.path.clone());
+    Diagnostic::warning(code, path, message).at(stack.and_then(|stack| forma.source_map.place(&stack.path)))
+}
+
+/// The live rows that a plan has no step for.
+fn untouched<'r>(rows: &'r [Row], plan: &Plan) -> Vec<&'r Row> {
+    let planned = plan.steps.iter().filter_map(|step| step.row.existing());
+    let planned: BTreeSet<&RowId> = planned.collect();
+    rows.iter().filter(|row| row.is_live() && !planned.contains(&row.id)).collect()
+}
+
+/// A count with its noun, such as "2 resources".
+fn resources(count: usize) -> String {
+    format!("{count} resource{}", if count == 1 { "" } else { "s" })
+}
+
+/// The sorted labels of some rows, for a message.
+fn names(rows: &[&Row]) -> String {
+    let mut labels: Vec<&str> = rows.iter().map(|row| row.label.as_str()).collect();
+    labels.sort_unstable();
+    let more = if labels.len() > MAX_NAMED { ", …" } else { "" };
+    labels.truncate(MAX_NAMED);
+    format!("`{}`{more}", labels.join("`, `"))
+}
+
+/// The shell command that deletes all resources of exactly one stack.
+pub(in crate::forma) fn destroy_command(label: &str, project: Option<&ProjectId>) -> String {
+    let query = if label.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter)) {
+        format!("stack:{label}")
+    } else {
+        format!("'stack:\"{}\"'", label.replace('\\', r"\\").replace('"', "\\\"").replace('\'', r"'\''"))
+    };
+    let project = project.map(|id| format!(" --project-id {id}")).unwrap_or_default();
+    format!("formwork destroy --query {query}{project}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_suggested_command_names_one_stack_of_the_same_project() {
+        let project = ProjectId::from("proj_1");
+        assert_eq!(
+            destroy_command("a-1", Some(&project)),
+            "formwork destroy --query stack:a-1 --project-id proj_1"
+        );
+        assert_eq!(destroy_command("it's *", None), r#"formwork destroy --query 'stack:"it'\''s *"'"#);
+    }
+}

@@ -1,0 +1,125 @@
+//! The stacks that a forma's resources may move out of, and warnings for moves that lack an alias.
+
+use super::FormaPlanInput;
+use crate::forma::stacks::{NamedStack, StackDoc};
+use crate::forma::{ApplyForma, FormaPlanner};
+use formwork_core_model::{
+    Action, Diagnostic, DiagnosticCode, Json, LookupRule, Mode, NativeId, Path, Plan, Planned, StackKey, Step,
+};
+use formwork_deploy::effects::{Clearance, Effect};
+use formwork_forma_model::stack_id;
+use formwork_services::error::ControlError;
+use formwork_store_core::Record as _;
+use std::collections::BTreeSet;
+
+/// The most creates per plan that are checked for an object that another stack manages. Each costs a query.
+const MAX_CHECKED: usize = 100;
+
+impl FormaPlanner {
+    /// Records the allowed moves in `input`. A row may leave a stack that has no resources in the forma only if the
+    /// forma declares that stack, or an alias names it.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` for a stack that an alias names; `VALIDATION_FAILED` for a target to readdress that is not declared.
+    pub(in crate::forma) async fn allow_moves(
+        &self,
+        p: &Clearance,
+        request: &ApplyForma,
+        stacks: &[NamedStack],
+        input: &mut FormaPlanInput,
+    ) -> Result<(), ControlError> {
+        let FormaPlanInput { desired, cascade, relocations, .. } = input;
+        let project = &desired.project;
+        let forma = &request.forma;
+        let is_declared = |name: &&String| forma.targets.iter().any(|target| target.label.as_str() == *name);
+        if let Some(name) = forma.selection.readdress.iter().find(|name| !is_declared(name)) {
+            return Err(ControlError::validation(format!(
+                "Cannot readdress `{name}`: the forma declares no such target."
+            )));
+        }
+        relocations.readdress = forma.selection.readdress.iter().cloned().collect();
+        relocations.take_over = request.options.take_over;
+        relocations.may_connect = p.may_connect();
+
+        let is_empty = |stack: &&NamedStack| desired.stacks.iter().all(|declared| declared.id != stack.id);
+        if request.mode == Mode::Reconcile {
+            for stack in stacks.iter().filter(is_empty) {
+                relocations.facts.sources.insert(stack.id.clone());
+                cascade.known.insert(StackKey::new(project.clone(), stack.label.as_str()), stack.id.clone());
+            }
+        }
+        let aliases = forma.resources.iter().filter_map(|resource| Some(resource.alias.as_ref()?.as_str()));
+        // Stack labels may contain slashes, so the text before any slash may name a stack.
+        let named: BTreeSet<&str> =
+            aliases.flat_map(|alias| alias.match_indices('/').map(move |(at, _)| &alias[..at])).collect();
+        for label in named {
+            let stack = self.stacks.known_stack(project, label).await?;
+            if stack.record.is_some() {
+                p.authorise(Effect::Inspect(label.to_owned()).into()).await?;
+                relocations.names_stacks = true;
+                cascade.known.insert(StackKey::new(project.clone(), label), stack.id);
+            }
+        }
+        Ok(())
+    }
+
+    /// Warns of creates whose object a stack outside the plan manages: most likely the resource was moved from there.
+    pub(in crate::forma) async fn managed_elsewhere(
+        &self,
+        p: &Clearance,
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let creates = plan.steps.iter().filter(|step| step.action == Action::Create);
+        let named: Vec<_> =
+            creates.filter_map(|step| Some((step, chosen_id(plan, step)?))).take(MAX_CHECKED).collect();
+        let mut warnings = Vec::new();
+        for (step, native_id) in named {
+            for owner in self.pipeline.locator.owners(&step.type_name, &native_id).await? {
+                let is_planned = plan.stacks.iter().any(|stack| stack.id == owner.stack);
+                if is_planned || owner.target() != Some(&step.target.name) {
+                    continue;
+                }
+                let Some(record) = StackDoc::load(&*self.reader, owner.stack.as_str()).await? else {
+                    continue;
+                };
+                let stack = record.doc.label;
+                if stack_id(&plan.project, &stack) != owner.stack || !p.sees_stack(&stack) {
+                    continue;
+                }
+                let message = format!(
+                    "`{}` cannot be created: stack `{stack}` manages `{native_id}` as `{}`",
+                    step.label, owner.label
+                );
+                let path = Path::of(["resources"]).key(step.label.as_str());
+                let warning = Diagnostic::warning(DiagnosticCode::LooksRenamed, path, message).at_step(step);
+                warnings.push(
+                    warning.hint(format!("to move it here, add `alias = \"{stack}/{}\"`", owner.label)),
+                );
+            }
+        }
+        Ok(warnings)
+    }
+}
+
+/// Tells the planner of the resources that `--only` leaves out, so that it knows which rows have left the forma.
+pub(super) fn add_whole_source(whole: &ApplyForma, input: &mut FormaPlanInput) {
+    if whole.mode != Mode::Reconcile || whole.forma.selection.only.is_empty() {
+        return;
+    }
+    for resource in &whole.forma.resources {
+        let stack = stack_id(&input.desired.project, &resource.stack);
+        let declared = input.relocations.facts.whole_source.entry(stack).or_default();
+        declared.insert((resource.type_name.clone(), resource.label.clone()));
+    }
+}
+
+/// The id that a create will give its object, where the declaration chooses it.
+fn chosen_id(plan: &Plan, step: &Step) -> Option<NativeId> {
+    let LookupRule::ByNativeId(path) = &plan.types.get(&step.type_name)?.capabilities.lookup else {
+        return None;
+    };
+    match step.after.as_ref()?.at(path)? {
+        Planned::Plain(Json::String(id)) => Some(id.into()),
+        _ => None,
+    }
+}

@@ -1,0 +1,51 @@
+//! `--only ADDRESS` stores a call's whole declaration. Policies, rotations and restores must not apply the rest, which no plan showed.
+
+use formwork_core_model::group::{GroupChanges, may_borrow_target};
+use formwork_core_model::restore::RestoreRole;
+use formwork_core_model::{Action, Path, Row};
+use formwork_deploy::assess::GuardContext;
+use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
+use formwork_services::error::ControlError;
+
+/// The property that a plugin reports for a call whose last run was limited to some objects.
+const PARTLY_APPLIED: &str = "partlyApplied";
+
+/// Refuses each step that changes objects of a partly applied call.
+pub(super) fn check(context: &GuardContext<'_>, assessment: &mut Assessment) {
+    for row in context.prepared.rows.iter().filter(|row| is_partly_applied(row)) {
+        for step in context.plan.steps.iter().filter(|step| step.row.existing() == Some(&row.id)) {
+            if matches!(step.action, Action::Update | Action::Replace)
+                && !GroupChanges::decode(step).objects.is_empty()
+            {
+                let message = format!(
+                    "`{}` was last applied with `--only`, so this could make the changes that were left out. Apply all of it first.",
+                    step.label
+                );
+                assessment.refuse(RefusalKind::Invalid, ControlError::validation(message).about(step));
+            }
+        }
+    }
+}
+
+/// Refuses an apply whose restore would run the whole stored declaration of a partly applied call.
+pub(super) fn check_restore(context: &GuardContext<'_>, assessment: &mut Assessment) {
+    if context.plan.restore != Some(RestoreRole::Apply) {
+        return;
+    }
+    for row in context.prepared.rows.iter().filter(|row| is_partly_applied(row)) {
+        let mut own = context.plan.steps.iter().filter(|step| step.row.existing() == Some(&row.id));
+        if let Some(step) = own.find(|step| step.action.has_effect()) {
+            let message = format!(
+                "`{}` was last applied with `--only`, so a restore could make the changes that were left out. Apply it \
+                 without `--on-failure restore`.",
+                step.label
+            );
+            assessment.refuse(RefusalKind::Rejected, ControlError::validation(message).about(step));
+        }
+    }
+}
+
+fn is_partly_applied(row: &Row) -> bool {
+    may_borrow_target(&row.type_name)
+        && row.current.as_ref().is_some_and(|object| object.echo.at(&Path::of([PARTLY_APPLIED])).is_some())
+}

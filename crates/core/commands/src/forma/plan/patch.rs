@@ -1,0 +1,212 @@
+//! Patch mode. A patch declares only what it changes, but a provider is sent the whole object. Omitted properties are
+//! therefore filled in from the live state, so that nothing is removed.
+
+use super::FormaPlanInput;
+use crate::forma::FormaPlanner;
+use crate::forma::state::from_rows::{Rows, expression};
+use formwork_core_model::{
+    Catalog as _, Diagnostic, DiagnosticCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
+    Ownership, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,
+};
+use formwork_deploy::effects::Clearance;
+use formwork_forma_model::{Annotations, stack_id};
+use formwork_planner::{IgnoredChanges, Import, ImportKey, appeared, matched_rows};
+use formwork_services::error::ControlError;
+use indexmap::IndexMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+impl FormaPlanner {
+    /// Makes the deferred reads of the resources that omit a property, since they are completed before they are planned.
+    pub(in crate::forma) async fn read_partly_declared(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+    ) -> Result<(), ControlError> {
+        if !input.consultation.may_read_more() {
+            return Ok(());
+        }
+        let mut wanted = BTreeSet::new();
+        let resources = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
+        for (resource, at) in resources.zip(matched_rows(&input.request(self))) {
+            let Some(row) = at.map(|at| &input.rows[at]) else { continue };
+            let sent = row.current.as_ref().and_then(|object| object.sent.members()).unwrap_or_default();
+            if sent.into_iter().any(|(name, _)| resource.properties.child(&Segment::Key(name)).is_none()) {
+                wanted.insert(row.id.clone());
+            }
+        }
+        Box::pin(self.read_deferred(p, input, &wanted)).await
+    }
+
+    /// Fills in the omitted properties of patched resources that have an object or, once imports have been read, of
+    /// those that adopt one. The added values may refer to stacks that are not loaded yet. Returns a warning for each
+    /// drifted property that is kept.
+    pub(in crate::forma) async fn complete_patch(
+        &self,
+        input: &mut FormaPlanInput,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let FormaPlanInput { desired, rows, observed, imports, relocations, sources, .. } = input;
+        let mut known = Rows::new();
+        let mut warnings = Vec::new();
+        // The row of each resource, also under the label and stack that it moves to.
+        let mut own = BTreeMap::new();
+        // Once imports have been read, only the resources that adopt an object are completed.
+        if imports.is_empty() {
+            for row in rows.iter().filter(|row| row.current.is_some()) {
+                own.insert((row.stack.clone(), row.type_name.clone(), row.label.clone()), row);
+            }
+            for moved in &relocations.moves {
+                let stack = stack_id(&desired.project, &moved.stack.name);
+                let row = rows.iter().find(|row| row.id == moved.row && row.current.is_some());
+                own.extend(row.map(|row| ((stack, row.type_name.clone(), moved.label.clone()), row)));
+            }
+        }
+        for stack in desired.stacks.iter_mut().filter(|stack| stack.ownership == Ownership::Additive) {
+            for resource in &mut stack.resources {
+                let type_name = resource.type_name.clone();
+                let row = match ImportKey::of(resource).and_then(|key| imports.get(&key)) {
+                    Some(Import::Free(row)) => Some(&**row),
+                    _ => (std::iter::once(&resource.label).chain(&resource.alias)).find_map(|label| {
+                        own.get(&(stack.id.clone(), type_name.clone(), label.clone())).copied()
+                    }),
+                };
+                let Some(row) = row else { continue };
+                // The row of an import is not stored yet.
+                if imports.is_empty() {
+                    sources.add([row]);
+                }
+                let before = expression(&self.stacks.properties_of(&desired.project, row, &mut known).await?);
+                // A patch adds to the options, as it does to every list.
+                let mut lifecycle = self.stacks.lifecycle_of(&desired.project, row, &mut known).await?;
+                let own = resource.metadata.lifecycle().clone();
+                lifecycle.depends_on.extend(own.depends_on);
+                lifecycle.ignore_changes.extend(own.ignore_changes);
+                let ignored = IgnoredChanges::of(&Metadata::new(None, lifecycle.clone()));
+                // Changes that are ignored are not drift, and so are not taken over.
+                let seen = observed
+                    .get(&row.id)
+                    .map(|seen| self.pipeline.describer.without_ignored_changes(ignored.as_ref(), row, seen));
+                let unshared =
+                    seen.as_ref().map(|seen| self.pipeline.describer.without_shared_values(row, seen, rows));
+                for name in
+                    self.fill_in(resource, unshared.as_deref().unwrap_or(row), &before, seen.as_deref())
+                {
+                    warnings.push(
+                        kept_drift_warning(resource, &name).at(desired.source_map.place(&resource.path)),
+                    );
+                }
+                resource.set_lifecycle(lifecycle, None);
+            }
+        }
+        Ok(warnings)
+    }
+
+    /// Adds the properties that a patch omits: the value declared `before`, or the live value if it has drifted.
+    /// Returns the names of the drifted ones.
+    fn fill_in(
+        &self,
+        patch: &mut ResourceDesired,
+        row: &Row,
+        before: &Expr,
+        seen: Option<&Observation>,
+    ) -> Vec<Arc<str>> {
+        let mut drifted = Vec::new();
+        let (Some(rules), Some(named)) = (self.catalog.get(&patch.type_name), patch.properties.members())
+        else {
+            return drifted;
+        };
+        Annotations::of_row(row).patch(patch);
+        let mut members: IndexMap<_, _> = named.into_iter().collect();
+        // Nested write-only members cannot be read back, so they come from the previous declaration.
+        let follows_hints = !rules.abilities().plans && rules.tier(&|_| None).is_none();
+        for (name, property) in &rules.schema().properties {
+            let key = Segment::Key(name.clone());
+            if let (Some(within), Some(own)) = (property.within.as_deref(), members.get_mut(name))
+                && follows_hints
+                && let Some(before) = before.child(&key)
+            {
+                keep_write_only(own, &before, &property.hint, within, false);
+            }
+            if members.contains_key(name) {
+                continue;
+            }
+            let Some(declared) = before.child(&key) else { continue };
+            // References are preserved. A secret is never taken from a read, which hides it.
+            let is_literal = declared.as_plain().is_some() && !property.hint.write_only;
+            let live = if is_literal { changed(rules.schema(), row, seen, &key) } else { None };
+            match live {
+                None => drop(members.insert(name.clone(), declared)),
+                Some(now) => {
+                    if !now.is_null() {
+                        members.insert(name.clone(), Expr::Plain(now));
+                    }
+                    drifted.push(name.clone());
+                }
+            }
+        }
+        // Keep the values that have appeared outside Formwork in properties that were unset.
+        if let (Some(object), Some(Observation::Present { properties, .. })) = (&row.current, seen) {
+            for name in appeared(rules.schema(), object, properties) {
+                let live = properties.child(&Segment::Key(name.clone())).and_then(Stored::into_plain);
+                if let Some(live) = live
+                    && !members.contains_key(name)
+                {
+                    members.insert(name.clone(), Expr::Plain(live));
+                    drifted.push(name.clone());
+                }
+            }
+        }
+        patch.properties = Expr::object(members);
+        drifted
+    }
+}
+
+/// Adds the write-only members that an object had `before`, and that a patch omits. The planner adds the other members from a
+/// read.
+fn keep_write_only(own: &mut Expr, before: &Expr, hint: &FieldHint, within: &NestedHints, is_inside: bool) {
+    let is_unread = is_inside || hint.write_only;
+    let has_unread = is_unread || within.has(&|hint| hint.write_only);
+    if !has_unread || hint.opaque || hint.update_method == UpdateMethod::Atomic {
+        return;
+    }
+    let (Some(members), Some(earlier)) = (own.members(), before.members()) else { return };
+    let mut members: IndexMap<_, _> = members.into_iter().collect();
+    for (name, value) in earlier {
+        let key = within.key(&name);
+        if let Some(member) = members.get_mut(&name) {
+            keep_write_only(member, &value, &key.hint, &key.within, is_unread);
+        } else if is_unread || key.hint.write_only {
+            members.insert(name, value);
+        } else {
+            let mut part = Expr::empty_object();
+            keep_write_only(&mut part, &value, &key.hint, &key.within, false);
+            if part.members().is_some_and(|members| !members.is_empty()) {
+                members.insert(name, part);
+            }
+        }
+    }
+    *own = Expr::object(members);
+}
+
+/// The live value of a property, if it differs from the provider's last response; null if it was removed.
+fn changed(schema: &Schema, row: &Row, seen: Option<&Observation>, key: &Segment) -> Option<Json> {
+    let Observation::Present { properties, .. } = seen? else { return None };
+    let object = row.current.as_ref()?;
+    let own = |properties: &Stored| {
+        formwork_planner::without_foreign(schema, properties, &[&object.sent]).child(key)
+    };
+    let now = own(properties);
+    if now == own(&object.echo) {
+        return None;
+    }
+    now.map_or(Some(Json::Null), Stored::into_plain)
+}
+
+fn kept_drift_warning(resource: &ResourceDesired, name: &str) -> Diagnostic {
+    let message = format!(
+        "`{}.{name}` was changed out of band; this patch keeps the change, so it no longer counts as drift",
+        resource.label
+    );
+    Diagnostic::warning(DiagnosticCode::Drifted, resource.path.clone(), message)
+        .hint("to revert it, set it in the patch")
+}

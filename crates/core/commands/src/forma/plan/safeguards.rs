@@ -1,0 +1,278 @@
+//! Protection, retention and imports of a forma's resources. The planner enforces them, as it does for templates.
+//!
+//! A stack's flags are *unconfirmed* until an apply has given them to all of its resources.
+
+use super::FormaPlanInput;
+use crate::forma::stacks::{NamedStack, StackDoc, StackRecord};
+use crate::forma::{ApplyForma, FormaPlanner};
+use formwork_core_model::{
+    Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, ExprLeaf, Mode,
+    Observation, Path, Row, Stored, is_target_stack, stricter,
+};
+use formwork_deploy::effects::Clearance;
+use formwork_deploy::import::import_calls::Instances;
+use formwork_deploy::import::target_stand_in;
+use formwork_forma_model::{Forma, Safeguards};
+use formwork_planner::{Import, Imports};
+use formwork_secret::Redactor;
+use formwork_services::error::ControlError;
+use std::collections::HashMap;
+
+/// Completes the deletion policies of declared resources from the state. A stack that the forma only refers to passes
+/// on the flags that it was last applied with, and a patch lifts no safeguard that it does not mention.
+///
+/// Returns a warning for each stack whose new flags a patch cannot give to all of its resources.
+pub(in crate::forma) fn inherit(
+    request: &ApplyForma,
+    stacks: &[NamedStack],
+    input: &mut FormaPlanInput,
+) -> Vec<Diagnostic> {
+    let forma = &request.forma;
+    let is_patch = request.mode == Mode::Patch;
+    let declared: HashMap<&Path, _> =
+        forma.resources.iter().map(|resource| (&resource.path, resource)).collect();
+    let mut warnings = Vec::new();
+    for stack in &mut input.desired.stacks {
+        let Some(known) = stacks.iter().find(|known| known.id == stack.id) else { continue };
+        let own = forma.stacks.iter().find(|declaration| *declaration.label == *known.label);
+        if own.is_some() && !is_patch {
+            continue;
+        }
+        let stored = known.doc().map(|doc| doc.safeguards).unwrap_or_default();
+        let unconfirmed = known.doc().map(StackDoc::unconfirmed_flags).unwrap_or_default();
+        // Only a patch inherits from rows. Matched rows are removed, which leaves those that it does not
+        // declare.
+        let rows = input.rows.iter().filter(|row| is_patch && row.stack == stack.id && row.current.is_some());
+        let mut rows: HashMap<_, &Row> = rows.map(|row| ((&row.type_name, row.label.clone()), row)).collect();
+        for resource in &mut stack.resources {
+            let Some(declaration) = declared.get(&resource.path) else { continue };
+            let mut labels = std::iter::once(&declaration.label).chain(&declaration.alias);
+            let row = labels.find_map(|label| rows.remove(&(&declaration.type_name, label.clone())));
+            let row = row.or_else(|| {
+                let moves = input.relocations.moves.iter();
+                let here = moves.filter(|row_move| {
+                    is_patch && row_move.stack == stack.key && row_move.label == resource.label
+                });
+                here.filter_map(|row_move| input.rows.iter().find(|row| row.id == row_move.row))
+                    .find(|row| row.type_name == declaration.type_name)
+            });
+            let object = row.and_then(|row| row.current.as_ref());
+            let before = object.map(|object| Safeguards::from(object.deletion_policy).or(unconfirmed));
+            // The declaration wins over the stored object, and that over the stored flags of the stack.
+            resource.deletion_policy = forma.safeguards_of(declaration).or(before.unwrap_or(stored)).policy();
+        }
+        if let Some(own) = own.filter(|own| own.safeguards.or(stored) != stored && !rows.is_empty()) {
+            let message = format!(
+                "A patch changes `protect` and `retain` only for the resources that it declares, not for the other {} of stack `{}`",
+                rows.len(),
+                own.label
+            );
+            let warning = Diagnostic::warning(DiagnosticCode::ProtectedResource, own.path.clone(), message)
+                .refined(ErrorCode::SafeguardNotApplied);
+            warnings.push(
+                warning.at(forma.source_map.place(&own.path)).hint("apply the stack with `--mode reconcile`"),
+            );
+        }
+    }
+    warnings
+}
+
+/// Lets the stacks of an apply with `--only` gain the flags of the `whole` forma. Lifting one takes a wider apply.
+pub(in crate::forma) fn add_stack_flags(whole: &Forma, stacks: &mut [NamedStack]) {
+    if whole.selection.only.is_empty() {
+        return;
+    }
+    for stack in stacks {
+        if let Some(declared) = whole.stacks.iter().find(|declared| *declared.label == *stack.label) {
+            stack.added_flags = declared.safeguards.added_to(Safeguards::default());
+        }
+    }
+}
+
+/// Extends the flags that a stack [gains](StackDoc::gained_flags) to the resources that a reconcile removes or excludes.
+///
+/// # Errors
+/// `VALIDATION_FAILED` for an excluded resource that cannot get them.
+pub(in crate::forma) fn extend_gained(
+    request: &ApplyForma,
+    stacks: &[NamedStack],
+    input: &mut FormaPlanInput,
+) -> Result<(), ControlError> {
+    if request.mode != Mode::Reconcile {
+        return Ok(());
+    }
+    let forma = &request.forma;
+    for stack in &mut input.desired.stacks {
+        // A renamed stack removes resources under its old label.
+        let name = &stack.key.name;
+        let own = forma.stacks.iter().find(|own| own.label == *name || own.alias.as_ref() == Some(name));
+        let label = own.map_or(name, |own| &own.label);
+        let flags = own.map(|own| own.safeguards).unwrap_or_default();
+        let known = stacks.iter().find(|known| *known.label == **label);
+        let gained = match known.and_then(|known| known.doc().or(known.inherited.as_ref())) {
+            Some(doc) => doc.gained_flags(flags),
+            None => flags.added_to(Safeguards::default()),
+        };
+        if gained.is_unset() {
+            continue;
+        }
+        stack.gained.policy = gained.policy();
+        let declared: HashMap<_, Safeguards> = (forma.resources.iter())
+            .filter(|resource| resource.stack == *label)
+            .map(|resource| ((&resource.type_name, &resource.label), resource.safeguards))
+            .collect();
+        for row in input.exclusion.rows().filter(|row| row.stack == stack.id && row.is_live()) {
+            let flags = declared.get(&(&row.type_name, &row.label)).copied().unwrap_or_default();
+            let stored = row.current.as_ref().map(|object| object.deletion_policy).unwrap_or_default();
+            let policy = stricter(stored, flags.or(gained).policy());
+            if policy == stored {
+                continue;
+            }
+            if row.intent.is_some() {
+                return Err(ControlError::validation(format!(
+                    "Cannot exclude `{}` while its stack gains `protect` or `retain`: the outcome of its last change is \
+                     not known. Apply it too, or change the stack later.",
+                    row.label
+                )));
+            }
+            stack.gained.excluded.push((row.clone(), policy));
+        }
+    }
+    Ok(())
+}
+
+/// Gives the rows of a destroy the safeguards that they have yet to get: those that its forma declares, even if they were
+/// never applied, and the unconfirmed ones of their stacks.
+pub(in crate::forma) fn add_pending(
+    forma: Option<&Forma>,
+    records: &[StackRecord],
+    all: &mut [(String, Vec<Row>)],
+) {
+    let mut declared = HashMap::new();
+    let mut stack_flags = HashMap::new();
+    if let Some(forma) = forma {
+        for resource in &forma.resources {
+            let key = (&*resource.stack, &resource.type_name, &resource.label);
+            declared.insert(key, forma.safeguards_of(resource));
+        }
+        stack_flags.extend(forma.stacks.iter().map(|stack| (&*stack.label, stack.safeguards)));
+    }
+    let docs: HashMap<&str, &StackDoc> =
+        records.iter().map(|record| (record.doc.label.as_str(), &record.doc)).collect();
+    for (stack, rows) in all {
+        let flags = stack_flags.get(stack.as_str()).copied().unwrap_or_default();
+        let gained = docs.get(stack.as_str()).map(|doc| doc.gained_flags(flags)).unwrap_or_default();
+        for row in rows {
+            let key = (stack.as_str(), &row.type_name, &row.label);
+            let policy = declared.get(&key).copied().unwrap_or_default().or(gained).policy();
+            for object in row.current.iter_mut().chain(&mut row.deposed) {
+                object.deletion_policy = stricter(object.deletion_policy, policy);
+            }
+            if let Some(intent) = &mut row.intent {
+                intent.deletion_policy = stricter(intent.deletion_policy, policy);
+            }
+        }
+    }
+}
+
+/// The error for a failed plan, with the planner's template hints reworded for a forma.
+pub(in crate::forma) fn unplannable(found: &Diagnostics) -> ControlError {
+    let reworded = |diagnostic: &Diagnostic| {
+        let hint = match (diagnostic.code, &diagnostic.detail) {
+            (DiagnosticCode::ProtectedResource, None) => {
+                Some("apply it with `protect = false` first, or keep the object and run `formwork state rm`")
+            }
+            (_, Some(DiagnosticDetail::StaleImport)) => Some("remove `importId`"),
+            (_, Some(DiagnosticDetail::MismatchedImport)) => {
+                Some("declare the object's current values, or remove `importId`")
+            }
+            _ => diagnostic.hint.as_deref(),
+        };
+        Diagnostic { hint: hint.map(str::to_owned), ..diagnostic.clone() }
+    };
+    let mut error = ControlError::invalid_template(found);
+    error.diagnostics = error.diagnostics.iter().map(reworded).collect();
+    error
+}
+
+impl FormaPlanner {
+    /// Reads the objects that `importId` names. Returns whether there are any.
+    pub(in crate::forma) async fn read_imports(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+        instances: &Instances,
+    ) -> Result<bool, ControlError> {
+        if input
+            .desired
+            .stacks
+            .iter()
+            .flat_map(|stack| &stack.resources)
+            .all(|resource| resource.import.is_none())
+        {
+            return Ok(false);
+        }
+        let mut rows = input.rows.clone();
+        // A resource whose object is gone may import another.
+        for row in &mut rows {
+            if instances.is_empty() && matches!(input.observed.get(&row.id), Some(Observation::Gone { .. })) {
+                row.current = None;
+            }
+        }
+        let (new_targets, redactor) = self.new_targets(&input.desired, &input.rows);
+        rows.extend(new_targets);
+        let imports = self
+            .pipeline
+            .importer
+            .imports(p, &mut input.desired, &rows, instances, Imports::new(), &input.consultation.fresh)
+            .await;
+        input.imports = imports?;
+        // Neither the values that were read nor the error messages may reveal a secret.
+        crate::forma::secrets::import_secrets::conceal(&mut input.imports, &input.desired, &self.key);
+        for import in input.imports.values_mut() {
+            if let Import::Refused(why) = import {
+                *why = redactor.redact(why).into_owned();
+            }
+        }
+        Ok(!input.imports.is_empty())
+    }
+
+    /// Stand-ins for the rows of targets that the plan creates, so that a first apply can import. They hold their
+    /// secrets in the clear and must not outlive the reads; the redactor knows those secrets. A target that refers to
+    /// a resource has none.
+    fn new_targets(&self, desired: &Desired, rows: &[Row]) -> (Vec<Row>, Redactor) {
+        let mut stand_ins = Vec::new();
+        let mut redactor = Redactor::new();
+        let Some(stack) = desired.stacks.iter().find(|stack| is_target_stack(&stack.id)) else {
+            return (stand_ins, redactor);
+        };
+        for target in &stack.resources {
+            if rows
+                .iter()
+                .any(|row| row.stack == stack.id && row.label == target.label && row.current.is_some())
+            {
+                continue;
+            }
+            let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
+            let there = resources.filter(|resource| {
+                resource.import.is_some()
+                    && resource.target.as_ref().is_some_and(|at| at.as_str() == target.label.as_str())
+            });
+            let plugins: Vec<_> =
+                there.filter_map(|resource| self.registry.plugin(&resource.type_name)).collect();
+            let sent = target.properties.try_map(&mut |_, leaf| match leaf {
+                ExprLeaf::Secret(secret) => {
+                    redactor.add_json(secret.expose());
+                    for plugin in &plugins {
+                        plugin.conceal(secret);
+                    }
+                    Ok(Some(Stored::Plain(secret.expose().clone())))
+                }
+                _ => Err(()),
+            });
+            let Ok(Some(sent)) = sent else { continue };
+            stand_ins.push(target_stand_in(&stack.id, &target.label, sent));
+        }
+        (stand_ins, redactor)
+    }
+}

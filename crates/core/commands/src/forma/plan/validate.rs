@@ -1,0 +1,255 @@
+//! Checks a forma before anything is changed: against plugins' target schemas, against the id rules of types,
+//! and by asking the plugins.
+
+use crate::forma::{FormaPlanner, Formae};
+use formwork_access::authorise;
+use formwork_core_model::group::may_borrow_target;
+use formwork_core_model::{
+    Action, Catalog, CheckContext, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json,
+    LookupRule, Mode, OnFailure, Plan, ProjectId, ResourceDesired, Row, Step, TypeRules, is_target_stack,
+    target_stack,
+};
+use formwork_deploy::effects::Purpose;
+use formwork_forma_model::{DesireRequest, Forma, desired};
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::types::target_config::{TargetConfig, misconfigured};
+use futures_util::future::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+impl Formae {
+    /// Checks a forma against the schemas and rules of its types, without planning it. Terraform providers are started
+    /// only `with_providers`, for their own validation.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub fn check<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        forma: &'a Arc<Forma>,
+        with_providers: bool,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let project = authorise::project_of(p, project)?;
+            let p = self.planner.authorise(p, &project, Purpose::Plan, forma).await?;
+            check_no_repetition(forma)?;
+            let targets = self.reader.rows(&target_stack(&project)).await?;
+            let request = DesireRequest {
+                project: &project,
+                mode: Mode::Reconcile,
+                on_failure: OnFailure::Continue,
+                catalog: &*self.catalog,
+            };
+            let desired = desired(forma, &request);
+            p.authorise_declared(&desired, &targets).await?;
+            self.planner.check_api_versions(forma, &targets).await?;
+            self.planner.check_valid(forma, &desired, &targets)?;
+            if !with_providers {
+                return Ok(());
+            }
+            let found = self.pipeline.consultant.ask_providers(&p, &desired).await?;
+            if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+        })
+    }
+}
+
+impl FormaPlanner {
+    /// Checks that a forma's targets match their plugins' schemas, that its resources follow the rules of their types,
+    /// and that no two declare the same object. `targets` are the rows of the project's targets.
+    ///
+    /// # Errors
+    /// Every problem, with its source location.
+    pub(in crate::forma) fn check_valid(
+        &self,
+        forma: &Forma,
+        desired: &Desired,
+        targets: &[Row],
+    ) -> Result<(), ControlError> {
+        let mut found = Diagnostics::default();
+        for target in &forma.targets {
+            let shapes = self.catalog.configs(&target.namespace);
+            let label = target.label.as_str();
+            let namespace = &*target.namespace;
+            let declared =
+                TargetConfig { label, namespace, config: &target.config, path: target.path.key("Config") };
+            for problem in misconfigured(&declared, &shapes) {
+                let place = forma.source_map.place(&problem.path);
+                found.push(problem.at(place));
+            }
+        }
+        let problems = rule_violations(desired, &namespaces(forma, targets), &*self.catalog);
+        found
+            .extend(problems.iter().map(|problem| problem.clone().at(forma.source_map.place(&problem.path))));
+        // Report the values that are a secret's mask instead of the secret.
+        found.extend(forma.masks());
+        found.extend(declared_twice(desired, &*self.catalog));
+        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+    }
+
+    /// Asks the plugins that support validation whether they accept the resources that a plan sends them.
+    ///
+    /// # Errors
+    /// Every rejection, with its source location; or a plugin's failure to validate.
+    pub(in crate::forma) async fn check_accepted(
+        &self,
+        p: &Principal,
+        desired: &Desired,
+        plan: &Plan,
+    ) -> Result<(), ControlError> {
+        let sends = |step: &&Step| matches!(step.action, Action::Create | Action::Update | Action::Replace);
+        let sent: BTreeSet<_> = (plan.steps.iter().filter(sends))
+            .map(|step| (&step.stack, &step.type_name, &step.label))
+            .collect();
+        let asked = desired.stacks.iter().flat_map(|stack| {
+            let is_sent = |resource: &&ResourceDesired| {
+                sent.contains(&(&stack.id, &resource.type_name, &resource.label))
+            };
+            stack.resources.iter().filter(|resource| resource.handling.follows.is_none()).filter(is_sent)
+        });
+        let asked: Vec<&ResourceDesired> = asked.collect();
+        let found = self.pipeline.consultant.ask_handlers_of(p, desired, asked.into_iter()).await?;
+        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+    }
+}
+
+/// Rejects a forma that declares something twice. Evaluation does that for Pkl, but a forma may arrive as JSON.
+pub(in crate::forma) fn check_no_repetition(forma: &Forma) -> Result<(), ControlError> {
+    let mut found = Diagnostics::default();
+    for (error, first) in forma.repetitions() {
+        let place = forma.source_map.place(&error.path);
+        found.push(error.at(place).related("first here", forma.source_map.place(first)));
+    }
+    if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+}
+
+/// The namespace of each target that a forma declares or may refer to.
+fn namespaces<'a>(forma: &'a Forma, targets: &'a [Row]) -> BTreeMap<&'a str, String> {
+    let stored =
+        targets.iter().filter_map(|row| Some((row.label.as_str(), row.as_target().namespace()?.to_owned())));
+    stored
+        .chain(forma.targets.iter().map(|target| (target.label.as_str(), target.namespace.to_string())))
+        .collect()
+}
+
+/// Checks resources against the rules of their types, as for a template.
+fn rule_violations(
+    desired: &Desired,
+    namespaces: &BTreeMap<&str, String>,
+    catalog: &dyn Catalog,
+) -> Diagnostics {
+    let mut found = Diagnostics::default();
+    let mut reported = BTreeSet::new();
+    for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+        let Some(rules) = catalog.get(&resource.type_name) else { continue };
+        if let Some(why) = rules.unavailable() {
+            if reported.insert(why.to_owned()) {
+                let message = format!("`{}` cannot be used now: {why}", resource.type_name);
+                found.push(Diagnostic::error(
+                    DiagnosticCode::TypeUnavailable,
+                    resource.path.clone(),
+                    message,
+                ));
+            }
+            continue;
+        }
+        found.extend(misplaced(resource, &*rules, namespaces));
+        let base = resource.properties_path.clone();
+        rules.check(&resource.properties, &mut CheckContext { base, found: &mut found });
+    }
+    found
+}
+
+/// The error for a resource whose target does not suit its type. A target of another namespace would give its plugin
+/// another plugin's credentials.
+fn misplaced(
+    resource: &ResourceDesired,
+    rules: &dyn TypeRules,
+    namespaces: &BTreeMap<&str, String>,
+) -> Option<Diagnostic> {
+    let ResourceDesired { label, type_name, target, path, .. } = resource;
+    let error = |message| Diagnostic::error(DiagnosticCode::InvalidValue, path.key("Target"), message);
+    let Some(needs) = rules.target_namespace() else {
+        let message =
+            || format!("`{label}` has a target, but a resource of type `{type_name}` does not accept one");
+        return target.is_some().then(|| error(message()).hint("leave `target` out"));
+    };
+    let but = match target {
+        None => "it has none".to_owned(),
+        // A module call uses a provider's own target. Its plugin says if that is not one.
+        Some(_) if may_borrow_target(type_name) => return None,
+        Some(target) => {
+            // The planner reports a target that does not exist.
+            let has = namespaces.get(target.as_str()).filter(|has| !has.eq_ignore_ascii_case(needs))?;
+            format!("`{target}` is a target of `{has}`")
+        }
+    };
+    let hint = target_hint(needs, namespaces);
+    Some(error(format!("`{label}` needs a target of `{needs}`, but {but}")).hint(hint))
+}
+
+/// The hint that says how a resource gets a target of a namespace. Its Pkl snippet works whether or not the
+/// target is declared `local`.
+fn target_hint(needs: &str, namespaces: &BTreeMap<&str, String>) -> String {
+    let fitting = namespaces.iter().filter(|(_, has)| has.eq_ignore_ascii_case(needs));
+    let labels: Vec<&str> = fitting.map(|(label, _)| *label).collect();
+    let code = |label: &str| format!("`target = new formae.TargetResolvable {{ label = \"{label}\" }}`");
+    match labels.as_slice() {
+        [] => format!("declare a target of `{needs}`"),
+        [only] => format!("write {}", code(only)),
+        [first, ..] => format!("choose one of `{}`, as in {}", labels.join("`, `"), code(first)),
+    }
+}
+
+/// Errors for resources that declare the same object: their type has user-chosen ids, and they have the same id on the
+/// same target.
+fn declared_twice(desired: &Desired, catalog: &dyn Catalog) -> Vec<Diagnostic> {
+    let mut first: BTreeMap<_, &ResourceDesired> = BTreeMap::new();
+    let mut found = Vec::new();
+    let stacks = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
+    for resource in stacks.flat_map(|stack| &stack.resources) {
+        let Some(rules) = catalog.get(&resource.type_name) else { continue };
+        let LookupRule::ByNativeId(path) = &rules.capabilities().lookup else { continue };
+        let Some(Expr::Plain(Json::String(id))) = resource.properties.at(path) else { continue };
+        let key = (&resource.type_name, &resource.target, id);
+        let Some(other) = first.get(&key) else {
+            first.insert(key, resource);
+            continue;
+        };
+        let place =
+            |resource: &ResourceDesired| desired.source_map.place(&resource.properties_path.join(path));
+        let message = format!(
+            "`{}` and `{}` are the same object: both have the {path} `{}`",
+            resource.label, other.label, key.2
+        );
+        let twice = Diagnostic::error(
+            DiagnosticCode::ConflictingProperties,
+            resource.properties_path.join(path),
+            message,
+        )
+        .refined(ErrorCode::DuplicateObject);
+        found.push(twice.at(place(resource)).related(format!("`{}` has it here", other.label), place(other)));
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hint_for_a_wrong_target_names_each_that_fits() {
+        let targets = [("a", "LOCAL"), ("b", "local"), ("c", "NET")];
+        let namespaces = BTreeMap::from(targets.map(|(label, namespace)| (label, namespace.to_owned())));
+        assert_eq!(
+            target_hint("LOCAL", &namespaces),
+            "choose one of `a`, `b`, as in `target = new formae.TargetResolvable { label = \"a\" }`"
+        );
+        assert_eq!(
+            target_hint("NET", &namespaces),
+            "write `target = new formae.TargetResolvable { label = \"c\" }`"
+        );
+        assert_eq!(target_hint("K8S", &namespaces), "declare a target of `K8S`");
+    }
+}

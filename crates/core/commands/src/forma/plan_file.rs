@@ -1,0 +1,430 @@
+//! Plan files: a plan that is applied later, exactly as it was shown.
+//!
+//! The plan itself is readable. Its secrets and the other inputs for starting it are encrypted with the
+//! instance key and bound to the digest of the rest of the file, so a file that was edited, damaged or created
+//! by another instance is rejected.
+
+use super::Formae;
+use super::destroy::saved_destroy::SavedDestroy;
+use super::lookups::SavedRead;
+use super::stacks::NamedStack;
+use super::stacks::origin::{Origin, Owners};
+use super::start::{labels_of, show_or_start};
+use crate::forma::{AppliedForma, ApplyForma, DestroyForma, PlannedForma};
+use formwork_access::stacks::{APPLY, DESTROY};
+use formwork_core_model::{
+    ErrorCode, Json, Mode, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Sealed, Secret,
+    SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes, read_stored, sha256_hex,
+};
+use formwork_deploy::assess::assessment::Intent;
+use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
+use formwork_deploy::describe::changes::StoredSettings;
+use formwork_deploy::effects::{Effects, Purpose};
+use formwork_deploy::guards::modules::ModuleDecisions;
+use formwork_deploy::options::{RequestOptions, SavedAt};
+use formwork_deploy::saved_plan::{Saved, SavedInputs};
+use formwork_engine::progress::{self, Phase};
+use formwork_identity::Principal;
+use formwork_secret::KeyId;
+use formwork_services::error::ControlError;
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// The version of the file format.
+const FORMAT: u64 = 1;
+/// The version of a file with lookups, which a release that would not show them refuses.
+const FORMAT_WITH_LOOKUPS: u64 = 2;
+/// The version of the file of a destroy, which a release that would run it as an apply refuses.
+const FORMAT_OF_DESTROY: u64 = 3;
+/// The version of the file of an apply with a restore, which a release that would run it without one refuses.
+const FORMAT_WITH_RESTORE: u64 = 4;
+/// The version of a file whose readable plan conceals live values, which a release that would run that plan refuses.
+const FORMAT_WITH_SEALED_PLAN: u64 = 5;
+/// The member that identifies a plan file and holds its format version.
+const MARK: &str = "formwork_plan";
+/// The member with the secrets to send. Each is encrypted separately, so no plaintext buffer holds them all.
+const SLOTS: &str = "sealed_secrets";
+/// The member with the encrypted [`Saved`] inputs.
+const REST: &str = "sealed_rest";
+
+/// A request to apply a plan file.
+#[derive(Clone, Debug)]
+pub struct ApplyPlanFile {
+    /// The project. By default, the one in the file.
+    pub project_id: Option<ProjectId>,
+    /// The file's contents.
+    pub text: String,
+    /// Whether only to show the plan.
+    pub simulate: bool,
+    /// The options. Those that shape a plan were settled when it was made, and are ignored.
+    pub options: RequestOptions,
+}
+
+/// The part of a plan file that is not encrypted.
+#[derive(Serialize, Deserialize)]
+struct PublicPart {
+    formwork_plan: u64,
+    instance: KeyId,
+    project_id: ProjectId,
+    created_at: Timestamp,
+    mode: Mode,
+    force: bool,
+    plan_hash: PlanHash,
+    plan: Plan,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    lookups: Vec<formwork_forma_model::Lookup>,
+}
+
+/// The encrypted inputs that only the plan of a forma has.
+#[derive(Default, Serialize, Deserialize)]
+struct SealedPart {
+    /// The stacks whose rows it needs.
+    stacks: BTreeSet<StackId>,
+    /// The owners of its stacks at planning time.
+    #[serde(default)]
+    owners: Option<Owners>,
+    /// The origin of its request. Another environment may have come to use a target that it changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    origin: Option<Origin>,
+    /// The extent to which rules checked it when it was made.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    rule_checks: Option<formwork_deploy::rules::RuleChecks>,
+    /// The effects of its request, which are authorised again for whoever applies it.
+    #[serde(default)]
+    effects: Effects,
+    /// The reads of data sources that it repeats.
+    #[serde(default)]
+    reads: Vec<SavedRead>,
+    /// The request of a destroy, which needs no other inputs but `after_operation` and `confirmations`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    destroy: Option<SavedDestroy>,
+    /// The plan to run, if the readable one conceals live values that contain a secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    sealed_plan: Option<Plan>,
+}
+
+/// A plan file after it was authenticated and decrypted.
+struct PlanFile {
+    public: PublicPart,
+    secrets: SecretSlots,
+    inputs: SavedInputs,
+    rest: SealedPart,
+    /// The plan as it is readable in the file, if `public` has been given the sealed one.
+    concealed: Option<Plan>,
+}
+
+impl Formae {
+    /// Plans a forma and returns the contents of a plan file for [`apply_plan_file`](Self::apply_plan_file). Nothing
+    /// is changed.
+    ///
+    /// A plan that a guard has rejected gets no file: the checks that need the forma are not repeated when it is applied.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `DRIFTED` for a plan that an apply would reject.
+    pub fn seal_plan<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a ApplyForma,
+    ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
+        Box::pin(self.seal_plan_for(p, request, Intent::Save))
+    }
+
+    /// [`seal_plan`](Self::seal_plan), for a file or for a review.
+    pub fn seal_plan_for<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a ApplyForma,
+        intent: Intent,
+    ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
+        Box::pin(async move {
+            let project = formwork_access::authorise::project_of(p, request.project_id.as_ref())?;
+            let p = &self.planner.authorise(p, &project, Purpose::Plan, &request.forma).await?;
+            if request.options.forgoes_connecting {
+                p.forgo_connecting();
+            }
+            let after_operation = SavedAt::latest_operation(&*self.reader, &project).await?;
+            let preview = self.assess_forma(p, &project, request, intent).await?.preview();
+            if !ModuleDecisions::are_all_planned(&preview.prepared, &request.options.decisions) {
+                return Err(ControlError::validation(
+                    "A saved plan cannot include decisions about `unknown_outcomes`: give them when you apply it.",
+                ));
+            }
+            let of_rows = preview.prepared.rows.iter().map(|row| row.stack.clone());
+            let loaded_stacks =
+                of_rows.chain(preview.shown.plan.stacks.iter().map(|stack| stack.id.clone())).collect();
+            let concealed = preview.prepared.stack_secrets.concealed_plan(&preview.shown.plan, &self.key);
+            let (shown, inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
+            let planned = PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() };
+            if planned.is_rejected {
+                return Ok((planned, None));
+            }
+            let stacks = self.stacks.stacks_labelled(&project, &labels_of(&planned.plan)).await?;
+            let sealed_plan = concealed.is_some().then(|| Plan::clone(&planned.plan));
+            let public = PublicPart {
+                formwork_plan: if concealed.is_some() { FORMAT_WITH_SEALED_PLAN } else { format_of(request) },
+                lookups: request.forma.lookups.clone(),
+                instance: self.key.id(),
+                project_id: project,
+                created_at: self.clock.now(),
+                mode: request.mode,
+                force: request.options.force,
+                plan_hash: planned.hash,
+                plan: concealed.unwrap_or_else(|| Plan::clone(&planned.plan)),
+            };
+            let own = SealedPart {
+                stacks: loaded_stacks,
+                owners: Owners::of(&request.origin(), NamedStack::docs(&stacks)),
+                origin: Some(request.origin()),
+                rule_checks: planned.rule_checks,
+                effects: p.effects(),
+                reads: self.reads_to_repeat(p, request, &planned.plan, &planned.changes).await?,
+                destroy: None,
+                sealed_plan,
+            };
+            let text = self.seal_parts(public, &secrets, &Saved { inputs, own })?;
+            Ok((planned, Some(text)))
+        })
+    }
+
+    /// Plans a destroy and returns the contents of a plan file, as [`seal_plan`](Self::seal_plan) does.
+    ///
+    /// # Errors
+    /// As [`destroy`](Self::destroy).
+    pub fn seal_destroy<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: DestroyForma,
+    ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
+            let after_operation = Some(SavedAt::latest_operation(&*self.reader, &project).await?);
+            let planned = self.destroy_once(p, &request, Intent::Save).await?.planned;
+            if planned.is_rejected {
+                return Ok((planned, None));
+            }
+            let public = PublicPart {
+                formwork_plan: FORMAT_OF_DESTROY,
+                lookups: Vec::new(),
+                instance: self.key.id(),
+                project_id: planned.plan.project.clone(),
+                created_at: self.clock.now(),
+                mode: Mode::Reconcile,
+                force: false,
+                plan_hash: planned.hash,
+                plan: Plan::clone(&planned.plan),
+            };
+            let destroy = Some(SavedDestroy::of(request, self.pipeline.versions.saved()));
+            let assessor = &self.pipeline.assessor;
+            let changed = assessor.changed_parts(&planned.plan, &planned.changes);
+            let confirmations = assessor.latest_confirmations(&planned.plan.project, &changed).await?;
+            let saved = Saved {
+                inputs: SavedInputs { after_operation, confirmations, ..SavedInputs::default() },
+                own: SealedPart { destroy, rule_checks: planned.rule_checks, ..SealedPart::default() },
+            };
+            Ok((planned, Some(self.seal_parts(public, &SecretSlots::new(), &saved)?)))
+        })
+    }
+
+    /// Writes the text of a plan file: the public part, then each secret and the rest, encrypted.
+    fn seal_parts(
+        &self,
+        public: PublicPart,
+        secrets: &SecretSlots,
+        rest: &Saved<SealedPart>,
+    ) -> Result<String, ControlError> {
+        let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
+        let seal =
+            |under: &Json, slot: &str, value: &[u8]| self.key.seal(&associated_data(under, slot), value);
+        let slots = secrets.iter().map(|(slot, secret)| {
+            (slot.clone(), seal(&document, slot.as_str(), secret.expose().to_string().as_bytes()))
+        });
+        let slots: Vec<(SlotId, Sealed)> = slots.collect();
+        document[SLOTS] = serde_json::to_value(slots).map_err(|_| unwritable())?;
+        // Bound to everything written so far, so that removing a secret is detected too.
+        let rest = serde_json::to_vec(rest).map_err(|_| unwritable())?;
+        document[REST] = Json::from(seal(&document, REST, &rest).as_str());
+        Ok(format!("{document:#}\n"))
+    }
+
+    /// Applies a plan file exactly as it was planned.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` for a file that is not a plan, was damaged or edited, or belongs to another project;
+    /// `SECRET_NOT_DECRYPTABLE` for one from another instance; `PLAN_OUTDATED` if the state has changed since
+    /// planning; `FORBIDDEN`, `OPERATION_IN_PROGRESS`.
+    pub fn apply_plan_file<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: ApplyPlanFile,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move {
+            let PlanFile { public, secrets, mut inputs, rest, .. } = self.decode_plan_file(&request.text)?;
+            if let Some(named) = request.project_id.filter(|named| *named != public.project_id) {
+                let message =
+                    format!("The plan belongs to the project '{}', not to '{named}'.", public.project_id);
+                return Err(ControlError::validation(message));
+            }
+            let options = RequestOptions {
+                dry_run: request.simulate || request.options.dry_run,
+                ..inputs.options(&request.options, public.created_at)
+            };
+            // A saved destroy is planned again, and must come to the same hash.
+            if let Some(saved) = rest.destroy {
+                self.pipeline.versions.restore(saved.versions.as_ref()).await?;
+                let options = RequestOptions { plan_hash: Some(public.plan_hash), ..options };
+                let destroy =
+                    saved.into_request(&public.project_id, options).ok_or_else(of_another_version)?;
+                return self.destroy(p, &DestroyForma { simulate: request.simulate, ..destroy }).await;
+            }
+            let project = self.authoriser.project_to_write(p, Some(&public.project_id), APPLY).await?;
+            let labels = labels_of(&public.plan);
+            let purpose = if request.simulate { Purpose::Plan } else { Purpose::Apply };
+            let p = &self
+                .pipeline
+                .authoriser
+                .authorise(p, &project, purpose, Effects::on_stacks(labels.clone()))
+                .await?;
+            // Whoever applies the file needs all permissions that its plan needed.
+            p.authorise(rest.effects).await?;
+            self.pipeline.versions.restore_plan(&public.plan, &inputs).await?;
+            self.stacks.sign_policies(p, &project, &mut inputs.records).await?;
+            self.projects.check_project_exists(&project).await?;
+            // Reject the plan if anything that it was based on has changed: owners, targets, rows or lookups.
+            if let Some(owners) = &rest.owners {
+                owners.check_unchanged(&NamedStack::docs(
+                    &self.stacks.stacks_labelled(&project, &labels).await?,
+                ))?;
+            }
+            if let Some(origin) = &rest.origin {
+                origin.check_shared(self.stacks.shared_targets(p, origin, &public.plan).await?)?;
+            }
+            let mut rows = Vec::new();
+            for stack in &rest.stacks {
+                rows.extend(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?);
+            }
+            inputs.check_rows_unchanged(&public.plan, &rows)?;
+            self.check_lookups_unchanged(&public.plan, &public.lookups).await?;
+            self.check_answers_unchanged(p, &project, &rest.reads, request.simulate).await?;
+            let mut prepared = inputs.into_prepared(public.plan.into(), public.plan_hash, secrets, rows);
+            let intent = Intent::of_simulation(request.simulate);
+            // If the plan asks for a restore after a failure, prepare what that needs.
+            Box::pin(self.restorer.arm(p, &mut prepared, &options, intent)).await?;
+            let request = AssessRequest { clearance: p, options: &options, intent };
+            let assessed =
+                self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
+            let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
+            self.restorer.attend_started(&applied);
+            applied.planned.lookups = public.lookups;
+            Ok(applied)
+        })
+    }
+
+    /// Shows a plan file whatever the state is now, without calling a provider.
+    ///
+    /// # Errors
+    /// As [`apply_plan_file`](Self::apply_plan_file), except `PLAN_OUTDATED`.
+    pub fn show_plan_file<'a>(
+        &'a self,
+        p: &'a Principal,
+        text: &'a str,
+    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
+        Box::pin(async move {
+            let PlanFile { public, inputs, rest, concealed, .. } = self.decode_plan_file(text)?;
+            let project = formwork_access::authorise::project_of(p, Some(&public.project_id))?;
+            let stacks = Effects::on_stacks(labels_of(&public.plan));
+            self.pipeline
+                .authoriser
+                .authorise(p, &project, Purpose::Plan, stacks)
+                .await?
+                .authorise(rest.effects)
+                .await?;
+            let plan = concealed.unwrap_or(public.plan);
+            let changes = self.pipeline.describer.past_changes(&plan, &StoredSettings::default());
+            let planned = PlannedForma::past(plan.into(), public.plan_hash, changes);
+            Ok(PlannedForma {
+                lookups: public.lookups,
+                refresh: inputs.refresh,
+                rule_checks: rest.rule_checks,
+                ..planned
+            })
+        })
+    }
+
+    /// Parses a plan file, checks its version, instance and integrity, and decrypts its secret parts.
+    fn decode_plan_file(&self, text: &str) -> Result<PlanFile, ControlError> {
+        let mut document: Json = read_stored(text).map_err(|_| refused("it is not a Formwork plan"))?;
+        let format = document[MARK].as_u64();
+        match format {
+            Some(FORMAT..=FORMAT_WITH_SEALED_PLAN) => {}
+            Some(_) => return Err(of_another_version()),
+            None => return Err(refused("it is not a Formwork plan")),
+        }
+        let edited = || refused("it was damaged or edited; plan again");
+        let instance: KeyId = serde_json::from_value(document["instance"].clone()).map_err(|_| edited())?;
+        if instance != self.key.id() {
+            return Err(ControlError::of(
+                ErrorCode::PlanFromAnotherInstance,
+                "The plan file was made by another instance: only the instance that made a plan can apply \
+                 it. If the instance key was rotated, plan again.",
+            ));
+        }
+        // Remove the parts in reverse order of writing, since each is bound to the document without it.
+        let rest = document.as_object_mut().and_then(|members| members.shift_remove(REST));
+        let rest: Sealed = serde_json::from_value(rest.unwrap_or_default()).map_err(|_| edited())?;
+        let rest = self.key.open_own(&associated_data(&document, REST), &rest).map_err(|_| edited())?;
+        let slots = document.as_object_mut().and_then(|members| members.shift_remove(SLOTS));
+        let slots: Vec<(SlotId, Sealed)> =
+            serde_json::from_value(slots.unwrap_or_default()).map_err(|_| edited())?;
+        let mut secrets = SecretSlots::new();
+        for (slot, sealed) in &slots {
+            let opened = self
+                .key
+                .open_own(&associated_data(&document, slot.as_str()), sealed)
+                .map_err(|_| edited())?;
+            let secret = serde_json::from_slice(opened.expose()).map_err(|_| edited())?;
+            secrets.insert(slot.clone(), Secret::new(secret));
+        }
+        let saved = read_stored(&String::from_utf8_lossy(rest.expose())).map_err(|_| of_another_version())?;
+        let Saved { inputs, own: mut rest } =
+            Saved::<SealedPart>::decode(&saved).map_err(|_| of_another_version())?;
+        let mut public: PublicPart = serde_json::from_value(document).map_err(|_| of_another_version())?;
+        let concealed = rest.sealed_plan.take().map(|plan| std::mem::replace(&mut public.plan, plan));
+        if public.plan.format != PLAN_FORMAT {
+            return Err(of_another_version());
+        }
+        // Documents with the same canonical digest may still hold different plans.
+        if public.plan.hash() != public.plan_hash {
+            return Err(edited());
+        }
+        Ok(PlanFile { public, secrets, inputs, rest, concealed })
+    }
+}
+
+/// The oldest file format that can express a request.
+fn format_of(request: &ApplyForma) -> u64 {
+    if request.options.restores {
+        FORMAT_WITH_RESTORE
+    } else if request.forma.lookups.is_empty() {
+        FORMAT
+    } else {
+        FORMAT_WITH_LOOKUPS
+    }
+}
+
+fn refused(why: &str) -> ControlError {
+    ControlError::validation(format!("The plan file can't be used: {why}."))
+}
+
+fn of_another_version() -> ControlError {
+    refused("it was made by another version of Formwork; plan again")
+}
+
+fn unwritable() -> ControlError {
+    ControlError::new(WireCode::InternalError, "The plan can't be written.")
+}
+
+/// The associated data of an encrypted part: the digest of the file as written before it, and the part's name.
+fn associated_data(before: &Json, place: &str) -> Vec<u8> {
+    format!("plan-file:{}:{place}", sha256_hex(&canonical_bytes(before))).into_bytes()
+}

@@ -1,0 +1,133 @@
+//! Prepares an apply for its restore: warns of the steps that cannot be undone, and keeps the facts that it will overwrite.
+
+use super::before::Before;
+use super::records::EarlierRecords;
+use super::{Restorer, limits};
+use formwork_core_model::restore::RestoreRole;
+use formwork_core_model::{Action, InstanceKey, Json, ProjectId, Row, RowId, Sealed, Secret, WireCode};
+use formwork_deploy::assess::assessment::Intent;
+use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::effects::Clearance;
+use formwork_deploy::options::RequestOptions;
+use formwork_deploy::restore::RestoreNote;
+use formwork_services::error::ControlError;
+use formwork_services::request::environment::EnvironmentName;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The facts from before an apply that neither the state nor the history has.
+pub(super) struct RestoreInputs {
+    /// The secrets that the apply replaces, by the hexadecimal form of their digests.
+    pub(super) secrets: BTreeMap<String, Secret<Json>>,
+    /// The declarations of the secret strings that the apply changes, in wire format and by the same digests.
+    pub(super) texts: BTreeMap<String, Secret<Json>>,
+    /// The objects that the apply may change.
+    pub(super) before: BTreeMap<RowId, Before>,
+    pub(super) records: EarlierRecords,
+    /// The rows of the data sources that the apply reads again.
+    pub(super) data_sources: Vec<Row>,
+    /// The options of the apply that hold for its restore too.
+    pub(super) options: RequestOptions,
+}
+
+/// [`RestoreInputs`] as they are encrypted.
+#[derive(Serialize, Deserialize)]
+struct StoredInputs {
+    secrets: BTreeMap<String, Json>,
+    #[serde(default)]
+    texts: BTreeMap<String, Json>,
+    #[serde(default)]
+    before: BTreeMap<RowId, Before>,
+    records: EarlierRecords,
+    data_sources: Vec<Row>,
+    environment: Option<EnvironmentName>,
+    project_rules: BTreeMap<String, String>,
+}
+
+impl RestoreInputs {
+    /// Decrypts the inputs from the note that an apply has stored for its restore.
+    pub(super) fn open(key: &InstanceKey, note: &RestoreNote) -> Result<Self, ControlError> {
+        let unreadable =
+            || ControlError::new(WireCode::SecretNotDecryptable, "Its record cannot be decrypted.");
+        let opened = key.open(&associated_data(&note.project), &note.inputs).map_err(|_| unreadable())?;
+        let stored: StoredInputs = serde_json::from_slice(opened.expose()).map_err(|_| unreadable())?;
+        let StoredInputs { secrets, texts, before, records, data_sources, environment, project_rules } =
+            stored;
+        Ok(Self {
+            secrets: secrets.into_iter().map(|(digest, value)| (digest, Secret::new(value))).collect(),
+            texts: texts.into_iter().map(|(digest, text)| (digest, Secret::new(text))).collect(),
+            before,
+            records,
+            data_sources,
+            options: RequestOptions {
+                environment,
+                project_rules: Arc::new(project_rules),
+                ..RequestOptions::default()
+            },
+        })
+    }
+
+    /// Encrypts the inputs, bound to their project.
+    fn seal(self, key: &InstanceKey, project: &ProjectId) -> Sealed {
+        let stored = StoredInputs {
+            secrets: self
+                .secrets
+                .into_iter()
+                .map(|(digest, value)| (digest, value.expose().clone()))
+                .collect(),
+            texts: self.texts.into_iter().map(|(digest, text)| (digest, text.expose().clone())).collect(),
+            before: self.before,
+            records: self.records,
+            data_sources: self.data_sources,
+            environment: self.options.environment,
+            project_rules: Arc::unwrap_or_clone(self.options.project_rules),
+        };
+        let plaintext = Secret::new(serde_json::json!(stored).to_string());
+        key.seal(&associated_data(project), plaintext.expose().as_bytes())
+    }
+}
+
+impl Restorer {
+    /// If an apply asks for a restore, adds the warnings of what cannot be undone and, for a run, the encrypted
+    /// [`RestoreInputs`]. Any other plan stays as it is.
+    pub(in crate::forma) async fn arm(
+        &self,
+        p: &Clearance,
+        prepared: &mut PreparedPlan,
+        options: &RequestOptions,
+        intent: Intent,
+    ) -> Result<(), ControlError> {
+        if prepared.plan.restore != Some(RestoreRole::Apply) {
+            return Ok(());
+        }
+        let secrets = self.earlier_secrets(p, prepared).await?;
+        let warnings = limits::warnings(prepared, &self.catalog, &secrets.lost);
+        prepared.warnings.extend(warnings);
+        if intent == Intent::Run {
+            let records = EarlierRecords::before(&*self.reader, prepared).await?;
+            let data_sources = data_sources(prepared);
+            let inputs = RestoreInputs {
+                secrets: secrets.found,
+                texts: secrets.texts,
+                before: Before::all(prepared),
+                records,
+                data_sources,
+                options: options.clone(),
+            };
+            prepared.restore_inputs = Some(inputs.seal(&self.key, &prepared.plan.project));
+        }
+        Ok(())
+    }
+}
+
+/// The present rows of the data sources that a plan reads again.
+fn data_sources(prepared: &PreparedPlan) -> Vec<Row> {
+    let reads = prepared.plan.steps.iter().filter(|step| step.action == Action::Read && step.has_inputs());
+    let read: BTreeSet<&RowId> = reads.filter_map(|step| step.row.existing()).collect();
+    prepared.rows.iter().filter(|row| row.current.is_some() && read.contains(&row.id)).cloned().collect()
+}
+
+fn associated_data(project: &ProjectId) -> Vec<u8> {
+    format!("restore-inputs:{project}").into_bytes()
+}

@@ -1,0 +1,398 @@
+//! `--on-failure restore`: undoes a failed apply with a second, ordinary operation.
+//!
+//! Before the apply, `arming.rs` keeps the facts that it is about to overwrite, and `limits.rs` names the steps that cannot be
+//! undone. After its failure, `survey.rs` picks an action for each resource that it has changed, and `planning.rs` plans those and
+//! passes them through the guards. A resource that a guard refuses stays, and the rest is planned again (`refusals.rs`).
+//! At the end, `reading.rs` reads the objects again for the report.
+//!
+//! An apply's *note* is the stored record that it wants a restore.
+
+mod arming;
+mod before;
+mod change;
+mod checks;
+mod comparison;
+mod limits;
+mod obstacle;
+mod outcomes;
+mod planning;
+mod reading;
+mod records;
+mod refusals;
+mod secrets;
+mod survey;
+mod values;
+mod view;
+
+pub(super) use survey::Survey;
+pub(super) use view::RowView;
+
+use super::{FormaPlanner, FormaStacks};
+use crate::forma::AppliedForma;
+use formwork_core_model::restore::{RestoreRole, restore_id, restored_apply};
+use formwork_core_model::target::is_target;
+use formwork_core_model::{
+    Action, ErrorCode, Guard, InstanceKey, OperationId, OperationRecord, Plan, StackId, WireCode,
+};
+use formwork_deploy::approval::ReviewRecord;
+use formwork_deploy::assess::overwrite::stack_name;
+use formwork_deploy::effects::{Effects, Purpose};
+use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
+use formwork_deploy::interrupted::{PendingRollback, RollbackDelete};
+use formwork_deploy::restore::{GIVEN_UP, ReportDoc, RestoreNote, close, succeeded_steps};
+use formwork_deploy::stages::Pipeline;
+use formwork_engine::versions::VersionChoice;
+use formwork_engine::{Clock, Requester};
+use formwork_identity::{Authenticator, IdentityError, Principal};
+use formwork_rules::Backoff;
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_services::services::attendance::Attendance;
+use formwork_services::services::engine::RunningOperations;
+use formwork_services::types::catalog::TypeCatalog;
+use formwork_store_core::{LeaseHolder, Reader, Record as _, RestoreRecord, Store, StoredRecord};
+use futures_util::future::BoxFuture;
+use refusals::is_about_access;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The pauses between the attempts to start a restore.
+const BACKOFF: Backoff = Backoff::from_millis(100, 5_000);
+/// The number of attempts before objects count as unreachable.
+const ACCESS_ATTEMPTS: u32 = 5;
+/// How long a process on another machine counts as planning the restore of an apply that it has seen fail.
+const ATTENDANCE_MILLIS: u64 = 60_000;
+
+/// The consent to a restore's deletes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestoreDeletes {
+    /// It deletes the objects that the apply has created.
+    Confirmed,
+    /// It only returns the other objects. The apply was interrupted, and its objects may hold data by now.
+    Withheld,
+}
+
+/// The treatment of objects that cannot be reached.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Unreachable {
+    /// The attempt fails, and is repeated.
+    Retry,
+    /// The restore is left to a later command, which may have the right credentials, if it can do nothing else.
+    Postpone,
+    /// They are reported as not restored.
+    Report,
+}
+
+/// Restores failed applies.
+pub struct Restorer {
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    stacks: Arc<FormaStacks>,
+    planner: Arc<FormaPlanner>,
+    pipeline: Arc<Pipeline>,
+    catalog: Arc<TypeCatalog>,
+    authenticator: Arc<Authenticator>,
+    attendance: Arc<Attendance>,
+    runs: RunningOperations,
+    key: InstanceKey,
+    clock: Arc<dyn Clock>,
+}
+
+impl Restorer {
+    pub(crate) fn new(
+        services: &Services,
+        stacks: &Arc<FormaStacks>,
+        planner: &Arc<FormaPlanner>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
+        Self {
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            stacks: stacks.clone(),
+            planner: planner.clone(),
+            pipeline: pipeline.clone(),
+            catalog: services.catalog.clone(),
+            authenticator: services.authenticator.clone(),
+            attendance: services.attendance.clone(),
+            runs: services.runs.clone(),
+            key: services.key.clone(),
+            clock: services.clock.clone(),
+        }
+    }
+
+    /// Watches an apply that has just started and asks for a restore, to restore it if it fails.
+    pub(super) fn attend_started(self: &Arc<Self>, applied: &AppliedForma) {
+        if let Some(apply) = &applied.operation
+            && applied.planned.plan.restore == Some(RestoreRole::Apply)
+        {
+            self.attend(apply);
+        }
+    }
+
+    /// Attends the applies that this process has taken over, and those whose restore no process is going to start.
+    pub async fn attend_all(self: &Arc<Self>) -> Result<(), ControlError> {
+        for note in RestoreNote::all(&*self.reader).await? {
+            if self.runs.handle(&note.apply).is_some() || self.abandoned_apply(&note).await?.is_some() {
+                self.attend(&note.apply);
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits in a task of its own until an apply ends, and restores it if it has failed.
+    fn attend(self: &Arc<Self>, apply: &OperationId) {
+        let Some(attending) = self.attendance.claim(apply) else { return };
+        let restorer = Arc::clone(self);
+        let apply = apply.clone();
+        let work = async move {
+            if let Some(handle) = restorer.runs.handle(&apply) {
+                handle.finished().await;
+            }
+            if let Err(error) = restorer.restore(&apply, RestoreDeletes::Confirmed, Unreachable::Report).await
+            {
+                let error = &error as &dyn std::error::Error;
+                tracing::warn!(%apply, error, "the restore is left to the next recovery");
+            }
+            drop(attending);
+            if let Some(handle) = restorer.runs.handle(&restore_id(&apply)) {
+                handle.finished().await;
+            }
+            // The objects are read now, even if nobody waits for the report. After an error, its first reader does that.
+            if let Ok(Some(record)) = restorer.reader.operation(&apply).await {
+                let _ = restorer.report(&record).await;
+            }
+        };
+        tokio::spawn(Requester::current().scope(work));
+    }
+
+    /// The failed applies whose restore no process is going to start, oldest first.
+    pub async fn abandoned(&self) -> Result<Vec<OperationRecord>, ControlError> {
+        let mut applies = Vec::new();
+        for note in RestoreNote::all(&*self.reader).await? {
+            applies.extend(self.abandoned_apply(&note).await?);
+        }
+        Ok(applies)
+    }
+
+    /// The apply of a note, if it has ended and no living process attends it.
+    async fn abandoned_apply(&self, note: &RestoreNote) -> Result<Option<OperationRecord>, ControlError> {
+        if self.attendance.has(&note.apply) {
+            return Ok(None);
+        }
+        let Some(apply) = self.reader.operation(&note.apply).await? else { return Ok(None) };
+        let Some(ended_at) = apply.finished_at else { return Ok(None) };
+        // The note is read again, since the apply may have ended only just now.
+        let Some(note) = RestoreNote::of(&*self.reader, &apply.id).await? else { return Ok(None) };
+        let Some(owner) = note.doc.attendant.filter(|owner| *owner != self.attendance.owner) else {
+            return Ok(Some(apply));
+        };
+        // Attendance has no lease. Describe it as one, to reuse the engine's test for a dead process.
+        let holder = LeaseHolder {
+            stack: "".into(),
+            operation: apply.id.clone(),
+            owner,
+            since: ended_at,
+            expires_at: ended_at.plus(ATTENDANCE_MILLIS),
+        };
+        Ok(self.runs.is_gone(&holder).then_some(apply))
+    }
+
+    /// Starts the restore of one of the [abandoned](Self::abandoned) applies, unless another task does.
+    pub async fn take_up(&self, apply: &OperationId, deletes: RestoreDeletes) -> Result<(), ControlError> {
+        let Some(_attending) = self.attendance.claim(apply) else { return Ok(()) };
+        self.restore(apply, deletes, Unreachable::Postpone).await
+    }
+
+    /// The deletes that are left of a restore, given as its own operation or, before it has one, as its apply.
+    pub fn pending_deletes<'a>(
+        &'a self,
+        id: &'a OperationId,
+    ) -> BoxFuture<'a, Result<PendingRollback, ControlError>> {
+        Box::pin(async move {
+            let mut pending = PendingRollback::default();
+            let Some(plan) = self.reader.plan(id).await? else { return Ok(pending) };
+            // `id` is that of a restore: list its deletes that have not run. For an apply, work out what its
+            // restore would delete.
+            if restored_apply(id).is_some() {
+                if self.reader.cancel_request(id).await?.is_some() {
+                    return Ok(pending);
+                }
+                let done = succeeded_steps(&self.reader.journal(id).await?);
+                for step in
+                    plan.steps.iter().filter(|step| limits::destroys(&plan, step) && !done.contains(&step.id))
+                {
+                    pending.deletes.push(RollbackDelete {
+                        stack: stack_name(&plan, &step.stack).into(),
+                        type_name: step.type_name.clone(),
+                        label: step.label.clone(),
+                        native_id: match (&step.action, &step.guard) {
+                            (Action::Cleanup { native_id }, _) => native_id.clone(),
+                            (_, Guard::Unchanged { native_id, .. }) => Some(native_id.clone()),
+                            _ => None,
+                        },
+                    });
+                }
+            } else if let Some(note) = RestoreNote::of(&*self.reader, id).await?
+                && self.reason_to_skip(&note, &plan).await?.is_none()
+            {
+                let inputs = arming::RestoreInputs::open(&self.key, &note.doc)?;
+                pending.deletes = self.survey(id, plan, &inputs, RestoreDeletes::Confirmed).await?.deletes();
+            }
+            pending.deletes.retain(|delete| !is_target(&delete.type_name));
+            Ok(pending)
+        })
+    }
+
+    /// Starts the restore of an apply, or stores why there is none. Does nothing unless the apply has failed and has its note.
+    ///
+    /// # Errors
+    /// The store fails, the process is shutting down, or the restore is postponed. The note then stays.
+    fn restore<'a>(
+        &'a self,
+        apply: &'a OperationId,
+        deletes: RestoreDeletes,
+        after_retries: Unreachable,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let mut round = 0;
+            loop {
+                let unreachable =
+                    if round + 1 < ACCESS_ATTEMPTS { Unreachable::Retry } else { after_retries };
+                let attempt = Box::pin(self.restore_once(apply, deletes, unreachable));
+                let Err(error) = VersionChoice::default().scope(attempt).await else { return Ok(()) };
+                let is_unreachable = is_about_access(&error);
+                if error.code == WireCode::ShuttingDown
+                    || is_unreachable && unreachable == Unreachable::Postpone
+                {
+                    return Err(error);
+                }
+                // Give up once the retries are spent. Unreachable objects have their own number of attempts.
+                if round >= max_retries(&error) && !(is_unreachable && unreachable == Unreachable::Retry) {
+                    let reason = format!("the restore could not start: {}", error.message);
+                    return close(&*self.store, apply, &ReportDoc::skipped(reason), Vec::new()).await;
+                }
+                tokio::time::sleep(BACKOFF.delay(round)).await;
+                round += 1;
+            }
+        })
+    }
+
+    /// One attempt to start a restore, as the caller of the apply. It narrows the restore until no guard refuses it.
+    async fn restore_once(
+        &self,
+        apply: &OperationId,
+        deletes: RestoreDeletes,
+        unreachable: Unreachable,
+    ) -> Result<(), ControlError> {
+        let record = self.reader.operation(apply).await?;
+        let Some(record) = record.filter(|record| record.status.is_final()) else { return Ok(()) };
+        let Some(note) = RestoreNote::of(&*self.reader, apply).await? else { return Ok(()) };
+        let plan = self.reader.plan(apply).await?;
+        let plan = plan.ok_or_else(|| ControlError::not_found("Plan", apply.as_str()))?;
+        if let Some(reason) = self.reason_to_skip(&note, &plan).await? {
+            return close(&*self.store, apply, &ReportDoc::skipped(reason), Vec::new()).await;
+        }
+        let caller = self.caller_of(&record).await?;
+        let effects = Effects::on_stacks(super::start::labels_of(&plan));
+        let clearance =
+            self.pipeline.authoriser.authorise(&caller, &plan.project, Purpose::Apply, effects).await?;
+        self.pipeline.versions.follow(note.doc.stacks.clone()).await?;
+        let inputs = arming::RestoreInputs::open(&self.key, &note.doc)?;
+        let mut survey = self.survey(apply, plan, &inputs, deletes).await?;
+        loop {
+            let Err(error) = self.start(&clearance, &survey, &inputs).await else { return Ok(()) };
+            let is_unreachable = is_about_access(&error);
+            // A temporary error goes to the caller, which retries. Only a refusal narrows the restore.
+            if max_retries(&error) > 0
+                || !survey.has_work()
+                || is_unreachable && unreachable == Unreachable::Retry
+            {
+                return Err(error);
+            }
+            survey.narrow_after(&error);
+            if is_unreachable && unreachable == Unreachable::Postpone && !survey.has_work() {
+                return Err(error);
+            }
+        }
+    }
+
+    /// Why an apply is not undone at all, as a clause.
+    async fn reason_to_skip(
+        &self,
+        note: &StoredRecord<RestoreNote>,
+        plan: &Plan,
+    ) -> Result<Option<String>, ControlError> {
+        let RestoreNote { apply, stacks, is_given_up, .. } = &note.doc;
+        if *is_given_up {
+            return Ok(Some(GIVEN_UP.to_owned()));
+        }
+        let backup = RestoreRecord::load(&*self.reader, RestoreRecord::ID).await?;
+        if backup.is_some_and(|backup| backup.doc.taken_at >= note.created_at) {
+            return Ok(Some(
+                "the state comes from a backup, so the objects may have changed since".to_owned(),
+            ));
+        }
+        if survey::is_past_return(plan, &self.reader.journal(apply).await?) {
+            let reason = "every step but the final deletes has succeeded; the next apply repeats those";
+            return Ok(Some(reason.to_owned()));
+        }
+        self.later_operation(apply, plan, stacks).await
+    }
+
+    /// A clause about one of an apply's stacks that an operation other than its restore has changed since, if there is one.
+    async fn later_operation(
+        &self,
+        apply: &OperationId,
+        plan: &Plan,
+        stacks: &BTreeSet<StackId>,
+    ) -> Result<Option<String>, ControlError> {
+        for stack in stacks {
+            let total = self.reader.operations(stack, 0, 0).await?.total;
+            let latest = self.reader.operations(stack, 1, total.saturating_sub(1)).await?.items.pop();
+            if latest.is_some_and(|latest| latest.id != *apply && latest.id != restore_id(apply)) {
+                let name = stack_name(plan, stack);
+                return Ok(Some(format!("another operation has changed the stack `{name}` since")));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The caller of an apply, with the permissions that it has now.
+    async fn caller_of(&self, apply: &OperationRecord) -> Result<Principal, ControlError> {
+        let mut caller = match self.authenticator.resume(&apply.actor, self.clock.now()).await {
+            Err(IdentityError::InvalidToken) => {
+                let message = "The credential of the apply has expired or was revoked.";
+                return Err(ControlError::new(WireCode::Unauthorized, message));
+            }
+            found => found?,
+        };
+        // The report decides which commands resume the restore if that is interrupted too.
+        if let Some(about) =
+            self.reader.history_of(&apply.id, &HistorySubject::About(&apply.project).key()).await?
+        {
+            let Provenance { report, review_id, .. } = read_entry(about)?;
+            caller.via.report = Some(Arc::new(report));
+            // The approval of an apply covers its restore.
+            if let Some(id) = review_id
+                && let Some(review) = ReviewRecord::load(&*self.reader, &id).await?
+            {
+                return self.pipeline.approvals.applier(&caller, &review).await;
+            }
+        }
+        Ok(caller)
+    }
+}
+
+/// How often a restore tries again after an error. It does not after a refusal of its plan.
+fn max_retries(error: &ControlError) -> u32 {
+    match error.code {
+        // An operation on another stack may be using a target that is to be restored.
+        WireCode::OperationInProgress | WireCode::RateLimited => 60,
+        _ if error.registered == Some(ErrorCode::TooManyOperations) => 60,
+        WireCode::PlanOutdated
+        | WireCode::InternalError
+        | WireCode::RequestTimeout
+        | WireCode::ShuttingDown => 6,
+        _ => 0,
+    }
+}

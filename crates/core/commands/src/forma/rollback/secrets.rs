@@ -1,0 +1,224 @@
+//! The secrets in a rollback. A value that has become secret stays so, and a secret that was changed keeps its value,
+//! because the history has only digests.
+
+use super::past::Undone;
+use crate::forma::generators::keep_settings;
+use formwork_core_model::group::may_borrow_target;
+use formwork_core_model::{
+    Catalog as _, Diagnostic, DiagnosticCode, Digest, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Path,
+    ResourceDesired, Row, RowId, Segment, Stored, StoredLeaf, digest_of,
+};
+use formwork_deploy::secrets::kept_secrecy::{
+    StatedSecrets, is_secret_at, own_digest, rewritten, sent, with_secret_literals, with_secret_text,
+};
+use formwork_deploy::secrets::kept_write_only::{keep_present, undeclared_write_only};
+use formwork_forma_model::{Annotations, secret};
+use formwork_services::types::catalog::TypeCatalog;
+use std::collections::BTreeMap;
+
+/// The properties with a root module's variables. They are stored as secrets, whatever they contain.
+const ROOT_VARIABLES: [&str; 3] = ["variableFiles", "environmentInputs", "secretEnvironmentInputs"];
+
+/// The secrets of a stack as they are before a rollback.
+pub(in crate::forma) struct PresentSecrets {
+    /// By the row of the earlier declaration.
+    resources: BTreeMap<RowId, SentVersions>,
+    stated: StatedSecrets,
+}
+
+/// The sent properties of one resource.
+struct SentVersions {
+    earlier: Stored,
+    /// The present ones or, if it was deleted, its last.
+    latest: Stored,
+    exists: bool,
+    /// The present texts with references whose literal parts are public, by path.
+    public_texts: Json,
+    /// The secret strings that are declared as before, and so follow their references.
+    kept_texts: Vec<Path>,
+}
+
+impl PresentSecrets {
+    /// Collects the earlier and the latest sent properties of the changed resources. `now` has all rows of the stack.
+    pub(in crate::forma) fn of(undone: &[Undone], now: &[Row]) -> Self {
+        let mut resources = BTreeMap::new();
+        for resource in undone {
+            let Some(then) = &resource.then else { continue };
+            let Some(object) = &then.current else { continue };
+            let present = resource.now.as_ref().and_then(sent);
+            let latest =
+                present.or(resource.versions.first().map(|(_, sent)| sent)).unwrap_or(&object.sent).clone();
+            let annotations = resource.now.as_ref().and_then(|row| row.declared_metadata().annotations());
+            let [forms, _] = Annotations::changed_forms([annotations, None]);
+            let versions = SentVersions {
+                earlier: object.sent.clone(),
+                latest,
+                exists: present.is_some(),
+                public_texts: forms.unwrap_or_default(),
+                kept_texts: kept_texts(then, resource.now.as_ref()),
+            };
+            resources.insert(then.id.clone(), versions);
+        }
+        let latest = resources.values().map(|versions| &versions.latest);
+        let stated = StatedSecrets::of(now.iter().filter_map(sent).chain(latest));
+        Self { resources, stated }
+    }
+
+    /// Keeps the secrets in the earlier declarations. Returns a warning for each value that is not rolled back.
+    pub(in crate::forma) fn keep(
+        &self,
+        resources: &mut [ResourceDesired],
+        catalog: &TypeCatalog,
+        key: &InstanceKey,
+    ) -> Vec<Diagnostic> {
+        let mut warnings = Vec::new();
+        for resource in resources.iter_mut().filter(|resource| resource.handling.follows.is_none()) {
+            // A declaration that was rebuilt from a row has the path `rows.ID`.
+            let [_, Segment::Key(row)] = resource.path.segments() else { continue };
+            let Some(versions) = self.resources.get(&RowId::from(&**row)) else { continue };
+            if versions.exists && keep_settings(resource, &versions.latest) {
+                warnings.push(settings_not_rolled_back(resource));
+            }
+            let rules = catalog.get(&resource.type_name);
+            let identity = rules.as_ref().map_or(&[][..], |rules| rules.identity());
+            let mut has_secret_text = false;
+            let mut not_undone = Vec::new();
+            let present = versions.exists.then_some(&versions.latest);
+            resource.properties = rewritten(&resource.properties, &Path::root(), &mut |path, value| {
+                // Not secret now. It becomes so if it was secret then, or has a present secret's value and does not
+                // identify the object.
+                if !is_secret_at(&versions.latest, path) {
+                    let identifies = identity.iter().any(|own| own.contains(path));
+                    return versions.unmarked(path).or_else(|| {
+                        (!identifies && self.stated.has(value, path, present, key))
+                            .then(|| secret(value.clone()))
+                    });
+                }
+                if let Expr::Leaf(leaf @ (ExprLeaf::Template(_) | ExprLeaf::Formula(..))) = value {
+                    // It is secret through a reference alone. With secret literals, it would look like another text.
+                    if versions.public_texts.get(path.to_string()).is_some_and(|form| form != "setOnce") {
+                        return Some(value.clone());
+                    }
+                    has_secret_text = true;
+                    let is_formula = matches!(leaf, ExprLeaf::Formula(..));
+                    return Some(if is_formula { secret(value.clone()) } else { with_secret_text(value) });
+                }
+                if versions.earlier_secret(path).is_some()
+                    && !versions.is_unchanged(path, key)
+                    && !versions.kept_texts.contains(path)
+                {
+                    not_undone.push(path.clone());
+                }
+                Some(with_secret_literals(value))
+            });
+            if has_secret_text {
+                Annotations::drop_secret_texts(resource);
+            }
+            // A write-only property that was added since cannot be taken away, so it keeps its value.
+            if let (Some(present), Some(rules)) = (present, &rules) {
+                let contents = catalog.hints().contents(&resource.type_name);
+                let later = undeclared_write_only(&resource.properties, present, &**rules, contents);
+                keep_present(&mut resource.properties, &later);
+                not_undone.extend(later.iter().map(|name| Path::of([name])));
+            }
+            for path in &not_undone {
+                // On a target, only a string that is built from references is stored as a bare digest.
+                let is_text = resource.target.is_some()
+                    && matches!(versions.earlier.at(path), Some(Stored::Leaf(StoredLeaf::Digest(_))));
+                let is_variable = may_borrow_target(&resource.type_name)
+                    && ROOT_VARIABLES.into_iter().any(|name| Path::of([name]).contains(path));
+                warnings.push(if is_variable {
+                    variables_not_rolled_back(resource, path)
+                } else if is_text {
+                    text_not_rolled_back(resource, path)
+                } else {
+                    not_rolled_back(resource, path)
+                });
+            }
+        }
+        warnings
+    }
+}
+
+impl SentVersions {
+    /// The digest of the secret that was at a path before, if there was one.
+    fn earlier_secret(&self, path: &Path) -> Option<Digest> {
+        let Stored::Leaf(leaf) = self.earlier.at(path)? else { return None };
+        own_digest(&leaf)
+    }
+
+    /// An earlier secret that is plain now. [`lost_secret`] has checked that the value is the same.
+    fn unmarked(&self, path: &Path) -> Option<Expr> {
+        self.earlier_secret(path)?;
+        Some(secret(Expr::Plain(self.latest.at(path)?.into_plain()?)))
+    }
+
+    fn is_unchanged(&self, path: &Path, key: &InstanceKey) -> bool {
+        digest_at(&self.earlier, path, key) == digest_at(&self.latest, path, key)
+    }
+}
+
+/// Why a secret of the earlier row can neither be sent again nor keep its present value.
+pub(in crate::forma) fn lost_secret(then: &Row, now: Option<&Row>, key: &InstanceKey) -> Option<String> {
+    let present = now.and_then(sent);
+    let kept_texts = kept_texts(then, now);
+    let mut lost = None;
+    sent(then)?.for_each_leaf(&mut |path, leaf| {
+        let Some(digest) = own_digest(leaf) else { return };
+        let is_unchanged = present.and_then(|present| digest_at(present, path, key)) == Some(digest);
+        // In a list, the secret at the same position may belong to another element.
+        let has_successor = path.segments().iter().all(|segment| matches!(segment, Segment::Key(_)))
+            && matches!(present.and_then(|present| present.at(path)), Some(Stored::Leaf(leaf)) if own_digest(&leaf).is_some());
+        if !is_unchanged && !has_successor && !kept_texts.contains(path) {
+            lost.get_or_insert_with(|| format!("the earlier value of its secret `{path}` is not stored"));
+        }
+    });
+    lost
+}
+
+/// The paths of the secret strings that are built from references and are declared alike in both rows.
+fn kept_texts(then: &Row, now: Option<&Row>) -> Vec<Path> {
+    now.map(|now| then.texts_kept_by(now.declared_metadata())).unwrap_or_default()
+}
+
+/// The digest of the value at a path, whether it is stored as a secret or in the clear.
+fn digest_at(sent: &Stored, path: &Path, key: &InstanceKey) -> Option<Digest> {
+    match sent.at(path)? {
+        Stored::Leaf(leaf) => leaf.digest(),
+        value => Some(digest_of(key, value.as_plain()?)),
+    }
+}
+
+fn not_rolled_back(resource: &ResourceDesired, path: &Path) -> Diagnostic {
+    let label = resource.label.as_str();
+    let message = format!("The secret `{label}.{path}` is not rolled back: it keeps its present value");
+    Diagnostic::warning(DiagnosticCode::SecretUnavailable, Path::of(["resources", label]), message)
+        .hint("to return to its earlier value, apply the source of that operation with that secret")
+}
+
+/// Keeping a secret is intended, but keeping the text around it, such as the host in a URL, is not.
+fn text_not_rolled_back(resource: &ResourceDesired, path: &Path) -> Diagnostic {
+    let label = resource.label.as_str();
+    let message = format!(
+        "`{label}.{path}` is not rolled back: it contains a secret, so its earlier text is not stored"
+    );
+    Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message)
+        .refined(ErrorCode::CannotRollBack)
+        .hint("apply the source of that operation")
+}
+
+fn variables_not_rolled_back(root: &ResourceDesired, path: &Path) -> Diagnostic {
+    let label = root.label.as_str();
+    let message = format!("`{label}.{path}` is not rolled back: a root's earlier variables are not stored");
+    Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message)
+        .refined(ErrorCode::CannotRollBack)
+        .hint("apply the source of that operation with its variables")
+}
+
+fn settings_not_rolled_back(generator: &ResourceDesired) -> Diagnostic {
+    let label = generator.label.as_str();
+    let message =
+        format!("The generator `{label}` is not rolled back: it keeps its present value and settings");
+    Diagnostic::warning(DiagnosticCode::SecretUnavailable, Path::of(["resources", label]), message)
+        .hint("to draw a new value with its earlier settings, apply the source of that operation")
+}

@@ -1,0 +1,206 @@
+//! Plans a generator's new value, and the updates of the resources that use it, from the state alone.
+
+use crate::forma::generators::lost_objects;
+use crate::forma::plan::FormaPlanInput;
+use crate::forma::plan::checks::CommandChecks;
+use crate::forma::plan::command::Command;
+use crate::forma::start::show_or_start;
+use crate::forma::state::address::{Address, find};
+use crate::forma::{AppliedForma, Formae};
+use formwork_access::stacks::APPLY;
+use formwork_core_model::generator::is_generator;
+use formwork_core_model::{Desired, OnFailure, OperationKind, Plan, ProjectId, Row};
+use formwork_deploy::assess::assessment::{Assessment, Intent, RefusalKind};
+use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::assess::{AssessRequest, AssessedPlan};
+use formwork_deploy::effects::{Clearance, Effect, Purpose};
+use formwork_deploy::options::RequestOptions;
+use formwork_deploy::start::retry_if_outdated;
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::query::Query;
+use formwork_services::types::catalog::TypeCatalog;
+use futures_util::future::BoxFuture;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A request to rotate a generated secret.
+#[derive(Clone, Debug)]
+pub struct Rotate {
+    /// The project.
+    pub project_id: Option<ProjectId>,
+    /// The generator: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
+    pub generator: String,
+    /// Whether its schedule makes the request. That finishes an earlier rotation, or else draws only if it is due.
+    pub is_scheduled: bool,
+    /// Whether only to plan.
+    pub simulate: bool,
+    /// The options.
+    pub options: RequestOptions,
+}
+
+impl Formae {
+    /// Plans or starts a rotation, with the checks of any apply.
+    ///
+    /// # Errors
+    /// As [`apply`](Self::apply); `VALIDATION_FAILED` for a name that does not match exactly one generator.
+    pub fn rotate<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a Rotate,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        let intent = Intent::of_simulation(request.simulate);
+        Box::pin(retry_if_outdated(request.options.plan_hash, move || self.rotate_once(p, request, intent)))
+    }
+
+    /// Plans a rotation, and shows or starts it. `intent` takes the place of the request's `simulate`.
+    pub fn rotate_once<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a Rotate,
+        intent: Intent,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
+            self.projects.check_project_exists(&project).await?;
+            let (stack, row) = self.find_generator(p, &project, request).await?;
+            let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
+            let p = &self
+                .pipeline
+                .authoriser
+                .authorise(p, &project, purpose, Effect::Stack(stack).into())
+                .await?;
+            let assessed = self.assess_rotation(p, &project, request, row, intent).await?;
+            show_or_start(&self.pipeline, assessed, OperationKind::Update).await
+        })
+    }
+
+    /// Plans the rotation of a generator, and assesses its plan.
+    pub(in crate::forma) async fn assess_rotation<'a>(
+        &self,
+        p: &'a Clearance,
+        project: &ProjectId,
+        request: &'a Rotate,
+        generator: Row,
+        intent: Intent,
+    ) -> Result<AssessedPlan<'a>, ControlError> {
+        let address = format!("{}/{}", self.stacks.name_of_stack(&generator.stack).await?, generator.label);
+        let (mut prepared, checks) = Box::pin(self.prepare_rotation(p, project, request, generator)).await?;
+        prepared.notes.rotates = Some(address);
+        let request = AssessRequest { clearance: p, options: &request.options, intent };
+        self.pipeline.assessor.assess(prepared, request, &checks).await
+    }
+
+    /// Whether a generator's schedule has work: a rotation is due, or an earlier one has left a resource behind.
+    pub fn has_rotation_work<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: &'a ProjectId,
+        stack: &'a str,
+        generator: Row,
+    ) -> BoxFuture<'a, Result<bool, ControlError>> {
+        Box::pin(async move {
+            let effect = Effect::Stack(stack.to_owned());
+            let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Plan, effect.into()).await?;
+            let mut input = self.input_of(p, project, generator).await?;
+            self.planner.add_due_rotations(p, &mut input, self.clock.now()).await?;
+            Ok(!input.rotations.draws.is_empty() || !input.rotations.behind.is_empty())
+        })
+    }
+
+    /// The generator that a request names among those that the caller may list, with the label of its stack.
+    async fn find_generator(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        request: &Rotate,
+    ) -> Result<(String, Row), ControlError> {
+        let name = &request.generator;
+        let mut generators = Vec::new();
+        for stack in self.stacks.visible_stacks(p, project, &Query::default(), "stack").await? {
+            // A schedule names its stack, so a damaged row of another one need not stop it.
+            if request.is_scheduled && !name.starts_with(&format!("{}/", stack.doc.label)) {
+                continue;
+            }
+            for row in self.reader.rows(&stack.id).await? {
+                if is_generator(&row.type_name) && row.current.is_some() {
+                    generators.push((stack.doc.label.clone(), row));
+                }
+            }
+        }
+        let addresses: Vec<Address<'_>> = generators
+            .iter()
+            .map(|(stack, row)| Address {
+                stack,
+                type_name: row.type_name.as_str(),
+                label: row.label.as_str(),
+            })
+            .collect();
+        let position = find(name, &addresses, "among the applied generators")?;
+        Ok(generators.swap_remove(position))
+    }
+
+    /// The inputs of a plan that has only a generator, as it was last applied.
+    async fn input_of(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        generator: Row,
+    ) -> Result<FormaPlanInput, ControlError> {
+        let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
+        let mut input = FormaPlanInput::new(nothing);
+        self.planner.add_following(p, &mut input, vec![generator], OnFailure::Continue).await?;
+        let (rows, known) = self.planner.stored_rows(&input).await?;
+        input.rows = rows;
+        input.known = known;
+        Ok(input)
+    }
+
+    /// Plans the generator's new value, and as its cascade the updates of all resources that use it.
+    async fn prepare_rotation<'a>(
+        &'a self,
+        p: &Clearance,
+        project: &ProjectId,
+        request: &'a Rotate,
+        generator: Row,
+    ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
+        self.pipeline.versions.follow([generator.stack.clone()].into()).await?;
+        let warnings = Box::pin(self.lost_user_warnings(p, project, &generator)).await?;
+        let id = generator.id.clone();
+        let mut input = self.input_of(p, project, generator).await?;
+        input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
+        self.planner.load(p, &mut input).await?;
+        if request.is_scheduled {
+            self.planner.add_due_rotations(p, &mut input, self.clock.now()).await?;
+        } else {
+            input.rotations.draws.insert(id, "is rotated on request".to_owned());
+        }
+        let planned = self.planner.plan_desired(p, input, Command::Rotate(request)).await?;
+        self.planner.prepare(p, planned, warnings).await
+    }
+}
+
+impl Rotate {
+    /// Rejects the plan of a rotation if it loses an object that holds more than the secret, even for another reason.
+    pub(in crate::forma) fn refuse_replacements(
+        &self,
+        plan: &Plan,
+        catalog: &TypeCatalog,
+        assessment: &mut Assessment,
+    ) {
+        // A replacement may have a second step, as its fallback.
+        let mut reported = BTreeSet::new();
+        for step in &plan.steps {
+            let lost = lost_objects(plan, step, catalog);
+            if lost.is_empty() || !reported.insert(&step.row) {
+                continue;
+            }
+            let message = format!(
+                "Cannot rotate `{}`: that would replace `{}`. Apply the forma that declares it, then try again.",
+                self.generator,
+                lost.join("`, `")
+            );
+            assessment.refuse(RefusalKind::Invalid, ControlError::validation(message).about(step));
+        }
+    }
+}

@@ -1,0 +1,589 @@
+//! Reads and writes the record of a stack: its label, policies, outputs and origin. Its rows are stored separately.
+//!
+//! The submodules hold the parts of that record, and the changes to them: policies, outputs, origin, aliases and
+//! what an apply has yet to confirm.
+
+pub(super) mod confirmed_parts;
+pub mod expiry;
+pub(crate) mod guests;
+pub(super) mod origin;
+pub mod outputs;
+pub mod paused;
+pub mod policies;
+pub mod readable_outputs;
+pub mod settings;
+pub(super) mod stack_alias;
+mod unconfirmed_outputs;
+mod unconfirmed_safeguards;
+
+use super::FormaStacks;
+use super::effects::Author;
+use crate::forma::ApplyForma;
+use crate::selection::{Owner, covers_stack};
+use formwork_access::authorise;
+use formwork_access::stacks::stack_request;
+use formwork_core_model::{
+    Action, Desired, Digest, Json, Mode, Plan, ProjectId, Row, RowRef, StackId, Timestamp, digest_of,
+    is_target_stack,
+};
+use formwork_deploy::interrupted_renames::InterruptedRenames;
+use formwork_engine::Ending;
+use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
+use formwork_identity::Principal;
+use formwork_planner::ReferenceNames;
+use formwork_services::error::ControlError;
+use formwork_services::query::{Query, Searchable};
+use formwork_services::records::damaged::reported;
+use formwork_services::request::environment::EnvironmentName;
+use formwork_store_core::{
+    Link, ListQuery, ObjectChange, ObjectWrite, Original, Reader, Record, StoreError, StoredObject,
+    StoredRecord, UniqueKey, UnreadableRecord,
+};
+use guests::GuestVersion;
+use serde::{Deserialize, Serialize};
+use settings::SettingChange;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The object type of the records.
+pub const STACK: &str = "forma_stack";
+
+/// The link that lists a project's stacks.
+fn listed() -> Link {
+    Link { field: "live".to_owned(), to: "forma_stacks".to_owned() }
+}
+
+/// The stored record of a stack, apart from its rows.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct StackDoc {
+    pub label: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub description: Option<String>,
+    /// Its own policies, and references to those that it shares.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub policies: Vec<Json>,
+    /// Whether its policies were restored from a backup, and wait for an operator.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub policies_paused: bool,
+    /// Whether the schedules of its generators wait likewise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rotations_paused: bool,
+    /// When an operator discarded them. No schedule acts on a value that was drawn before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rotations_discarded_at: Option<Timestamp>,
+    /// The caller who last changed its policies, if there were stacks that they could not destroy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) policy_author: Option<Author>,
+    /// The named policies of which it is a guest, as they were when it became one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) guest_of: BTreeMap<String, GuestVersion>,
+    /// The id of the project of formae that owns it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) source_project: Option<String>,
+    /// The environment of that project which it belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) source_environment: Option<EnvironmentName>,
+    /// The forma of the last reconcile that changed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) source_file: Option<String>,
+    /// The keyed digest of the variables of that reconcile.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) source_inputs: Option<Digest>,
+    /// The forma of the last such reconcile that declared resources for it. Another may hold only its policies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) resources_file: Option<String>,
+    /// The stack that it was before its last rename.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) renamed_from: Option<FormerStack>,
+    #[serde(default, skip_serializing_if = "InterruptedRenames::is_empty")]
+    pub(super) interrupted_renames: InterruptedRenames,
+    /// The safeguards inherited by resources that other formae add to the stack.
+    #[serde(default, skip_serializing_if = "Safeguards::is_unset")]
+    pub safeguards: Safeguards,
+    /// Those of them that some of its resources may still lack.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) unconfirmed_safeguards: Option<unconfirmed_safeguards::UnconfirmedSafeguards>,
+    #[serde(default, skip_serializing_if = "outputs::OutputDeclarations::is_empty")]
+    pub outputs: outputs::OutputDeclarations,
+    /// The names of the outputs that were added or changed by an apply which has not succeeded.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) unconfirmed_outputs: BTreeSet<String>,
+    /// The lookups of the last reconcile that changed it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) lookups: Vec<formwork_forma_model::Lookup>,
+}
+
+/// A stack that was renamed. The time distinguishes it from a later stack with the same label.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct FormerStack {
+    pub(super) label: String,
+    pub(super) created_at: Timestamp,
+}
+
+impl StackDoc {
+    /// The project directory and the environment that the stack belongs to.
+    pub(crate) fn owner(&self) -> Owner {
+        let environment = self.source_environment.as_ref().map(ToString::to_string);
+        Owner { project: self.source_project.clone(), environment }
+    }
+
+    /// The record after a forma is applied. An omitted description is kept. So are the policies of a stack that the
+    /// forma does not declare and, in a patch, the policies that it does not name.
+    fn declared(label: &str, declared: Option<&Stack>, mode: Mode, before: Option<&Self>) -> Self {
+        let before = before.cloned().unwrap_or_default();
+        let Some(stack) = declared else { return Self { label: label.to_owned(), ..before } };
+        let mut guest_of = before.guest_of.clone();
+        guest_of.retain(|label, _| before.shared_policies().any(|used| used == label));
+        let own = stack.policies.clone().unwrap_or_default();
+        let policies = match mode {
+            Mode::Reconcile => own,
+            Mode::Patch => attached(before.policies, own),
+        };
+        Self {
+            label: label.to_owned(),
+            description: stack.description.clone().or(before.description),
+            policies_paused: before.policies_paused && !policies.is_empty(),
+            rotations_paused: before.rotations_paused,
+            rotations_discarded_at: before.rotations_discarded_at,
+            policies,
+            policy_author: before.policy_author,
+            guest_of,
+            source_project: before.source_project,
+            source_environment: before.source_environment,
+            source_file: before.source_file,
+            source_inputs: before.source_inputs,
+            resources_file: before.resources_file,
+            unconfirmed_outputs: before.unconfirmed_outputs,
+            unconfirmed_safeguards: before.unconfirmed_safeguards,
+            renamed_from: before.renamed_from,
+            interrupted_renames: before.interrupted_renames,
+            lookups: before.lookups,
+            safeguards: match mode {
+                Mode::Reconcile => stack.safeguards,
+                Mode::Patch => stack.safeguards.or(before.safeguards),
+            },
+            outputs: if mode == Mode::Patch { before.outputs } else { outputs::OutputDeclarations::new() },
+        }
+    }
+
+    /// The labels of the named policies that it refers to.
+    pub(super) fn shared_policies(&self) -> impl Iterator<Item = &str> {
+        self.policies.iter().filter_map(|policy| policy["$ref"].as_str()?.strip_prefix("policy://"))
+    }
+}
+
+impl Record for StackDoc {
+    const TYPE: &'static str = STACK;
+
+    fn keys(&self) -> Vec<UniqueKey> {
+        vec![UniqueKey { key: "label".to_owned(), value: self.label.clone() }]
+    }
+
+    fn links(&self) -> Vec<Link> {
+        vec![listed()]
+    }
+}
+
+/// Merges `more` into a stack's policies. A stack has one policy of each type, and each shared one once.
+fn attached(mut policies: Vec<Json>, more: Vec<Json>) -> Vec<Json> {
+    let key = |policy: &Json| [policy.get("$ref").cloned(), policy.get("Type").cloned()];
+    for policy in more {
+        match policies.iter_mut().find(|known| key(known) == key(&policy)) {
+            Some(known) => *known = policy,
+            None => policies.push(policy),
+        }
+    }
+    policies
+}
+
+/// A stack that a forma names, with its record if it exists.
+pub struct NamedStack {
+    pub(crate) label: String,
+    pub id: StackId,
+    pub record: Option<StackRecord>,
+    /// For a stack that a rename creates, the record that it starts from.
+    pub(super) inherited: Option<StackDoc>,
+    /// The flags that the forma sets to true for it, if `--only` leaves out its declaration.
+    pub(super) added_flags: Safeguards,
+}
+
+impl NamedStack {
+    /// The time from which its TTL counts; `None` for a new stack.
+    pub(super) fn created_at(&self) -> Option<Timestamp> {
+        match &self.record {
+            Some(record) => Some(record.created_at),
+            None => Some(self.inherited.as_ref()?.renamed_from.as_ref()?.created_at),
+        }
+    }
+
+    /// The document of its record, if it exists.
+    pub(crate) fn doc(&self) -> Option<&StackDoc> {
+        self.record.as_ref().map(|record| &record.doc)
+    }
+
+    /// The records of those of these stacks that exist.
+    pub(crate) fn docs(stacks: &[Self]) -> Vec<StackDoc> {
+        stacks.iter().filter_map(Self::doc).cloned().collect()
+    }
+
+    /// The write that creates or replaces its record. It fails if the record has changed since it was read.
+    pub(super) fn write(&self, project: &ProjectId, doc: &StackDoc) -> ObjectWrite {
+        doc.write(self.id.as_str(), Some(project), self.record.as_ref().map(|record| &record.original))
+    }
+}
+
+/// Changes to the records of stacks and policies.
+#[derive(Default)]
+pub(crate) struct RecordChanges {
+    pub(crate) writes: Vec<ObjectWrite>,
+    /// The same changes, as a plan shows them.
+    pub(super) settings: Vec<SettingChange>,
+}
+
+/// The parsed record of an existing stack.
+pub struct StackRecord {
+    pub id: StackId,
+    pub doc: StackDoc,
+    /// The time from which its TTL counts.
+    pub created_at: Timestamp,
+    pub(super) original: Original,
+}
+
+impl StackRecord {
+    pub(crate) fn decode(object: StoredObject) -> Result<Self, UnreadableRecord> {
+        StackDoc::decode(object).map(Self::from)
+    }
+}
+
+impl From<StoredRecord<StackDoc>> for StackRecord {
+    fn from(StoredRecord { id, doc, created_at, original, .. }: StoredRecord<StackDoc>) -> Self {
+        // A rename must not extend a TTL.
+        let created_at = doc.renamed_from.as_ref().map_or(created_at, |former| former.created_at);
+        Self { id: id.into(), doc, created_at, original }
+    }
+}
+
+impl FormaStacks {
+    /// The stacks of a project whose label matches the query's `field`, ordered by label. If the query lists exact
+    /// labels, only those records are read.
+    pub async fn stack_records(
+        &self,
+        project: &ProjectId,
+        query: &Query,
+        field: &str,
+    ) -> Result<Vec<StackRecord>, ControlError> {
+        let mut records = match query.only(field) {
+            Some(labels) => self.stacks_named(project, labels).await?,
+            None => all_stacks(&*self.reader, project).await?,
+        };
+        records.retain(|record| query.allows(field, &record.doc.label));
+        records.sort_by(|left, right| left.doc.label.cmp(&right.doc.label));
+        Ok(records)
+    }
+
+    /// The stacks of a project that can be read, ordered by label. The others are logged, so that background work goes on.
+    pub async fn readable_stacks(&self, project: &ProjectId) -> Result<Vec<StackRecord>, ControlError> {
+        let objects = self.reader.objects(&stacks_of(project)).await?.items;
+        let mut records: Vec<_> = objects.into_iter().map(StackRecord::decode).filter_map(reported).collect();
+        records.sort_by(|left, right| left.doc.label.cmp(&right.doc.label));
+        Ok(records)
+    }
+
+    /// The records of those of these labels that exist.
+    async fn stacks_named(
+        &self,
+        project: &ProjectId,
+        labels: Vec<&str>,
+    ) -> Result<Vec<StackRecord>, ControlError> {
+        let mut records = Vec::new();
+        for label in BTreeSet::from_iter(labels) {
+            records.extend(self.known_stack(project, label).await?.record);
+        }
+        Ok(records)
+    }
+
+    /// The desired stacks, and the existing stacks that a forma declares or gives outputs without resources.
+    pub(super) async fn known_stacks(
+        &self,
+        desired: &Desired,
+        forma: &Forma,
+    ) -> Result<Vec<NamedStack>, ControlError> {
+        let mut known: Vec<NamedStack> = Vec::new();
+        for stack in desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
+            known.push(self.known_stack(&desired.project, &stack.key.name).await?);
+        }
+        let with_outputs = if forma.outputs.is_empty() { None } else { forma.output_stack() };
+        let labels: Vec<&str> = forma.stacks.iter().map(|stack| &*stack.label).chain(with_outputs).collect();
+        for label in labels {
+            if known.iter().all(|known| known.label != label) {
+                let without_resources = self.known_stack(&desired.project, label).await?;
+                if without_resources.record.is_some() {
+                    known.push(without_resources);
+                }
+            }
+        }
+        Ok(known)
+    }
+
+    /// Loads a stack by its label. One that does not exist has no record.
+    pub async fn known_stack(&self, project: &ProjectId, label: &str) -> Result<NamedStack, ControlError> {
+        let id = stack_id(project, label);
+        let record = StackDoc::load(&*self.reader, id.as_str()).await?.map(StackRecord::from);
+        Ok(NamedStack {
+            label: label.to_owned(),
+            id,
+            record,
+            inherited: None,
+            added_flags: Safeguards::default(),
+        })
+    }
+
+    /// Loads several stacks by label, including those that do not exist.
+    pub(super) async fn stacks_labelled(
+        &self,
+        project: &ProjectId,
+        labels: &BTreeSet<String>,
+    ) -> Result<Vec<NamedStack>, ControlError> {
+        let mut known = Vec::new();
+        for label in labels {
+            known.push(self.known_stack(project, label).await?);
+        }
+        Ok(known)
+    }
+
+    /// The writes that update stack records to match a forma. `shared` holds the named policies.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` if outputs would be lost to a mistake in the forma.
+    pub(super) fn record_writes(
+        &self,
+        project: &ProjectId,
+        request: &ApplyForma,
+        plan: &Plan,
+        known: &[NamedStack],
+        shared: &BTreeMap<String, Json>,
+    ) -> Result<RecordChanges, ControlError> {
+        let mut writes = Vec::new();
+        let mut settings = Vec::new();
+        let forma = &*request.forma;
+        let mode = request.mode;
+        let references = ReferenceNames::of(&plan.steps);
+        for stack @ NamedStack { label, id, record, inherited, added_flags } in known {
+            let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
+            let before = stack.doc().or(inherited.as_ref()).cloned();
+            let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
+            after.safeguards = added_flags.or(after.safeguards);
+            let declared_outputs = outputs::declared(forma, label);
+            after.outputs.extend(declared_outputs.clone());
+            after.outputs.extend(self.sealed_outputs(forma, label, id, before.as_ref()));
+            let mut before = before.unwrap_or_default();
+            outputs::check_none_lost(forma, label, [&before.outputs, &after.outputs])?;
+            // The record is written when the operation begins, so new outputs and safeguards are marked until it
+            // succeeds.
+            unconfirmed_outputs::mark(&declared_outputs, &mut before, &mut after);
+            unconfirmed_safeguards::mark(request, plan, id, &mut before, &mut after);
+            let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
+            // A new origin alone is not a change, so a forma that matches its stack has an empty plan from anywhere.
+            let records_origin = mode == Mode::Reconcile
+                && (record.is_none()
+                    || request.origin().takes_over(&before)
+                    || plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
+                    || !SettingChange::of_stack(&before, &after, shared, &references, place).is_empty());
+            if mode == Mode::Patch
+                && plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
+            {
+                super::lookups::keep_capabilities(forma, &mut after.lookups);
+            }
+            if records_origin {
+                request.origin().record(&mut after);
+                after.source_inputs = self.inputs_digest(forma);
+                after.lookups = super::lookups::kept(forma);
+                if forma.resources.iter().any(|resource| *resource.stack == **label) {
+                    after.resources_file.clone_from(&after.source_file);
+                } else if request.origin().takes_over(&before)
+                    || after.resources_file == after.source_file
+                        && after.source_inputs != before.source_inputs
+                {
+                    // Under another owner or with other variables, this file has not declared the resources.
+                    after.resources_file = None;
+                }
+            }
+            after.source_environment = request.origin().environment_after(mode, &before);
+            let changes = SettingChange::of_stack(&before, &after, shared, &references, place);
+            let is_same_origin = before.source_file == after.source_file
+                && before.source_inputs == after.source_inputs
+                && before.resources_file == after.resources_file;
+            let is_same_otherwise = before.lookups == after.lookups
+                && before.unconfirmed_safeguards == after.unconfirmed_safeguards;
+            if record.is_some() && changes.is_empty() && is_same_origin && is_same_otherwise {
+                continue;
+            }
+            settings.extend(changes);
+            writes.push(stack.write(project, &after));
+        }
+        Ok(RecordChanges { writes, settings })
+    }
+
+    /// The digest of a forma's variables, as the record of a stack keeps it.
+    pub(super) fn inputs_digest(&self, forma: &Forma) -> Option<Digest> {
+        forma.inputs.as_ref().map(|inputs| digest_of(&self.key, &Json::from(inputs.digest.as_str())))
+    }
+
+    /// The [records](Self::stack_records) that the caller may list, in the environment that it has selected.
+    pub async fn visible_stacks(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        query: &Query,
+        field: &str,
+    ) -> Result<Vec<StackRecord>, ControlError> {
+        let stacks = self.stack_records(project, query, field).await?;
+        let may = |label: &str| authorise::may(p, &stack_request("stacks:ListStacks", project, label));
+        let in_query = query.only(field).unwrap_or_default();
+        let mut visible = Vec::new();
+        for stack in stacks {
+            if may(&stack.doc.label) && covers_stack(p, &stack.doc, &in_query)? {
+                visible.push(stack);
+            }
+        }
+        Ok(visible)
+    }
+}
+
+/// The write that deletes a stack's record, if the ending operation leaves the stack empty.
+pub async fn emptied(
+    reader: &dyn Reader,
+    stack: &StackId,
+    ending: &Ending<'_>,
+) -> Result<Option<ObjectWrite>, StoreError> {
+    // A row may have moved out, or not have moved in.
+    let remains = |row: &Row| row.is_live() && row.stack == *stack;
+    let planned = ending.plan.steps.iter().filter(|step| step.stack == *stack);
+    if planned.filter_map(|step| (ending.rows)(&step.row)).any(remains) {
+        return Ok(None);
+    }
+    for row in reader.rows(stack).await? {
+        let as_left = (ending.rows)(&RowRef::Existing(row.id.clone()));
+        if remains(as_left.unwrap_or(&row)) {
+            return Ok(None);
+        }
+    }
+    Ok(Some(ObjectWrite::Delete { id: stack.to_string() }))
+}
+
+/// The write that confirms the outputs, flags and renames of a stack, given as its record, as far as the ending operation does.
+pub async fn confirmed(
+    reader: &dyn Reader,
+    stack: StoredObject,
+    ending: &Ending<'_>,
+) -> Result<Option<ObjectWrite>, StoreError> {
+    // A damaged record must not keep an operation from ending.
+    let Some(mut record) = reported(StackRecord::decode(stack)) else { return Ok(None) };
+    let has_outputs = unconfirmed_outputs::confirm(&mut record.doc, ending);
+    let has_flags = unconfirmed_safeguards::confirm(reader, &record.id, &mut record.doc, ending).await?;
+    let has_renames = super::plan::former_rows::record(&record.id, &mut record.doc, ending);
+    if !has_outputs && !has_flags && !has_renames {
+        return Ok(None);
+    }
+    let change = policies::rewrite(reader, &ending.plan.project, &record).await?;
+    Ok(Some(ObjectWrite::Update(ObjectChange { expected_version: None, ..change })))
+}
+
+/// The records of all stacks, in one query. With pages, a stack deleted in between would cause another to be
+/// skipped.
+pub(crate) async fn all_stacks(
+    reader: &dyn Reader,
+    project: &ProjectId,
+) -> Result<Vec<StackRecord>, ControlError> {
+    Ok(StackDoc::list(reader, &stacks_of(project)).await?.map(StackRecord::from).items)
+}
+
+fn stacks_of(project: &ProjectId) -> ListQuery {
+    StackDoc::query().in_project(project).linked(listed())
+}
+
+/// The ids of the stacks of a project, ordered by label.
+pub(crate) async fn stack_ids(
+    reader: &dyn Reader,
+    project: &ProjectId,
+) -> Result<Vec<StackId>, ControlError> {
+    let mut records = all_stacks(reader, project).await?;
+    records.sort_by(|left, right| left.doc.label.cmp(&right.doc.label));
+    Ok(records.into_iter().map(|record| record.id).collect())
+}
+
+impl Searchable for StackRecord {
+    fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
+        match field {
+            "label" => vec![Cow::Borrowed(&*self.doc.label)],
+            "policy" => self.doc.policies.iter().filter_map(policies::label_of).map(Cow::Owned).collect(),
+            _ => Vec::new(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_core_model::Path;
+    use serde_json::json;
+
+    fn stack(description: Option<&str>, policies: Option<Vec<Json>>) -> Stack {
+        Stack {
+            label: "s".into(),
+            alias: None,
+            description: description.map(str::to_owned),
+            policies,
+            safeguards: Safeguards::default(),
+            outputs: indexmap::IndexMap::new(),
+            path: Path::root(),
+        }
+    }
+
+    fn ttl(seconds: u32) -> Json {
+        json!({ "Type": "ttl", "TTLSeconds": seconds, "OnDependents": "abort" })
+    }
+
+    fn before() -> StackDoc {
+        StackDoc {
+            label: "s".to_owned(),
+            description: Some("what it is for".to_owned()),
+            policies: vec![ttl(60), json!({ "$ref": "policy://nightly" })],
+            ..StackDoc::default()
+        }
+    }
+
+    #[test]
+    fn a_description_that_is_not_given_stays() {
+        for mode in [Mode::Reconcile, Mode::Patch] {
+            let after = StackDoc::declared("s", Some(&stack(None, None)), mode, Some(&before()));
+            assert_eq!(after.description.as_deref(), Some("what it is for"));
+            let other = stack(Some("other"), None);
+            let after = StackDoc::declared("s", Some(&other), mode, Some(&before()));
+            assert_eq!(after.description.as_deref(), Some("other"));
+            assert_eq!(StackDoc::declared("s", None, mode, Some(&before())), before());
+        }
+    }
+
+    #[test]
+    fn policies_that_are_as_declared_are_no_change() {
+        let declared = stack(None, Some(before().policies));
+        for mode in [Mode::Reconcile, Mode::Patch] {
+            assert_eq!(StackDoc::declared("s", Some(&declared), mode, Some(&before())), before());
+        }
+    }
+
+    #[test]
+    fn a_patch_detaches_no_policy() {
+        let declared = stack(None, Some(vec![ttl(5), json!({ "Type": "auto-reconcile" })]));
+        let patched = StackDoc::declared("s", Some(&declared), Mode::Patch, Some(&before()));
+        let nightly = json!({ "$ref": "policy://nightly" });
+        assert_eq!(patched.policies, [ttl(5), nightly, json!({ "Type": "auto-reconcile" })]);
+        let nothing = StackDoc::declared("s", Some(&stack(None, None)), Mode::Patch, Some(&before()));
+        assert_eq!(nothing.policies, before().policies);
+        let reconciled = StackDoc::declared("s", Some(&declared), Mode::Reconcile, Some(&before()));
+        assert_eq!(reconciled.policies, [ttl(5), json!({ "Type": "auto-reconcile" })]);
+        let none = StackDoc::declared("s", Some(&stack(None, None)), Mode::Reconcile, Some(&before()));
+        assert_eq!(none.policies, Vec::<Json>::new());
+    }
+}

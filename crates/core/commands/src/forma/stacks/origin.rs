@@ -1,0 +1,411 @@
+//! Which project of formae, and which file, a stack was applied from.
+//!
+//! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`] names.
+
+use super::StackDoc;
+use super::policies::rewrite;
+use crate::forma::{ApplyForma, Formae};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, ProjectId, WireCode,
+};
+use formwork_deploy::options::{RequestOptions, RequestSource};
+use formwork_forma_model::Forma;
+use formwork_services::error::ControlError;
+use formwork_services::request::environment::EnvironmentName;
+use formwork_store_core::ObjectChange;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The options of a request that decide which stacks are its own. A saved request keeps them in this form.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Origin {
+    project: Option<String>,
+    file: Option<String>,
+    environment: Option<EnvironmentName>,
+    take_over: bool,
+}
+
+impl Origin {
+    pub fn of(options: &RequestOptions) -> Self {
+        Self {
+            project: options.source.project.clone(),
+            file: options.source.file.clone(),
+            environment: options.environment.clone(),
+            take_over: options.take_over,
+        }
+    }
+
+    /// The options of a request that runs a saved one with this origin.
+    pub fn restored(self, options: RequestOptions) -> RequestOptions {
+        let source = RequestSource { project: self.project, file: self.file };
+        RequestOptions { source, environment: self.environment, take_over: self.take_over, ..options }
+    }
+
+    /// The id of the project, if it has one.
+    pub(in crate::forma) fn project(&self) -> Option<&str> {
+        self.project.as_deref()
+    }
+
+    /// Whether ownership restricts the request: its project has an id and `take_over` is not set.
+    pub(in crate::forma) fn is_restricted(&self) -> bool {
+        self.project.is_some() && !self.take_over
+    }
+
+    /// Whether `--take-over` was given.
+    pub(in crate::forma) fn may_take_over(&self) -> bool {
+        self.take_over
+    }
+
+    /// Whether a stack, of any project, has an environment that the request is not for. A request that names neither a
+    /// project nor an environment is not restricted.
+    pub(in crate::forma) fn is_of_other_environment(&self, stack: &StackDoc) -> bool {
+        (self.project.is_some() || self.environment.is_some())
+            && stack.source_environment.is_some()
+            && stack.source_environment != self.environment
+    }
+
+    /// [`check`](Self::check) for stacks that a request changes indirectly: by a cascade, or by moving a resource out.
+    /// Those are applied from other files anyway, so only their project counts, and in either mode.
+    pub(in crate::forma) fn check_reached(
+        &self,
+        stacks: &[StackDoc],
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let owned = |stack: &&StackDoc| {
+            stack.source_project.is_some() && stack.source_project != self.project
+                || self.other_environment(stack).is_some()
+        };
+        let stacks: Vec<StackDoc> = stacks.iter().filter(owned).cloned().collect();
+        let hint = "this plan changes resources of that stack; pass `--take-over` to allow it";
+        self.findings(Mode::Reconcile, &stacks, None, hint, hint)
+    }
+
+    /// Warnings for the stacks that were last applied from somewhere else. A destroy counts as a reconcile.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` if a reconcile names a stack of another project, or any request one of another environment,
+    /// and does not take it over.
+    pub(in crate::forma) fn check(
+        &self,
+        mode: Mode,
+        stacks: &[StackDoc],
+        forma: Option<&Forma>,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let [project_hint, environment_hint] = if forma.is_some() {
+            [
+                "give this stack another label, or pass `--take-over` if it is the same stack",
+                "make the stack's label depend on a variable that differs between the environments, or pass \
+                 `--take-over` to move the stack",
+            ]
+        } else {
+            [
+                "run this command in that project, or pass `--take-over`",
+                "run this command in that environment, or pass `--take-over`",
+            ]
+        };
+        self.findings(mode, stacks, forma, project_hint, environment_hint)
+    }
+
+    /// Compares this origin with each stack's, and returns the differences as warnings or as an error.
+    fn findings(
+        &self,
+        mode: Mode,
+        stacks: &[StackDoc],
+        forma: Option<&Forma>,
+        project_hint: &str,
+        environment_hint: &str,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let mut errors = Diagnostics::default();
+        let mut warnings = Vec::new();
+        let mut owner = "project";
+        for stack in stacks {
+            let Some(message) = self.difference(mode, stack) else { continue };
+            let path = forma.and_then(|forma| declared_at(forma, &stack.label));
+            let place = forma.zip(path).and_then(|(forma, path)| forma.source_map.place(path));
+            let code = DiagnosticCode::AmbiguousName;
+            let path = path.cloned().unwrap_or_default();
+            let is_elsewhere = self.other_environment(stack).is_some();
+            // Another environment's stack is always refused, and another project's only in a reconcile.
+            if (is_elsewhere || self.is_foreign(stack) && mode == Mode::Reconcile) && !self.take_over {
+                let hint = if is_elsewhere { environment_hint } else { project_hint };
+                owner = if is_elsewhere { "environment" } else { owner };
+                errors.push(
+                    Diagnostic::error(code, path, message)
+                        .refined(ErrorCode::StackAppliedElsewhere)
+                        .at(place)
+                        .hint(hint),
+                );
+            } else {
+                warnings.push(
+                    Diagnostic::warning(code, path, message)
+                        .refined(ErrorCode::StackAppliedElsewhere)
+                        .at(place),
+                );
+            }
+        }
+        if errors.has_errors() {
+            let error =
+                ControlError::validation(format!("Another {owner} owns the stack. Nothing was changed."));
+            return Err(error.with_diagnostics(errors.errors().cloned()));
+        }
+        Ok(warnings)
+    }
+
+    /// Whether this origin and a stack both have a project, and not the same one.
+    fn is_foreign(&self, stack: &StackDoc) -> bool {
+        self.project.as_ref().zip(stack.source_project.as_ref()).is_some_and(|(a, b)| a != b)
+    }
+
+    /// The environment of a stack of this project, if the request is for another one or for none. A request that names
+    /// neither a project nor an environment is not restricted.
+    fn other_environment<'s>(&self, stack: &'s StackDoc) -> Option<&'s EnvironmentName> {
+        let is_restricted = (self.project.is_some() || self.environment.is_some()) && !self.is_foreign(stack);
+        stack
+            .source_environment
+            .as_ref()
+            .filter(|environment| is_restricted && self.environment.as_ref() != Some(environment))
+    }
+
+    /// The environment that a stack has after this origin has applied it. The first apply for an environment claims the
+    /// stack even if nothing else changes, since the next might be another environment's.
+    pub(in crate::forma) fn environment_after(
+        &self,
+        mode: Mode,
+        stack: &StackDoc,
+    ) -> Option<EnvironmentName> {
+        if self.take_over && mode == Mode::Reconcile {
+            return self.environment.clone();
+        }
+        let claimed = if self.is_foreign(stack) { None } else { self.environment.as_ref() };
+        stack.source_environment.as_ref().or(claimed).cloned()
+    }
+
+    /// A message that says where a stack was applied from, if that differs from this origin. A patch is usually a
+    /// separate file, so only its project counts.
+    fn difference(&self, mode: Mode, stack: &StackDoc) -> Option<String> {
+        let label = &stack.label;
+        if let Some(other) = self.other_environment(stack) {
+            let own = self.environment.as_ref().map(|own| format!(", not to `{own}`")).unwrap_or_default();
+            return Some(format!("The stack `{label}` belongs to the environment `{other}`{own}"));
+        }
+        if self.project.is_none() && self.file.is_none() {
+            return None;
+        }
+        match (
+            stack.source_project.as_ref().filter(|owner| self.project.as_ref() != Some(owner)),
+            &stack.source_file,
+        ) {
+            (Some(owner), Some(file)) => Some(format!(
+                "The stack `{label}` belongs to the project `{owner}` and was last applied from `{file}`"
+            )),
+            (Some(owner), None) => Some(format!("The stack `{label}` belongs to the project `{owner}`")),
+            (None, Some(file))
+                if mode == Mode::Reconcile && self.file.as_ref().is_some_and(|own| own != file) =>
+            {
+                Some(format!("The stack `{label}` was last applied from another file: `{file}`"))
+            }
+            (None, _) => None,
+        }
+    }
+
+    /// Whether this origin asks to change a stack's owner or file.
+    pub(in crate::forma) fn takes_over(&self, stack: &StackDoc) -> bool {
+        let is_other_file = self.file.is_some() && self.file != stack.source_file;
+        self.take_over && (self.project != stack.source_project || is_other_file)
+    }
+
+    /// Whether a stack was last applied from this file. Without a project, the path is absolute and decides alone.
+    pub(in crate::forma) fn has_applied(&self, stack: &StackDoc) -> bool {
+        self.is_from(stack.source_file.as_deref(), stack)
+    }
+
+    /// Whether a stack's resources were last declared by this file.
+    pub(in crate::forma) fn has_declared_resources(&self, stack: &StackDoc) -> bool {
+        self.is_from(stack.resources_file.as_deref(), stack)
+    }
+
+    /// Whether this origin has the recorded `file`, and the stack's project and environment.
+    fn is_from(&self, file: Option<&str>, stack: &StackDoc) -> bool {
+        self.file.is_some()
+            && self.file.as_deref() == file
+            && self.other_environment(stack).is_none()
+            && (self.project.is_none() || self.project == stack.source_project)
+    }
+
+    /// Whether a stack was last applied from the same project and environment, but from another file.
+    fn is_other_file(&self, stack: &StackDoc) -> bool {
+        self.project == stack.source_project
+            && self.other_environment(stack).is_none()
+            && self.file.as_ref().zip(stack.source_file.as_ref()).is_some_and(|(own, other)| own != other)
+    }
+
+    /// Records this origin on a stack that it reconciles. A project without an id leaves the owner as it is, unless it
+    /// takes the stack over, which then has none.
+    pub(crate) fn record(&self, stack: &mut StackDoc) {
+        if self.take_over || stack.source_project.is_none() {
+            stack.source_project.clone_from(&self.project);
+        }
+        stack.source_file.clone_from(&self.file);
+    }
+}
+
+/// The owners of a plan's stacks when a project with an id made it. A plan file keeps them.
+#[derive(Debug, Serialize, Deserialize)]
+pub(in crate::forma) struct Owners {
+    project: String,
+    /// By the stack's label; a stack without an owner is left out.
+    stacks: BTreeMap<String, String>,
+}
+
+impl Owners {
+    /// `None` for a project without an id, which ownership does not restrict.
+    pub(in crate::forma) fn of(origin: &Origin, stacks: Vec<StackDoc>) -> Option<Self> {
+        let stacks =
+            stacks.into_iter().filter_map(|stack| Some((stack.label, stack.source_project?))).collect();
+        Some(Self { project: origin.project.clone()?, stacks })
+    }
+
+    /// Compares the saved owners with the present ones.
+    ///
+    /// # Errors
+    /// `PLAN_OUTDATED` if another project has become the owner of a stack since.
+    pub(in crate::forma) fn check_unchanged(&self, now: &[StackDoc]) -> Result<(), ControlError> {
+        for StackDoc { label, source_project, .. } in now {
+            let is_new = |owner: &&String| **owner != self.project && self.stacks.get(label) != Some(*owner);
+            if let Some(owner) = source_project.as_ref().filter(is_new) {
+                let message = format!(
+                    "The project `{owner}` has taken over the stack `{label}` since the plan was made. Plan again, with `--take-over` to take it back."
+                );
+                return Err(ControlError::new(WireCode::PlanOutdated, message));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Formae {
+    /// The changes that record the file of a reconcile on the stacks that were last applied from another one.
+    pub(in crate::forma) async fn file_changes(
+        &self,
+        project: &ProjectId,
+        request: &ApplyForma,
+        warnings: &[Diagnostic],
+    ) -> Result<Vec<ObjectChange>, ControlError> {
+        let forma = &request.forma;
+        let is_whole = forma.selection.only.is_empty() && forma.selection.exclude.is_empty();
+        let is_warned =
+            warnings.iter().any(|warning| warning.precise_code == Some(ErrorCode::StackAppliedElsewhere));
+        let mut changes = Vec::new();
+        if request.mode != Mode::Reconcile || !is_whole || !is_warned {
+            return Ok(changes);
+        }
+        let origin = request.origin();
+        let labels = forma.resources.iter().map(|resource| resource.stack.to_string()).collect();
+        for stack in self.stacks.stacks_labelled(project, &labels).await? {
+            let Some(mut record) = stack.record.filter(|record| origin.is_other_file(&record.doc)) else {
+                continue;
+            };
+            record.doc.source_file.clone_from(&origin.file);
+            record.doc.resources_file.clone_from(&origin.file);
+            record.doc.source_inputs = self.stacks.inputs_digest(forma);
+            changes.push(rewrite(&*self.reader, project, &record).await?);
+        }
+        Ok(changes)
+    }
+}
+
+/// Where a forma declares a stack, or else its first resource in it.
+fn declared_at<'f>(forma: &'f Forma, label: &str) -> Option<&'f Path> {
+    let stack = forma.stacks.iter().find(|stack| *stack.label == *label).map(|stack| &stack.path);
+    stack.or_else(|| {
+        forma.resources.iter().find(|resource| *resource.stack == *label).map(|resource| &resource.path)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn origin(project: Option<&str>, file: Option<&str>, take_over: bool) -> Origin {
+        Origin { project: project.map(Into::into), file: file.map(Into::into), environment: None, take_over }
+    }
+
+    fn applied_from(origin: &Origin) -> StackDoc {
+        let mut stack = StackDoc { label: "site".to_owned(), ..StackDoc::default() };
+        origin.record(&mut stack);
+        stack
+    }
+
+    #[test]
+    fn only_another_projects_reconcile_is_rejected() {
+        let a = Some("a");
+        let main = Some("main.pkl");
+        let other = Some("other.pkl");
+        let reconcile = Mode::Reconcile;
+        let patch = Mode::Patch;
+        for (before, now, mode, expected) in [
+            ((a, main), (a, main, false), reconcile, "silent"),
+            ((a, main), (a, other, false), reconcile, "warns"),
+            ((a, main), (a, other, false), patch, "silent"),
+            ((a, main), (Some("b"), main, false), reconcile, "rejected"),
+            ((a, main), (Some("b"), None, false), reconcile, "rejected"),
+            ((a, main), (Some("b"), main, true), reconcile, "warns"),
+            ((a, main), (Some("b"), main, false), patch, "warns"),
+            ((a, main), (None, main, false), reconcile, "warns"),
+            ((a, main), (None, None, false), reconcile, "silent"),
+            ((None, main), (None, main, false), reconcile, "silent"),
+            ((None, main), (None, other, false), reconcile, "warns"),
+            ((None, None), (a, main, false), reconcile, "silent"),
+        ] {
+            let stack = applied_from(&origin(before.0, before.1, false));
+            let outcome = match origin(now.0, now.1, now.2).check(mode, &[stack], None) {
+                Ok(warnings) if warnings.is_empty() => "silent",
+                Ok(_) => "warns",
+                Err(_) => "rejected",
+            };
+            assert_eq!(outcome, expected, "{before:?}, then {now:?} as {mode:?}");
+        }
+    }
+
+    #[test]
+    fn the_owner_changes_only_when_the_stack_is_taken_over() {
+        for (project, take_over, owner) in
+            [(None, false, Some("a")), (Some("b"), true, Some("b")), (None, true, None)]
+        {
+            let mut stack = applied_from(&origin(Some("a"), Some("main.pkl"), false));
+            origin(project, Some("other.pkl"), take_over).record(&mut stack);
+            assert_eq!(
+                (stack.source_project.as_deref(), stack.source_file.as_deref()),
+                (owner, Some("other.pkl"))
+            );
+        }
+    }
+
+    #[test]
+    fn a_stack_belongs_to_the_first_environment_that_applies_it() {
+        let of = |project, name: Option<&str>, take_over| {
+            let environment = name.map(|name| EnvironmentName::new(name).expect("valid"));
+            Origin { environment, ..origin(project, None, take_over) }
+        };
+        let dev = of(Some("a"), Some("dev"), false);
+        let mut stack = applied_from(&dev);
+        assert_eq!(of(Some("b"), Some("dev"), false).environment_after(Mode::Patch, &stack), None);
+        stack.source_environment = dev.environment_after(Mode::Patch, &stack);
+        for (project, name, take_over, mode, expected) in [
+            (Some("a"), Some("dev"), false, Mode::Reconcile, Some("dev")),
+            (Some("a"), Some("prod"), false, Mode::Reconcile, None),
+            (Some("a"), Some("prod"), false, Mode::Patch, None),
+            (Some("a"), None, false, Mode::Reconcile, None),
+            (None, Some("prod"), false, Mode::Reconcile, None),
+            (None, None, false, Mode::Reconcile, Some("dev")),
+            (Some("b"), Some("prod"), false, Mode::Patch, Some("dev")),
+            (Some("a"), Some("prod"), true, Mode::Patch, Some("dev")),
+            (Some("a"), Some("prod"), true, Mode::Reconcile, Some("prod")),
+        ] {
+            let origin = of(project, name, take_over);
+            let checked = origin.check(mode, std::slice::from_ref(&stack), None);
+            let after = checked.ok().and_then(|_| origin.environment_after(mode, &stack));
+            assert_eq!(after.as_ref().map(EnvironmentName::as_str), expected, "{origin:?} as {mode:?}");
+        }
+        assert!(of(Some("a"), Some("prod"), false).check_reached(&[stack]).is_err());
+    }
+}

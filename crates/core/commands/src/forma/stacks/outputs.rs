@@ -1,0 +1,401 @@
+//! The outputs of a stack. Its record keeps them as they are declared, and they are resolved against the state when
+//! they are read, so they are never out of date and hold nothing that the state does not hold in the clear. Those
+//! with secrets are kept encrypted: see `secrets/secret_outputs.rs`.
+
+use crate::forma::plan::misspelt_stacks::StackLabels;
+use crate::forma::plan::stack_labels;
+use crate::forma::secrets::secret_outputs::{is_sealed, is_storable};
+use crate::forma::state::address::Address;
+use crate::forma::{FormaStacks, State};
+use formwork_access::authorise;
+use formwork_access::stacks::{LIST, stack_request};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, Expr, ExprLeaf, Formula, Json, Operand, Part,
+    Path, ProjectId, Ref, RefPath, RefTarget, Row, Tree, Visibility,
+};
+use formwork_deploy::effects::each_ref;
+use formwork_engine_core::shown_by;
+use formwork_forma_model::{Forma, Output, stack_id, wire};
+use formwork_identity::Principal;
+use formwork_planner::{ReferenceNames, referred_operand};
+use formwork_services::error::ControlError;
+use formwork_services::query::Query;
+use futures_util::future::BoxFuture;
+use indexmap::IndexMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::sync::Arc;
+
+/// Declared outputs by name, in the wire format of a forma.
+pub(crate) type OutputDeclarations = IndexMap<String, Json>;
+
+/// The outputs of one stack.
+#[derive(Clone, Debug)]
+pub struct StackOutputs {
+    /// The stack's label.
+    pub stack: String,
+    /// The values, by name.
+    pub values: IndexMap<String, Json>,
+    /// The outputs that have no value, because they refer to something missing or hidden from the caller.
+    pub unavailable: Vec<String>,
+    /// The names of the secret outputs.
+    pub secret: Vec<String>,
+    /// The id of the project directory that owns the stack.
+    pub source_project: Option<String>,
+    /// The environment of that project which the stack belongs to.
+    pub source_environment: Option<String>,
+    /// The forma of the last reconcile that changed the stack.
+    pub source_file: Option<String>,
+}
+
+/// The outputs that a forma declares for a stack and that are not secret.
+pub(crate) fn declared(forma: &Forma, stack: &str) -> OutputDeclarations {
+    let public = forma.all_outputs().filter(|output| output.stack == Some(stack) && !is_secret(output.value));
+    public.map(|output| (output.name.to_owned(), wire::write_value(output.value))).collect()
+}
+
+/// Rejects the removal of a stack's outputs by a forma whose top-level `outputs` is ignored: it may still declare them.
+///
+/// # Errors
+/// `VALIDATION_FAILED`.
+pub(in crate::forma) fn check_none_lost(
+    forma: &Forma,
+    stack: &str,
+    [before, after]: [&OutputDeclarations; 2],
+) -> Result<(), ControlError> {
+    let lost = before.keys().find(|name| forma.has_ignored_outputs && !after.contains_key(*name));
+    let Some(name) = lost else { return Ok(()) };
+    let message = format!(
+        "The stack `{stack}` would lose its output `{name}`, because the top-level `outputs` is ignored"
+    );
+    let error = Diagnostic::error(DiagnosticCode::WrongType, Path::root(), message);
+    let mut found = Diagnostics::default();
+    found.push(error.hint("correct `outputs`; or, if it is a helper value, mark it `local` or `hidden`"));
+    Err(ControlError::invalid_template(&found))
+}
+
+/// Whether a declared value contains a secret, or a reference that is marked as opaque.
+pub(in crate::forma) fn is_secret(value: &Expr) -> bool {
+    let mut found = false;
+    value.for_each_leaf(&mut |_, leaf| {
+        each_ref(leaf, &mut |reference| found |= reference.visibility == Visibility::Opaque);
+        found |= match leaf {
+            ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => true,
+            ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
+                parts.iter().any(|part| matches!(part, Part::Secret(_)))
+            }
+            ExprLeaf::Once(inner) => is_secret(inner),
+            ExprLeaf::Ref(_) => false,
+        };
+    });
+    found
+}
+
+/// Replaces each reference in a value using `resolve`. `None` if one is unresolved or the value holds a secret.
+pub(in crate::forma) fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand) -> Option<Json> {
+    let plain = value.try_map::<Infallible, ()>(&mut |_, leaf| {
+        let value = match leaf {
+            ExprLeaf::Ref(reference) => match resolve(reference) {
+                Operand::Known(value) => Some(value),
+                Operand::Missing | Operand::Pending => None,
+            },
+            ExprLeaf::Template(_) | ExprLeaf::Formula(..) => leaf.computed(resolve),
+            ExprLeaf::Once(inner) => resolved(inner, resolve),
+            ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => None,
+        };
+        value.map(|value| Some(Tree::Plain(value))).ok_or(())
+    });
+    plain.ok()??.into_plain()
+}
+
+/// A stored output as a plan shows it, with references written `${stack/label.property}`.
+pub(crate) fn readable(stored: &Json, names: &ReferenceNames<'_>) -> Json {
+    if is_sealed(stored) {
+        return formwork_core_model::mask();
+    }
+    let value = wire::read_value(stored.clone(), &ProjectId::from("")).ok();
+    let marked = |name: &str| format!("${{{name}}}");
+    let value = value.map(|value| with_previews(&value, names, &marked));
+    value
+        .and_then(|value| {
+            resolved(&value, &|reference| Operand::Known(marked(&names.name(reference)).into()))
+        })
+        .unwrap_or_default()
+}
+
+/// A value in which each formula is replaced by its known text.
+fn with_previews(value: &Expr, names: &ReferenceNames<'_>, mark: &dyn Fn(&str) -> String) -> Expr {
+    let preview = |formula: &Formula, operands: &[Part]| {
+        let name = |at: usize| match operands.get(at) {
+            Some(Part::Ref(reference)) => names.name(reference),
+            _ => String::new(),
+        };
+        Expr::Plain(formula.preview(&vec![Operand::Pending; operands.len()], &name, mark))
+    };
+    let Ok(shown) = value.try_map(&mut |_, leaf| {
+        let shown = match leaf {
+            ExprLeaf::Formula(formula, operands) => Some(preview(formula, operands)),
+            ExprLeaf::Once(inner) => Some(with_previews(inner, names, mark)),
+            _ => None,
+        };
+        Ok::<_, Infallible>(Some(shown.unwrap_or_else(|| Expr::Leaf(leaf.clone()))))
+    });
+    shown.unwrap_or_default()
+}
+
+/// The value of a reference, if the state shows it.
+pub(in crate::forma) fn shown(rows: &StackRows, reference: &Ref) -> Operand {
+    let Some(row) = row_of(rows, reference) else { return Operand::Pending };
+    match shown_by(row, reference) {
+        Some(value) => Operand::Known(value),
+        None if referred_operand(row, reference) == Operand::Missing => Operand::Missing,
+        None => Operand::Pending,
+    }
+}
+
+/// Whether a value refers to a property that the state holds as a secret. The reference need not be marked as opaque: a
+/// property can be secret by its value alone, and can become so after the output was declared.
+pub(in crate::forma) fn refers_to_secret(rows: &StackRows, value: &Expr) -> bool {
+    references(value).iter().any(|reference| {
+        matches!(reference.path, RefPath::Property(_))
+            && shown(rows, reference) == Operand::Pending
+            && row_of(rows, reference).is_some_and(|row| referred_operand(row, reference) == Operand::Pending)
+    })
+}
+
+/// Points the references to a resource that moves at its new address. Returns whether there were any.
+pub(in crate::forma) fn follow(
+    outputs: &mut OutputDeclarations,
+    project: &ProjectId,
+    [from, to]: [Address<'_>; 2],
+) -> bool {
+    let relabel = |reference: &mut Ref| {
+        if let RefTarget::Resource { stack: Some(stack), type_name, label } = &mut reference.to
+            && (&*stack.name, label.as_str()) == (from.stack, from.label)
+            && type_name.as_ref().is_none_or(|name| name.as_str() == from.type_name)
+        {
+            stack.name = to.stack.into();
+            *label = to.label.into();
+        }
+    };
+    let mut has_changed = false;
+    for stored in outputs.values_mut() {
+        let Ok(before) = wire::read_value(stored.clone(), project) else { continue };
+        let after = with_references(&before, &relabel);
+        if references(&after) != references(&before) {
+            *stored = wire::write_value(&after);
+            has_changed = true;
+        }
+    }
+    has_changed
+}
+
+/// Applies `change` to each reference in a value.
+fn with_references(value: &Expr, change: &dyn Fn(&mut Ref)) -> Expr {
+    let Ok(changed) = value.try_map(&mut |_, leaf| {
+        let mut leaf = leaf.clone();
+        match &mut leaf {
+            ExprLeaf::Ref(reference) => change(reference),
+            ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
+                for part in parts {
+                    if let Part::Ref(reference) = part {
+                        change(reference);
+                    }
+                }
+            }
+            ExprLeaf::Once(inner) => **inner = with_references(inner, change),
+            ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
+        }
+        Ok::<_, Infallible>(Some(Expr::Leaf(leaf)))
+    });
+    changed.unwrap_or_default()
+}
+
+/// All references in a value.
+pub(in crate::forma) fn references(value: &Expr) -> Vec<Ref> {
+    let mut found = Vec::new();
+    value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| found.push(reference.clone())));
+    found
+}
+
+/// The rows of stacks, by the stack's label.
+pub(in crate::forma) type StackRows = BTreeMap<String, Vec<Row>>;
+
+/// The row that a reference names, if it is loaded and has an object.
+pub(in crate::forma) fn row_of<'r>(rows: &'r StackRows, reference: &Ref) -> Option<&'r Row> {
+    let RefTarget::Resource { stack: Some(stack), type_name, label } = &reference.to else { return None };
+    let is_referred =
+        |row: &&Row| row.label == *label && type_name.as_ref().is_none_or(|name| *name == row.type_name);
+    rows.get(&*stack.name)?.iter().filter(|row| row.current.is_some()).find(is_referred)
+}
+
+impl FormaStacks {
+    /// Loads the rows of the stacks that a value refers to, skipping those that the caller may not read.
+    pub(in crate::forma) async fn load_referred(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        value: &Expr,
+        rows: &mut StackRows,
+    ) -> Result<(), ControlError> {
+        for reference in references(value) {
+            if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to
+                && !rows.contains_key(&*stack.name)
+                && authorise::may(p, &stack_request(LIST, project, &stack.name))
+            {
+                rows.insert(stack.name.to_string(), self.reader.rows(&stack_id(project, &stack.name)).await?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the outputs of a forma. Returns a warning for each secret one that is left out.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` for a reference to a resource that is neither declared nor in the state. In a top-level
+    /// output that is a warning.
+    pub(in crate::forma) async fn check_outputs(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        forma: &Forma,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let is_declared = |reference: &Ref| {
+            let RefTarget::Resource { stack: Some(stack), type_name, label } = &reference.to else {
+                return false;
+            };
+            let mut of_label = forma
+                .resources
+                .iter()
+                .filter(|resource| resource.label == *label && resource.stack == stack.name);
+            of_label.any(|resource| type_name.as_ref().is_none_or(|name| *name == resource.type_name))
+        };
+        let mut found = Diagnostics::default();
+        let mut rows = StackRows::new();
+        let mut referred = BTreeSet::new();
+        for Output { name, value, path, .. } in forma.all_outputs() {
+            let place = forma.source_map.place(&path);
+            if is_secret(value) && !is_storable(value) {
+                let message = format!(
+                    "The output `{name}` is left out, because it holds a secret that is set only once"
+                );
+                let warning = Diagnostic::warning(DiagnosticCode::ExposedCredential, path, message);
+                found
+                    .push(warning.at(place).hint("refer to the resource's property instead, with `.opaque`"));
+                continue;
+            }
+            let elsewhere: Vec<Ref> =
+                references(value).into_iter().filter(|reference| !is_declared(reference)).collect();
+            if !elsewhere.is_empty() {
+                self.load_referred(p, project, value, &mut rows).await?;
+            }
+            if let Some(missing) = elsewhere.iter().find(|reference| row_of(&rows, reference).is_none()) {
+                let message = format!("The output `{name}` refers to `{missing}`, which does not exist");
+                // A top-level `outputs` may be a helper value of a forma that is older than outputs.
+                let report: fn(DiagnosticCode, Path, String) -> Diagnostic =
+                    if Path::of(["Outputs"]).contains(&path) {
+                        Diagnostic::warning
+                    } else {
+                        Diagnostic::error
+                    };
+                let mut diagnostic = report(DiagnosticCode::UnknownReference, path, message).at(place);
+                if let RefTarget::Resource { stack: Some(stack), .. } = &missing.to {
+                    referred.insert(stack.name.to_string());
+                    diagnostic.detail =
+                        Some(DiagnosticDetail::MissingInStack { stack: stack.name.to_string().into() });
+                }
+                found.push(diagnostic);
+            }
+        }
+        let mut outcome: Result<Vec<Diagnostic>, ControlError> = if found.has_errors() {
+            Err(ControlError::invalid_template(&found))
+        } else {
+            Ok(found.iter().cloned().collect())
+        };
+        // Suggest a stack for each missing one, in the error or in the warnings.
+        if !referred.is_empty() {
+            let reported = match &mut outcome {
+                Ok(warnings) => warnings,
+                Err(error) => &mut error.diagnostics,
+            };
+            let labels = StackLabels { declared: stack_labels(forma), referred };
+            self.suggest_stacks(p, project, labels, reported).await?;
+        }
+        outcome
+    }
+
+    /// The stored outputs that a forma of the caller could declare again, and the names of the others.
+    pub async fn declarable_outputs(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        stored: OutputDeclarations,
+    ) -> Result<(Vec<(Arc<str>, Expr)>, Vec<String>), ControlError> {
+        let mut outputs = Vec::new();
+        let mut others = Vec::new();
+        let mut rows = StackRows::new();
+        for (name, value) in stored {
+            let value = if is_sealed(&value) { None } else { wire::read_value(value, project).ok() };
+            if let Some(value) = &value {
+                self.load_referred(p, project, value, &mut rows).await?;
+            }
+            match value
+                .filter(|value| references(value).iter().all(|reference| row_of(&rows, reference).is_some()))
+            {
+                Some(value) => outputs.push((name.into(), value)),
+                None => others.push(name),
+            }
+        }
+        Ok((outputs, others))
+    }
+}
+
+impl State {
+    /// The outputs of each stack of a project that the caller may list, by the stack's label.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`.
+    pub fn outputs<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+    ) -> BoxFuture<'a, Result<Vec<StackOutputs>, ControlError>> {
+        Box::pin(async move {
+            let project = authorise::project_of(p, project)?;
+            let mut all = Vec::new();
+            let mut rows = StackRows::new();
+            for record in self.stacks.visible_stacks(p, &project, &Query::default(), "stack").await? {
+                let mut outputs = StackOutputs {
+                    stack: record.doc.label,
+                    values: IndexMap::new(),
+                    unavailable: Vec::new(),
+                    secret: Vec::new(),
+                    source_project: record.doc.source_project,
+                    source_environment: record.doc.source_environment.map(|name| name.to_string()),
+                    source_file: record.doc.source_file,
+                };
+                for (name, stored) in record.doc.outputs {
+                    if is_sealed(&stored) {
+                        outputs.secret.push(name);
+                        continue;
+                    }
+                    let mut value = None;
+                    if let Ok(declared) = wire::read_value(stored, &project) {
+                        self.stacks.load_referred(p, &project, &declared, &mut rows).await?;
+                        if refers_to_secret(&rows, &declared) {
+                            outputs.secret.push(name);
+                            continue;
+                        }
+                        value = resolved(&declared, &|reference| shown(&rows, reference));
+                    }
+                    match value {
+                        Some(value) => drop(outputs.values.insert(name, value)),
+                        None => outputs.unavailable.push(name),
+                    }
+                }
+                all.push(outputs);
+            }
+            Ok(all)
+        })
+    }
+}

@@ -1,0 +1,413 @@
+//! Listing the state of formae, and removing resources from it without calling a provider.
+//!
+//! The submodules address, move and compare rows, rebuild declarations from them, and keep the records of unmanaged
+//! objects and reaped targets.
+
+pub mod address;
+pub mod divergences;
+pub mod from_rows;
+pub mod reaped;
+pub mod state_move;
+pub mod unmanaged;
+
+use super::State;
+use super::objects::{StateObject, entry_of, find_objects, find_shown_objects, objects_of};
+use super::stacks::NamedStack;
+use super::stacks::origin::Origin;
+use super::stacks::settings::planned_stack;
+use super::start::show_or_start;
+use crate::forma::AppliedForma;
+use address::{Address, find};
+use formwork_access::authorise;
+use formwork_access::stacks::{DESTROY, PLAN, stack_request};
+use formwork_core_model::{
+    Cause, Certainty, DeletionPolicy, Diagnostic, DiagnosticCode, Json, Mode, NativeId, Object,
+    OperationKind, Path, PluginHints, ProjectId, Row, RowId, RowStatus, Stored, TARGET_STACK, TypeName,
+    WireCode,
+};
+use formwork_deploy::assess::assessment::Intent;
+use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
+use formwork_deploy::describe::attributes::{shown_attributes, shown_properties};
+use formwork_deploy::effects::{Clearance, Effects, HIDDEN_RESOURCE, Purpose};
+use formwork_deploy::history::state_edit::StateEdit;
+use formwork_deploy::options::RequestOptions;
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::query::Query;
+use futures_util::future::BoxFuture;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// One resource in the state, with its secrets masked.
+#[derive(Clone, Debug)]
+pub struct StateEntry {
+    /// `STACK/TYPE/LABEL`.
+    pub address: String,
+    /// Its stack.
+    pub stack: String,
+    /// Its type.
+    pub type_name: TypeName,
+    /// Its label.
+    pub label: String,
+    /// Its target; empty for a type of the platform.
+    pub target: String,
+    /// The provider's id; `None` until a create is known to have succeeded.
+    pub native_id: Option<NativeId>,
+    /// How its last step ended.
+    pub status: RowStatus,
+    /// Whether it is protected or retained.
+    pub deletion_policy: DeletionPolicy,
+    /// The properties that were last applied. Only for a single resource.
+    pub properties: Option<Json>,
+    /// The provider's response to them. Only for a single resource, and a caller who may plan its stack.
+    pub attributes: Option<Json>,
+    /// The objects of a group. Only in a list, and for a caller who may plan its stack.
+    pub objects: Vec<StateObject>,
+}
+
+/// Resources to remove from the state.
+#[derive(Clone, Debug)]
+pub struct ForgetResources {
+    /// The project.
+    pub project_id: Option<ProjectId>,
+    /// Their addresses.
+    pub resources: Vec<String>,
+    /// Whether only to plan.
+    pub simulate: bool,
+    /// The options.
+    pub options: RequestOptions,
+}
+
+/// A live row with the label of its stack.
+pub type ListedRow = (String, Row);
+
+/// The stack, type and label of a listed row.
+pub(super) fn address((stack, row): &ListedRow) -> Address<'_> {
+    Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }
+}
+
+/// The row that an address matches. It may end with `@TARGET`, since a move between targets that stopped halfway leaves
+/// two rows with one address.
+pub fn find_row<'r>(name: &str, rows: &'r [ListedRow]) -> Result<&'r ListedRow, ControlError> {
+    let among = |name: &str, rows: Vec<&'r ListedRow>| -> Result<&'r ListedRow, ControlError> {
+        Ok(rows[find(name, &rows.iter().copied().map(address).collect::<Vec<_>>(), "in the state")?])
+    };
+    among(name, rows.iter().collect()).or_else(|error| {
+        let Some((name, target)) = name.rsplit_once('@') else { return Err(error) };
+        let is_there = |(_, row): &&ListedRow| row.target().is_some_and(|own| own.as_str() == target);
+        among(name, rows.iter().filter(is_there).collect()).map_err(|_| error)
+    })
+}
+
+/// Whether an address begins with a stack.
+fn is_within(address: &str, stack: &str) -> bool {
+    address.strip_prefix(stack).is_some_and(|rest| rest.starts_with('/'))
+}
+
+/// A listed row as an entry of the state, without its properties.
+pub fn entry(listed @ (stack, row): &ListedRow) -> StateEntry {
+    let object = row.current.as_ref();
+    StateEntry {
+        address: address(listed).full(),
+        stack: stack.clone(),
+        type_name: row.type_name.clone(),
+        label: row.label.to_string(),
+        target: row.target().map(ToString::to_string).unwrap_or_default(),
+        native_id: object.map(|object| object.native_id.clone()),
+        status: row.status,
+        deletion_policy: object.map(|object| object.deletion_policy).unwrap_or_default(),
+        properties: None,
+        attributes: None,
+        objects: Vec::new(),
+    }
+}
+
+/// A row as the planner must see it to forget it: every object is retained, and no earlier call is left to settle.
+fn retained(mut row: Row) -> Row {
+    // An intent records a provider call whose outcome is unknown. If the row has no object yet, assume that the call
+    // created one.
+    if let Some(intent) = row.intent.take() {
+        row.current.get_or_insert_with(|| Object {
+            native_id: intent.native_id.unwrap_or_else(|| NativeId::new("")),
+            type_name: intent.type_name,
+            target: intent.target,
+            deletion_policy: DeletionPolicy::Retain,
+            // No response (`echo`) was recorded, so the properties that were sent stand in for it.
+            echo: intent.sent.clone(),
+            sent: intent.sent,
+            // The object has never been read, so it has no drift, and no digests of earlier secrets (`kept_marks`).
+            observed: None,
+            drifted_since: None,
+            kept_marks: std::collections::BTreeMap::new(),
+            unset: Vec::new(),
+            certainty: Certainty::Uncertain,
+        });
+    }
+    for object in row.current.iter_mut().chain(&mut row.deposed) {
+        object.deletion_policy = DeletionPolicy::Retain;
+    }
+    row
+}
+
+/// Warns if forgetting a row would expose a secret in its object's content, such as the text of a file.
+///
+/// The plugin got the content as plain text, so only this row records that it is secret. Without the row, discovery
+/// (the scan for unmanaged objects) in any project can read and store it. There is no warning if the object's Unix
+/// permissions let only its owner read it.
+fn exposed_content(row: &Row, hints: &PluginHints) -> Option<Diagnostic> {
+    let object = row.current.as_ref()?;
+    let is_secret =
+        |path: &Path| matches!(object.sent.at(path), Some(Stored::Leaf(leaf)) if leaf.digest().is_some());
+    // A content hint names the properties that hold an object's content. `echo` is the provider's last response.
+    let content = hints.contents(&object.type_name).iter().find(|content| {
+        content.property_paths().iter().any(is_secret) && !content.is_owner_only(&object.echo)
+    })?;
+    let noun = object.type_name.as_str().rsplit("::").next().unwrap_or_default().to_lowercase();
+    let message = format!(
+        "`{}` has secret content, which discovery can show and store in any other project or state that reaches the {noun}",
+        row.label
+    );
+    let mut remedies = Vec::new();
+    if content.mode.is_some() {
+        remedies.push(format!("run `chmod 600` on `{}`", object.native_id));
+    }
+    if let Some(secret) = &content.secret_property {
+        remedies.push(format!("apply it with `{secret}` first"));
+    }
+    let warning = Diagnostic::warning(DiagnosticCode::ExposedCredential, Path::root(), message);
+    Some(if remedies.is_empty() { warning } else { warning.hint(remedies.join(", or ")) })
+}
+
+impl State {
+    /// The live rows of the stacks that the caller may list, by stack, label and type.
+    pub(super) async fn listed_rows(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+    ) -> Result<Vec<ListedRow>, ControlError> {
+        let mut all = Vec::new();
+        for record in self.stacks.visible_stacks(p, project, &Query::default(), "stack").await? {
+            let mut rows = self.reader.rows(&record.id).await?;
+            rows.sort_by(|left, right| (&left.label, &left.type_name).cmp(&(&right.label, &right.type_name)));
+            all.extend(rows.into_iter().filter(Row::is_live).map(|row| (record.doc.label.clone(), row)));
+        }
+        Ok(all)
+    }
+
+    /// The row that an address matches, for a command that edits the state.
+    pub(super) async fn row_to_edit<'r>(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        name: &str,
+        rows: &'r [ListedRow],
+    ) -> Result<&'r ListedRow, ControlError> {
+        let found = find_row(name, rows);
+        if found.is_err() && !rows.iter().any(|(stack, _)| is_within(name, stack)) {
+            self.check_no_formation(p, project, name).await?;
+        }
+        found
+    }
+
+    /// Rejects an address that begins with the name or the id of a formation that the caller may read.
+    pub(super) async fn check_no_formation(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        address: &str,
+    ) -> Result<(), ControlError> {
+        let is_named = |name: &str| is_within(address, name);
+        let Some(name) = self.formation_names.formation_named(p, project, &is_named).await? else {
+            return Ok(());
+        };
+        Err(ControlError::validation(format!(
+            "`{name}` is a formation, whose state only its template changes. Use `alias` there to rename a resource, or `deletion_policy: retain` and `import` to move it."
+        )))
+    }
+
+    /// The resources in the state; or the one at an address, with its properties.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an address that does not match exactly one resource.
+    pub fn entries<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        address: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<StateEntry>, ControlError>> {
+        Box::pin(async move {
+            let project = authorise::project_of(p, project)?;
+            let mut rows = self.listed_rows(p, &project).await?;
+            let may_plan = |stack: &str| authorise::may(p, &stack_request(PLAN, &project, stack));
+            let Some(name) = address else {
+                let mut entries = Vec::with_capacity(rows.len());
+                for listed in &mut rows {
+                    let mut shown = entry(listed);
+                    if self.catalog.is_group(&shown.type_name) && may_plan(&shown.stack) {
+                        // A list must not fail for one call, whose status then shows that its objects may be out of date.
+                        let _ = self.add_objects_of_failed_run(p, &project, listed).await;
+                        shown.objects = objects_of(&listed.1, &self.catalog);
+                    }
+                    entries.push(shown);
+                }
+                return Ok(entries);
+            };
+            let id = match find_shown_objects(name, &rows, &self.catalog, &may_plan)? {
+                Some(named) => named.group.1.id.clone(),
+                None => find_row(name, &rows)?.1.id.clone(),
+            };
+            if let Some(at) = rows.iter().position(|(_, row)| row.id == id) {
+                self.add_objects_of_failed_run(p, &project, &mut rows[at]).await?;
+            }
+            if let Some(named) = find_shown_objects(name, &rows, &self.catalog, &may_plan)? {
+                return Ok(vec![entry_of(&named, may_plan(&named.group.0), &self.catalog)?]);
+            }
+            let listed @ (stack, row) = find_row(name, &rows)?;
+            let object = row.current.as_ref();
+            let mut shown = StateEntry {
+                properties: object.map(|object| shown_properties(object, &self.catalog)),
+                attributes: if may_plan(stack) {
+                    object.map(|object| shown_attributes(object, &self.catalog))
+                } else {
+                    None
+                },
+                ..entry(listed)
+            };
+            let values = shown.properties.iter_mut().chain(&mut shown.attributes).collect();
+            self.pipeline.observer.conceal_recorded(p, &project, row, values).await?;
+            Ok(vec![shown])
+        })
+    }
+
+    /// Removes resources from the state and leaves their objects as they are.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
+    pub fn forget_resources<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a ForgetResources,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(self.forget_for(p, request, Intent::of_simulation(request.simulate)))
+    }
+
+    /// [`forget_resources`](Self::forget_resources), with `intent` in place of the request's `simulate`.
+    pub fn forget_for<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a ForgetResources,
+        intent: Intent,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
+            let listed = self.listed_rows(p, &project).await?;
+            // A name means a whole resource, or single objects inside a group such as a module call.
+            let mut chosen = Vec::new();
+            let mut objects = Vec::new();
+            for name in &request.resources {
+                match find_objects(name, &listed, &self.catalog)? {
+                    Some(named) => objects.push(named),
+                    None => chosen.push(self.row_to_edit(p, &project, name, &listed).await?),
+                }
+            }
+            let edited = chosen.iter().copied().chain(objects.iter().map(|named| named.group));
+            let stacks: BTreeSet<String> = edited.map(|(stack, _)| stack.clone()).collect();
+            let effects = Effects::on_stacks(stacks.clone());
+            let purpose = Purpose::Destroy.before_review(intent, p, &project, &stacks);
+            let p = &self.pipeline.authoriser.authorise(p, &project, purpose, effects).await?;
+            let known = self.stacks.stacks_labelled(&project, &stacks).await?;
+            // Use the plugin versions that these stacks were last applied with.
+            self.pipeline.versions.follow(known.iter().map(|stack| stack.id.clone()).collect()).await?;
+            // Reject stacks that were applied from another project directory or environment, unless the request takes them
+            // over. A removal is checked like a reconcile; `None`, because it has no forma (Pkl source).
+            let mut warnings =
+                Origin::of(&request.options).check(Mode::Reconcile, &NamedStack::docs(&known), None)?;
+            let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
+            let all = self.stacks.stack_rows(&project).await?;
+            let dependents = self.dependents(p, &project, &all, &going).await?;
+
+            // Plan a destroy in which every object is retained, so that only the rows go.
+            let to_plan = |(stack, rows): &(String, Vec<Row>)| {
+                (
+                    stack.clone(),
+                    rows.iter().filter(|row| going.contains(&row.id)).cloned().map(retained).collect(),
+                )
+            };
+            let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
+            let mut prepared = self.planner.plan_destroy(&project, &planned_from, &going).await?;
+            warnings.extend(chosen.iter().filter_map(|(_, row)| exposed_content(row, self.catalog.hints())));
+            for step in &mut Arc::make_mut(&mut prepared.plan).steps {
+                step.cause =
+                    Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);
+            }
+            for (stack, row) in dependents {
+                // The store lets a row go only if the operation holds the stacks that name it.
+                planned_stack(Arc::make_mut(&mut prepared.plan), stack);
+                let message = format!("`{stack}/{}` names a removed resource in its `dependsOn`", row.label);
+                let warning =
+                    Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message);
+                warnings.push(warning.hint("when you remove that from the source, remove it there too"));
+            }
+            // The engine needs the stored rows, not the retained copies that the planner saw.
+            prepared.rows.retain(|row| !going.contains(&row.id));
+            prepared
+                .rows
+                .extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
+            // Add the removals of single objects, except from groups that are removed as a whole.
+            objects.retain(|named| !going.contains(&named.group.1.id));
+            Box::pin(self.add_removals(p, &objects, &mut prepared)).await?;
+            prepared.hash = prepared.plan.hash();
+
+            prepared.state_edit = Some(StateEdit::Remove);
+            let request = AssessRequest { clearance: p, options: &request.options, intent };
+            let assessed =
+                self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(warnings)).await?;
+            show_or_start(&self.pipeline, assessed, OperationKind::Delete).await
+        })
+    }
+
+    /// The resources that stay and have one of the `going` rows in their `dependsOn`, each with the label of its stack.
+    ///
+    /// # Errors
+    /// `STILL_REFERENCED` if a resource that stays takes a value from one, or is of a stack that the caller may not see.
+    async fn dependents<'r>(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        all: &'r [(String, Vec<Row>)],
+        going: &BTreeSet<RowId>,
+    ) -> Result<Vec<(&'r str, &'r Row)>, ControlError> {
+        let mut dependents = Vec::new();
+        let mut referrers = Vec::new();
+        for (stack, rows) in all {
+            for row in rows.iter().filter(|row| row.is_live() && !going.contains(&row.id)) {
+                if !row.references.iter().any(|id| going.contains(id)) {
+                    continue;
+                }
+                let ordering = self.stacks.ordering_references(project, row).await?;
+                if stack != TARGET_STACK && !p.sees_stack(stack) {
+                    referrers.push(HIDDEN_RESOURCE.to_owned());
+                } else if row.references.iter().any(|id| going.contains(id) && !ordering.contains(id)) {
+                    let address =
+                        Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() };
+                    referrers.push(format!("`{}`", address.full()));
+                } else {
+                    dependents.push((stack.as_str(), row));
+                }
+            }
+        }
+        if referrers.is_empty() { Ok(dependents) } else { Err(still_referenced(referrers)) }
+    }
+}
+
+/// The error for forgetting a resource that these others refer to.
+fn still_referenced(mut referrers: Vec<String>) -> ControlError {
+    referrers.sort();
+    let more = if referrers.len() > 10 { ", and more" } else { "" };
+    referrers.truncate(10);
+    let message = format!(
+        "Nothing was removed, because other resources refer to it: {}{more}. Name them too, or apply them without the reference first.",
+        referrers.join(", ")
+    );
+    ControlError::new(WireCode::StillReferenced, message)
+}

@@ -1,0 +1,294 @@
+//! The records of unmanaged objects that discovery found, and importing them when a forma declares one.
+
+use crate::forma::plan::FormaPlanInput;
+use crate::forma::{FormaPlanner, FormaStacks};
+use formwork_core_model::{
+    Action, ContentHint, Label, NativeId, Plan, PluginHints, ProjectId, ResourceDesired, Row, RowRef,
+    StackId, Stored, TargetName, TypeName, sha256_hex, target_stack,
+};
+use formwork_deploy::effects::Clearance;
+use formwork_deploy::import::import_calls::Instances;
+use formwork_deploy::locate::scopes::{Location, Scopes};
+use formwork_engine::Discovered;
+use formwork_forma_model::extract::UNMANAGED;
+use formwork_planner::{Import, ImportKey, PlanOutput};
+use formwork_services::error::ControlError;
+use formwork_services::query::{Searchable, truth};
+use formwork_store_core::{
+    Link, ListQuery, NewObject, ObjectWrite, Reader, Record, StoreError, StoredObject, UniqueKey,
+    UnreadableRecord,
+};
+use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+/// The maximum number of records that one query lists.
+const MAX_RECORDS: usize = 1_000_000;
+
+/// The stored record of an unmanaged object that discovery found.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct UnmanagedDoc {
+    pub target: TargetName,
+    pub type_name: TypeName,
+    pub native_id: NativeId,
+    pub label: String,
+    /// The observed properties, with secrets as digests.
+    pub properties: Stored,
+}
+
+impl FormaPlanner {
+    /// Plans, and adopts discovered objects instead of creating them. A failed plan is retried too, since some
+    /// declarations, such as one that keeps a secret, are valid only for an existing object.
+    ///
+    /// # Errors
+    /// The errors of the last plan, and store errors.
+    pub(in crate::forma) async fn plan_adopting_found(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+    ) -> Result<PlanOutput, ControlError> {
+        let first = self.consulted_plan(p, input).await;
+        let created = first.as_ref().map_or_else(|_| without_rows(input), |planning| created(&planning.plan));
+        if !self.adopt_discovered(p, input, &created).await? {
+            return first;
+        }
+        self.complete_patch(input).await?;
+        self.consulted_plan(p, input).await
+    }
+
+    /// Turns creates into imports where discovery found an object of that type on that target, under the
+    /// declared label or id. Returns whether there are any.
+    ///
+    /// # Errors
+    /// Store errors.
+    async fn adopt_discovered(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+        created: &BTreeSet<(StackId, TypeName, Label)>,
+    ) -> Result<bool, ControlError> {
+        let desired = &mut input.desired;
+        let project = desired.project.clone();
+        if created.is_empty() || !self.stacks.has_discoveries(&project).await? {
+            return Ok(false);
+        }
+        let mut scopes = Scopes::of_request(&self.pipeline.locator, p);
+        for stack in &mut desired.stacks {
+            for resource in &mut stack.resources {
+                if created.contains(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone())) {
+                    resource.import = self.stacks.discovered_id(&project, resource, &mut scopes).await?;
+                    resource.handling.found = resource.import.is_some();
+                }
+            }
+        }
+        let known = std::mem::take(&mut input.imports);
+        input.imports = self
+            .pipeline
+            .importer
+            .imports(p, desired, &input.rows, &Instances::new(), known, &input.consultation.fresh)
+            .await?;
+        // An object that was deleted since discovery cannot be adopted, so it is created.
+        for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
+            let Some(key) = ImportKey::of(resource) else { continue };
+            if matches!(input.imports.get(&key), Some(Import::Gone(_))) {
+                input.imports.remove(&key);
+                resource.import = None;
+                resource.handling.found = false;
+            }
+        }
+        Ok(!input.imports.is_empty())
+    }
+}
+
+impl FormaStacks {
+    /// The records of all targets that are not reaped, by target, type and id. Includes objects that were
+    /// imported since.
+    pub async fn found_docs(&self, project: &ProjectId) -> Result<Vec<UnmanagedDoc>, ControlError> {
+        let reaped = self.reaped(project).await?;
+        let records = self.reader.objects(&records(project, None)).await?.items;
+        let mut docs: Vec<UnmanagedDoc> = records.iter().map(UnmanagedDoc::read).collect::<Result<_, _>>()?;
+        docs.retain(|doc| !reaped.contains(&doc.target));
+        for doc in &mut docs {
+            withhold_content(doc, self.catalog.hints());
+        }
+        let key = |doc: &UnmanagedDoc| (doc.target.clone(), doc.type_name.clone(), doc.native_id.clone());
+        docs.sort_by_cached_key(key);
+        Ok(docs)
+    }
+
+    /// Whether the project has any records.
+    async fn has_discoveries(&self, project: &ProjectId) -> Result<bool, ControlError> {
+        let query = ListQuery { limit: 1, ..records(project, None) };
+        Ok(self.reader.objects(&query).await?.total > 0)
+    }
+
+    /// The id of the unmanaged object that a declaration names, if discovery found one.
+    async fn discovered_id(
+        &self,
+        project: &ProjectId,
+        resource: &ResourceDesired,
+        scopes: &mut Scopes<'_>,
+    ) -> Result<Option<NativeId>, ControlError> {
+        let Some(target) = &resource.target else { return Ok(None) };
+        let names = std::iter::once(&resource.label).chain(&resource.alias);
+        for name in names {
+            for key in ["label", "native_id"] {
+                let key = key_at(key, target, &resource.type_name, name.as_str());
+                let record = self.reader.find_object(Some(project), UnmanagedDoc::TYPE, &key).await?;
+                let Some(doc) = record.as_ref().map(UnmanagedDoc::read).transpose()? else { continue };
+                if doc.is_unmanaged(project, scopes).await? {
+                    return Ok(Some(doc.native_id));
+                }
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl UnmanagedDoc {
+    pub fn of(target: &Row, found: Discovered) -> Self {
+        Self {
+            target: target.label.as_str().into(),
+            type_name: found.type_name,
+            native_id: found.native_id,
+            label: found.label,
+            properties: found.properties,
+        }
+    }
+
+    /// Whether no row has the object.
+    pub async fn is_unmanaged(
+        &self,
+        project: &ProjectId,
+        scopes: &mut Scopes<'_>,
+    ) -> Result<bool, ControlError> {
+        let location = Location { project, stack: &target_stack(project), target: &self.target };
+        Ok(scopes.owners(location, &self.type_name, &self.native_id, None).await?.is_empty())
+    }
+
+    /// Decodes a record. Pass it to [`withhold_content`] before showing its properties.
+    pub fn read(record: &StoredObject) -> Result<Self, UnreadableRecord> {
+        Self::from_document(&record.id, &record.doc)
+    }
+
+    /// The object that stores this record.
+    pub fn record(&self, project: &ProjectId) -> NewObject {
+        self.new_object(&found_id(project, &self.target, &self.type_name, &self.native_id), Some(project))
+    }
+}
+
+impl Record for UnmanagedDoc {
+    const TYPE: &'static str = "forma_found";
+    const REMEDY: &'static str = "replace it with `formwork discover`";
+
+    fn keys(&self) -> Vec<UniqueKey> {
+        let key = |key, value| key_at(key, &self.target, &self.type_name, value);
+        vec![key("label", &self.label), key("native_id", self.native_id.as_str())]
+    }
+
+    fn links(&self) -> Vec<Link> {
+        vec![at_target(self.target.as_str())]
+    }
+}
+
+/// Removes each content that only the object's owner may read, and returns whether there was any. A plugin may list it
+/// all the same, and the records of earlier releases have it.
+pub fn withhold_content(doc: &mut UnmanagedDoc, hints: &PluginHints) -> bool {
+    let private =
+        hints.contents(&doc.type_name).iter().filter(|content| content.is_owner_only(&doc.properties));
+    let withheld: BTreeSet<&str> =
+        private.flat_map(ContentHint::revealing_keys).map(String::as_str).collect();
+    if withheld.is_empty() {
+        return false;
+    }
+    let mut members = doc.properties.members().unwrap_or_default();
+    let count = members.len();
+    members.retain(|(name, _)| !withheld.contains(&**name));
+    if members.len() == count {
+        return false;
+    }
+    doc.properties = Stored::object(members.into_iter().collect());
+    true
+}
+
+/// The id of the record of a found object.
+pub fn found_id(
+    project: &ProjectId,
+    target: &TargetName,
+    type_name: &TypeName,
+    native_id: &NativeId,
+) -> String {
+    let whose = serde_json::json!([project, target, type_name, native_id]);
+    format!("fnd_{}", &sha256_hex(whose.to_string().as_bytes())[..24])
+}
+
+/// The query for the records of a project, or of one of its targets.
+pub fn records(project: &ProjectId, target: Option<&str>) -> ListQuery {
+    UnmanagedDoc::query().in_project(project).linked(target.map(at_target)).page(MAX_RECORDS, 0)
+}
+
+/// The writes that delete the records of a target.
+pub async fn forgotten(
+    reader: &dyn Reader,
+    project: &ProjectId,
+    target: &str,
+) -> Result<Vec<ObjectWrite>, StoreError> {
+    let found = reader.objects(&records(project, Some(target))).await?.items;
+    Ok(found.into_iter().map(|record| ObjectWrite::Delete { id: record.id }).collect())
+}
+
+/// The link that lists the records of a target.
+fn at_target(name: &str) -> Link {
+    Link { field: "target".to_owned(), to: format!("forma_target:{name}") }
+}
+
+/// The unique key that finds a record by its label or native id, within one target and type.
+fn key_at(key: &str, target: &TargetName, type_name: &TypeName, value: &str) -> UniqueKey {
+    UniqueKey { key: key.to_owned(), value: serde_json::json!([target, type_name, value]).to_string() }
+}
+
+/// The resources that a plan creates, by stack, type and label.
+fn created(plan: &Plan) -> BTreeSet<(StackId, TypeName, Label)> {
+    let creations = plan.steps.iter().filter(|step| {
+        let is_new = match &step.row {
+            RowRef::New(_) => true,
+            RowRef::Existing(_) => step.before.is_none(),
+        };
+        step.action == Action::Create && is_new && !step.is_target()
+    });
+    creations.map(|step| (step.stack.clone(), step.type_name.clone(), step.label.clone())).collect()
+}
+
+/// An estimate of [`created`] for when planning failed: the resources that import nothing, and whose label or alias no
+/// row of their type has.
+fn without_rows(input: &FormaPlanInput) -> BTreeSet<(StackId, TypeName, Label)> {
+    let taken: BTreeSet<_> =
+        input.rows.iter().filter(|row| row.is_live()).map(|row| (&row.type_name, &row.label)).collect();
+    let is_new = |resource: &&ResourceDesired| {
+        let mut names = std::iter::once(&resource.label).chain(&resource.alias);
+        resource.import.is_none() && !names.any(|name| taken.contains(&(&resource.type_name, name)))
+    };
+    let new = input.desired.stacks.iter().flat_map(|stack| {
+        stack
+            .resources
+            .iter()
+            .filter(is_new)
+            .map(|resource| (stack.id.clone(), resource.type_name.clone(), resource.label.clone()))
+    });
+    new.collect()
+}
+
+impl Searchable for UnmanagedDoc {
+    fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
+        let value = match field {
+            "stack" => UNMANAGED,
+            "type" => self.type_name.as_str(),
+            "label" => &self.label,
+            "target" => self.target.as_str(),
+            "native_id" => self.native_id.as_str(),
+            "managed" => return vec![truth(false)],
+            _ => return Vec::new(),
+        };
+        vec![Cow::Borrowed(value)]
+    }
+}

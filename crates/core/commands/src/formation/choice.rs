@@ -1,0 +1,100 @@
+//! Chooses the template and the parameters that a request deploys.
+
+use super::Formations;
+use super::plan::TemplateSource;
+use super::prepare::CheckedTemplate;
+use super::record::{FormationRecord, FormationStatus, open_template};
+use formwork_deploy::history::TemplateOrigin;
+use formwork_formation::Supplied;
+use formwork_services::error::ControlError;
+use formwork_services::request::input::{Parameters, TemplateInput, supplied};
+
+/// The members of a request that say what to deploy.
+pub(super) struct TemplateRequest<'a> {
+    pub(super) template: Option<TemplateInput>,
+    pub(super) revision: Option<u64>,
+    pub(super) parameters: Option<&'a Parameters>,
+}
+
+/// A checked template with its parameters.
+pub(super) struct ChosenTemplate {
+    pub(super) checked: CheckedTemplate,
+    pub(super) source: TemplateSource,
+    pub(super) supplied: Supplied,
+}
+
+impl Formations {
+    /// The request's template, or that of its revision. With neither, it is the one that has failed or else the stored
+    /// one, so that a caller can retry a deploy, or change only parameters, without sending secrets again.
+    pub(super) async fn choose_template(
+        &self,
+        request: TemplateRequest<'_>,
+        existing: Option<&FormationRecord>,
+    ) -> Result<ChosenTemplate, ControlError> {
+        let mut supplied = supplied(request.parameters, existing.is_some());
+        let (mut checked, source) = match (request.template, request.revision, existing) {
+            (Some(_), Some(_), _) => {
+                return Err(ControlError::validation("Pass either `template` or `revision`, not both"));
+            }
+            (Some(input), None, _) => (self.templates.prepare(&input).await?, TemplateSource::Request),
+            (None, Some(_), None) => {
+                return Err(ControlError::validation("`revision` needs a `formation_id`"));
+            }
+            (None, Some(number), Some(record)) => {
+                (self.prepare_return(record, number).await?, TemplateSource::Revision(number))
+            }
+            (None, None, Some(record)) => self.last_template(record, &mut supplied).await?,
+            (None, None, None) => {
+                return Err(ControlError::validation("Missing required field(s): template")
+                    .with_meta(serde_json::json!({ "missingFields": ["template"] })));
+            }
+        };
+        match (existing, source) {
+            (Some(record), TemplateSource::Revision(number)) => {
+                self.add_revision_parameters(record, number, &checked.template, &mut supplied).await?;
+            }
+            (Some(record), _) => {
+                checked.warnings.extend(self.replaced_by_defaults(record, &checked.template, &supplied));
+            }
+            (None, _) => {}
+        }
+        Ok(ChosenTemplate { checked, source, supplied })
+    }
+
+    /// The template of a formation's last deploy. If that has failed, its parameters are added.
+    async fn last_template(
+        &self,
+        record: &FormationRecord,
+        supplied: &mut Supplied,
+    ) -> Result<(CheckedTemplate, TemplateSource), ControlError> {
+        let Some(failed) = &record.doc.failed else {
+            // Only a successful deploy sets the outputs. Before the first, the stored template is the one that failed.
+            if record.doc.status == FormationStatus::Failed && record.doc.outputs.is_some() {
+                return Err(ControlError::validation(
+                    "The last deploy failed, and an earlier release did not keep its template. To retry it, pass that \
+                     template. To go back, pass an earlier template or a `revision`.",
+                ));
+            }
+            let stored = TemplateInput::Json(record.template(&self.key)?);
+            return Ok((self.templates.prepare(&stored).await?, TemplateSource::Stored));
+        };
+        if failed.was_canceled && !failed.origin.is_stored && record.doc.outputs.is_some() {
+            return Err(ControlError::validation(format!(
+                "The last deploy was canceled, so it is not retried unasked. To finish it, pass its template or revision \
+                 again. To go back, pass the revision {}.",
+                record.doc.revision
+            )));
+        }
+        let template = open_template(&self.key, &record.id, &failed.template)?;
+        // Add the parameters of the failed deploy that this request does not pass.
+        failed.complete(&template, supplied)?;
+        let source = match failed.origin {
+            TemplateOrigin { revision: Some(number), .. } => {
+                return Ok((self.prepare_return(record, number).await?, TemplateSource::Revision(number)));
+            }
+            TemplateOrigin { is_stored: true, .. } => TemplateSource::Stored,
+            TemplateOrigin { .. } => TemplateSource::Request,
+        };
+        Ok((self.templates.prepare(&TemplateInput::Json(template)).await?, source))
+    }
+}

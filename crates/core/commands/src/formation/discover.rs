@@ -1,0 +1,72 @@
+//! Discovers the objects on a formation's targets. Nothing is changed or stored.
+
+use super::Formations;
+use formwork_core_model::{Row, StackId};
+use formwork_deploy::effects::Purpose;
+use formwork_deploy::secrets::former_secrets;
+use formwork_engine::{DiscoverRequest, Discoveries};
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use futures_util::future::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Which objects discovery reports.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum DiscoveryScope {
+    /// Objects that the formation does not manage.
+    #[default]
+    Others,
+    /// All objects.
+    All,
+}
+
+impl Formations {
+    /// Lists the objects of discoverable types on a formation's targets. Requires the permission to plan
+    /// it.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
+    pub fn discover<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
+        scope: DiscoveryScope,
+    ) -> BoxFuture<'a, Result<Discoveries, ControlError>> {
+        Box::pin(async move {
+            let record = self.formation_records.get(p, id).await?;
+            let p = &self.authorise(p, &record.project, Purpose::Plan, Some(id)).await?;
+            let rows = self.reader.rows(id).await?;
+            let managed: BTreeSet<_> = match scope {
+                DiscoveryScope::Others => {
+                    rows.iter().flat_map(Row::objects).map(|(kind, id)| (kind.clone(), id.clone())).collect()
+                }
+                DiscoveryScope::All => BTreeSet::new(),
+            };
+            // Discovery must mask the properties that are or were secret in a managed object.
+            let mut secret_paths = former_secrets::load(&*self.reader, &record.project).await?;
+            for object in rows.iter().filter_map(|row| row.current.as_ref()) {
+                let paths = former_secrets::secret_paths(object, self.catalog.hints());
+                secret_paths.add(&object.type_name, &object.native_id, paths);
+            }
+            former_secrets::add_managed(&mut secret_paths, &rows, self.catalog.hints());
+            let mut all = Discoveries::default();
+            for target in rows.iter().filter(|row| row.is_target() && row.current.is_some()) {
+                let request = DiscoverRequest {
+                    project: record.project.clone(),
+                    actor: p.actor.clone(),
+                    trace: p.trace.clone(),
+                    secret_paths: secret_paths.clone(),
+                    target: Some(target.clone()),
+                    types: self.catalog.discovered_at(target),
+                    catalog: self.catalog.clone(),
+                    managed: managed.clone(),
+                    labels: BTreeMap::new(),
+                };
+                let found = self.pipeline.observer.discover(p, request).await?;
+                all.found.extend(found.found);
+                all.left_out.extend(found.left_out);
+            }
+            Ok(all)
+        })
+    }
+}

@@ -1,0 +1,292 @@
+//! Revisions: the template and parameters of each successful deploy of a formation. The latest are
+//! kept. Each is written in the transaction that ends its deploy, so neither exists without the
+//! other.
+
+use super::notes::NO_ECHO;
+use super::record::{FormationDoc, FormationRecord, open_template};
+use super::returns::Lineage;
+use super::revision_secrets::mask_later_secrets;
+use super::{FormationRecords, FormationViews};
+use formwork_access::authorise;
+use formwork_core_model::{ActorId, Json, OperationId, ProjectId, Sealed, StackId, Timestamp, WireCode};
+use formwork_deploy::secrets::later_secrets::{Moment, SecretHistory};
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_store_core::{ObjectWrite, Page, Record};
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// How many revisions of a formation are kept.
+const MAX_REVISIONS: u64 = 100;
+
+/// A revision, with its secrets masked.
+#[derive(Clone, Debug)]
+pub struct RevisionView {
+    /// The formation.
+    pub formation: StackId,
+    /// Counts the formation's successful deploys, from 1.
+    pub number: u64,
+    /// The operation that applied it.
+    pub operation: OperationId,
+    /// The actor who started the operation.
+    pub actor: ActorId,
+    /// When it ended.
+    pub at: Timestamp,
+    /// The parameters it was applied with, `no_echo` ones as `***`.
+    pub resolved_parameters: Option<Json>,
+    /// The template, credentials masked; `None` in lists.
+    pub template: Option<Json>,
+}
+
+/// The document of a revision.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct RevisionDoc {
+    number: u64,
+    /// Encrypted like the formation's own template.
+    template: Sealed,
+    #[serde(default)]
+    resolved_parameters: Option<Json>,
+    operation: OperationId,
+    actor: ActorId,
+    at: Timestamp,
+    #[serde(default)]
+    lineage: Lineage,
+}
+
+impl Record for RevisionDoc {
+    const TYPE: &'static str = "formation_revision";
+}
+
+/// The value of a parameter in a revision.
+pub(super) enum RecordedParameter {
+    Value(Json),
+    /// It was a secret, or has become one since.
+    Secret,
+}
+
+/// The deploy that creates a revision.
+pub struct RevisionSource<'a> {
+    pub operation: &'a OperationId,
+    pub actor: ActorId,
+    pub at: Timestamp,
+    pub lineage: Lineage,
+}
+
+/// Increments the revision number, and returns the writes that store the revision and prune the
+/// oldest.
+pub fn keep_revision(
+    doc: &mut FormationDoc,
+    id: &StackId,
+    project: Option<&ProjectId>,
+    deployed: RevisionSource<'_>,
+) -> Vec<ObjectWrite> {
+    let Some(template) = doc.template.clone() else { return Vec::new() };
+    doc.revision += 1;
+    let kept = RevisionDoc {
+        number: doc.revision,
+        template,
+        resolved_parameters: doc.resolved_parameters.clone(),
+        operation: deployed.operation.clone(),
+        actor: deployed.actor,
+        at: deployed.at,
+        lineage: deployed.lineage,
+    };
+    let insert = ObjectWrite::Insert(kept.new_object(&object_id(id, doc.revision), project));
+    let outlived = doc.revision.checked_sub(MAX_REVISIONS).filter(|number| *number > 0);
+    let forget = outlived.map(|number| ObjectWrite::Delete { id: object_id(id, number) });
+    std::iter::once(insert).chain(forget).collect()
+}
+
+/// The writes that delete all revisions of a deleted formation.
+pub fn forget_revisions(doc: &FormationDoc, id: &StackId) -> Vec<ObjectWrite> {
+    kept(doc).map(|number| ObjectWrite::Delete { id: object_id(id, number) }).collect()
+}
+
+/// The numbers of the revisions that are kept.
+pub(super) fn kept(doc: &FormationDoc) -> std::ops::RangeInclusive<u64> {
+    doc.revision.saturating_sub(MAX_REVISIONS) + 1..=doc.revision
+}
+
+/// The id of a revision. It cannot collide, since no other object's id has a slash.
+fn object_id(id: &StackId, number: u64) -> String {
+    format!("{id}/revisions/{number}")
+}
+
+impl FormationViews {
+    /// A page of a formation's revisions, newest first, without their templates.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
+    pub fn revisions<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
+        limit: usize,
+        offset: usize,
+    ) -> BoxFuture<'a, Result<Page<RevisionView>, ControlError>> {
+        Box::pin(async move {
+            let record = self.formation_records.get(p, id).await?;
+            authorise::check_allowed(p, &record.access_request("formations:GetFormation"))?;
+            let numbers = kept(&record.doc);
+            let total = numbers.clone().count();
+            let mut docs = Vec::new();
+            for number in numbers.rev().skip(offset).take(limit) {
+                // A deploy may have pruned this revision since the record was read.
+                docs.extend(
+                    RevisionDoc::load(&*self.reader, &object_id(id, number)).await?.map(|found| found.doc),
+                );
+            }
+            let items = self.revision_views(&record, docs, false).await?;
+            Ok(Page { items, total })
+        })
+    }
+
+    /// One revision of a formation, with its template.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
+    pub fn revision<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
+        number: u64,
+    ) -> BoxFuture<'a, Result<RevisionView, ControlError>> {
+        Box::pin(async move {
+            let record = self.formation_records.get(p, id).await?;
+            authorise::check_allowed(p, &record.access_request("formations:GetFormation"))?;
+            let doc = self.formation_records.revision(&record, number).await?;
+            Ok(self.revision_views(&record, vec![doc], true).await?.remove(0))
+        })
+    }
+
+    /// A view of each of some revisions, newest first, without the values that have become secret since.
+    async fn revision_views(
+        &self,
+        record: &FormationRecord,
+        docs: Vec<RevisionDoc>,
+        with_templates: bool,
+    ) -> Result<Vec<RevisionView>, ControlError> {
+        let id = &record.id;
+        let Some(oldest) = docs.last() else { return Ok(Vec::new()) };
+        let moment = Moment { operation: Some(&oldest.operation), at: oldest.at };
+        let mut secrets = self.secrets.since(std::slice::from_ref(id), moment).await?;
+        let secret_parameters = self.formation_records.secret_parameters(record)?;
+        let present = if secrets.is_empty() { Json::Null } else { record.template(&self.key)? };
+        let mut views = Vec::new();
+        for mut doc in docs {
+            let mut template = None;
+            if with_templates || !secrets.is_empty() {
+                let stored = open_template(&self.key, id, &doc.template)?;
+                template = with_templates.then(|| self.masked(stored.clone()));
+                if !secrets.is_empty() {
+                    mask_later_secrets(
+                        &stored,
+                        template.as_mut(),
+                        doc.resolved_parameters.as_mut(),
+                        &present,
+                        &mut secrets,
+                    );
+                }
+            }
+            views.push(RevisionView { template, ..view(id, doc, &secret_parameters) });
+        }
+        Ok(views)
+    }
+}
+
+impl FormationRecords {
+    /// The template of a revision as it was deployed, and its lineage.
+    pub(super) async fn open_revision(
+        &self,
+        record: &FormationRecord,
+        number: u64,
+    ) -> Result<(Json, Lineage), ControlError> {
+        let doc = self.revision(record, number).await?;
+        Ok((open_template(&self.key, &record.id, &doc.template)?, doc.lineage))
+    }
+
+    /// The template of a revision, to deploy it again.
+    pub(super) async fn template_of_revision(
+        &self,
+        record: &FormationRecord,
+        number: u64,
+    ) -> Result<Json, ControlError> {
+        let (mut template, _) = self.open_revision(record, number).await?;
+        // Only a template that is sent can make a secret parameter public.
+        for name in self.secret_parameters(record)? {
+            let parameter = template.get_mut("parameters").and_then(|all| all.get_mut(&name));
+            if let Some(parameter) = parameter.and_then(Json::as_object_mut) {
+                parameter.insert("no_echo".to_owned(), true.into());
+            }
+        }
+        Ok(template)
+    }
+
+    /// The parameters of a revision, to deploy it again. A passed value that its view masks is not reused.
+    pub(super) async fn parameters_of_revision(
+        &self,
+        record: &FormationRecord,
+        number: u64,
+        history: &SecretHistory,
+    ) -> Result<BTreeMap<String, RecordedParameter>, ControlError> {
+        let mut doc = self.revision(record, number).await?;
+        let Some(Json::Object(values)) = doc.resolved_parameters.clone() else { return Ok(BTreeMap::new()) };
+        let template = open_template(&self.key, &record.id, &doc.template)?;
+        let moment = Moment { operation: Some(&doc.operation), at: doc.at };
+        let mut secrets = history.since(std::slice::from_ref(&record.id), moment).await?;
+        let present = record.template(&self.key)?;
+        mask_later_secrets(&template, None, doc.resolved_parameters.as_mut(), &present, &mut secrets);
+        let shown =
+            view(&record.id, doc, &self.secret_parameters(record)?).resolved_parameters.unwrap_or_default();
+        let mut parameters = BTreeMap::new();
+        for (name, value) in values {
+            let is_secret = shown[&name] == NO_ECHO && value != template["parameters"][&name]["default"];
+            parameters.insert(
+                name,
+                if is_secret { RecordedParameter::Secret } else { RecordedParameter::Value(value) },
+            );
+        }
+        Ok(parameters)
+    }
+
+    /// The parameters that are secret in a formation's present template.
+    fn secret_parameters(&self, record: &FormationRecord) -> Result<Vec<String>, ControlError> {
+        let Some(sealed) = &record.doc.template else { return Ok(Vec::new()) };
+        let template = open_template(&self.key, &record.id, sealed)?;
+        let parameters = template["parameters"].as_object().into_iter().flatten();
+        Ok(parameters
+            .filter(|(_, parameter)| parameter["no_echo"] == true)
+            .map(|(name, _)| name.clone())
+            .collect())
+    }
+
+    /// Loads a revision. Fails if it never existed or was pruned.
+    async fn revision(&self, record: &FormationRecord, number: u64) -> Result<RevisionDoc, ControlError> {
+        let revision = RevisionDoc::load(&*self.reader, &object_id(&record.id, number)).await?;
+        let missing = || {
+            let message = format!("Formation '{}' has no revision {number}.", record.id);
+            ControlError::new(WireCode::ResourceNotFound, message)
+        };
+        Ok(revision.ok_or_else(missing)?.doc)
+    }
+}
+
+/// The view of a revision, without its template. The `secret` parameters are masked, even if they were public
+/// then.
+fn view(id: &StackId, mut doc: RevisionDoc, secret: &[String]) -> RevisionView {
+    for name in secret {
+        if let Some(value) = doc.resolved_parameters.as_mut().and_then(|all| all.get_mut(name)) {
+            *value = "***".into();
+        }
+    }
+    RevisionView {
+        formation: id.clone(),
+        number: doc.number,
+        operation: doc.operation,
+        actor: doc.actor,
+        at: doc.at,
+        resolved_parameters: doc.resolved_parameters,
+        template: None,
+    }
+}

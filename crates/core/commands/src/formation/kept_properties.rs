@@ -1,0 +1,138 @@
+//! Warns of the properties that a template has stopped declaring, and whose objects keep their values, and of the
+//! secrets that have no value to keep.
+
+use super::dropped_properties::EarlierDeclarations;
+use formwork_core_model::target::is_target;
+use formwork_core_model::{
+    Action, Catalog as _, Condition, Desired, Diagnostic, DiagnosticCode, ExprLeaf, Json, Path, Plan, Row,
+    Segment, TypeRules,
+};
+use formwork_deploy::omitted::{cleared_value, has_value, ignores_all_of};
+use formwork_services::types::catalog::TypeCatalog;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The rules of a row's type, if it is the platform's or a custom one. Those keep the properties that a template omits.
+pub(super) fn rules_if_keeping(row: &Row, catalog: &TypeCatalog) -> Option<Arc<dyn TypeRules>> {
+    let type_name = &row.current.as_ref()?.type_name;
+    catalog.get(type_name).filter(|rules| rules.target_namespace().is_none() && !is_target(type_name))
+}
+
+/// The warnings of properties that keep their values.
+#[derive(Default)]
+pub(super) struct KeptWarnings {
+    /// For those of plugins' resources, whose defaults only their providers know.
+    pub(super) defaults: Vec<Diagnostic>,
+    /// For those of the types that keep every omitted property.
+    pub(super) omitted: Vec<Diagnostic>,
+}
+
+/// One warning for each property that the template has stopped declaring, and whose object keeps its value.
+pub(super) fn warnings(
+    desired: &Desired,
+    earlier: &EarlierDeclarations<'_>,
+    plan: &Plan,
+    catalog: &TypeCatalog,
+) -> KeptWarnings {
+    // A new object has only the declared properties.
+    let renewed: BTreeSet<_> = (plan.steps.iter())
+        .filter(|step| {
+            matches!(step.action, Action::Create | Action::Replace) && step.when == Condition::Always
+        })
+        .filter_map(|step| step.row.existing())
+        .collect();
+    let mut warnings = KeptWarnings::default();
+    let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
+    for (resource, row) in resources.zip(&earlier.rows) {
+        let Some(row) = row.filter(|row| !renewed.contains(&row.id)) else { continue };
+        let (Some(rules), Some(object)) = (catalog.get(&resource.type_name), &row.current) else { continue };
+        let keeps_all = rules_if_keeping(row, catalog).is_some();
+        // A provider that plans decides for itself.
+        if rules.abilities().plans {
+            continue;
+        }
+        for (name, property) in &rules.schema().properties {
+            let is_kept = (keeps_all || property.hint.has_provider_default)
+                && earlier.declares(row, name)
+                && resource.properties.at(&Path::of([name])).is_none()
+                && has_value(object, name, property)
+                && !ignores_all_of(resource.metadata.lifecycle(), name);
+            if !is_kept {
+                continue;
+            }
+            let message = format!("`{}.{name}` is no longer declared, but keeps its value", resource.label);
+            let hint = match cleared_value(property) {
+                _ if !keeps_all => {
+                    "to change it, declare it again: only its provider knows its default".to_owned()
+                }
+                Some(cleared) if cleared.is_null() => format!("to clear it, declare `{name}: null`"),
+                Some(default) => format!("it cannot be `null`; to reset it, declare `{name}: {default}`"),
+                None => "it cannot be `null`; to change it, declare it again".to_owned(),
+            };
+            let path = resource.properties_path.key(Arc::clone(name));
+            let warning = Diagnostic::warning(DiagnosticCode::MissingProperty, path, message);
+            let list = if keeps_all { &mut warnings.omitted } else { &mut warnings.defaults };
+            list.push(warning.at(desired.source_map.key_place(&resource.path)).hint(hint));
+        }
+    }
+    warnings
+}
+
+/// One warning for each secret of a plugin's resource that is to keep its previous value, and has none. It is left out.
+pub(super) fn lost_secrets(
+    desired: &Desired,
+    earlier: &EarlierDeclarations<'_>,
+    catalog: &TypeCatalog,
+) -> Vec<Diagnostic> {
+    let mut warnings = Vec::new();
+    let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
+    for (resource, row) in resources.zip(&earlier.rows) {
+        let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
+        let Some(rules) = catalog.get(&resource.type_name).filter(|rules| rules.target_namespace().is_some())
+        else {
+            continue;
+        };
+        resource.properties.for_each_leaf(&mut |path, leaf| {
+            let Some(Segment::Key(name)) = path.segments().first() else { return };
+            let is_secret = rules
+                .schema()
+                .property(name)
+                .is_some_and(|property| property.hint.write_only || property.hint.opaque);
+            if matches!(leaf, ExprLeaf::KeepPrevious) && is_secret && object.sent.at(path).is_none() {
+                let message =
+                    format!("The secret `{}.{path}` has no previous value, so it is not set", resource.label);
+                let path = resource.properties_path.join(path);
+                let place = desired.source_map.place(&path);
+                let warning = Diagnostic::warning(DiagnosticCode::SecretUnavailable, path, message);
+                warnings.push(warning.at(place).hint("pass its parameter"));
+            }
+        });
+    }
+    warnings
+}
+
+/// One warning for each `sub` that keeps its whole value for lack of a parameter, although its other parts may have changed.
+pub(super) fn kept_texts(desired: &Desired, template: &Json, earlier: &Json) -> Vec<Diagnostic> {
+    let mut warnings = Vec::new();
+    for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+        resource.properties.for_each_leaf(&mut |path, leaf| {
+            if !matches!(leaf, ExprLeaf::KeepPrevious) {
+                return;
+            }
+            let full = resource.properties_path.join(path);
+            let sub = full.key("sub");
+            let Some(text) = sub.get(template).and_then(Json::as_str) else { return };
+            let is_edited = sub.get(earlier).is_none_or(|earlier| earlier != text);
+            if is_edited || text.matches("${").count() > 1 {
+                let message = format!(
+                    "`{}.{path}` lacks a parameter, so it keeps its whole value, and no change to its other parts applies",
+                    resource.label
+                );
+                let place = desired.source_map.place(&full);
+                let warning = Diagnostic::warning(DiagnosticCode::MissingParameter, full, message);
+                warnings.push(warning.at(place).hint("pass all of its parameters"));
+            }
+        });
+    }
+    warnings
+}

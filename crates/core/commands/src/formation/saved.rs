@@ -1,0 +1,489 @@
+//! Saved plans, which are shown without their source and applied by their hash.
+
+use super::checks::DeployChecks;
+use super::deploy::Deploy;
+use super::environment::{check_planned_for, claim};
+use super::plan::{PLACEHOLDER_ID, rebind};
+use super::record::{
+    FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
+};
+use super::{Formations, ObservePolicy};
+use formwork_access::authorise::{self, Permit};
+use formwork_core_model::{
+    Diagnostic, Digest, ErrorCode, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, Sealed,
+    Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of, read_stored,
+};
+use formwork_deploy::assess::assessment::Intent;
+use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::assess::{AssessRequest, SavedFindings};
+use formwork_deploy::effects::Purpose;
+use formwork_deploy::history::Notes;
+use formwork_deploy::options::RequestOptions;
+use formwork_deploy::refresh::RefreshReport;
+use formwork_deploy::saved_plan::{Saved, SavedInputs};
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::records::ids;
+use formwork_services::request::environment::EnvironmentName;
+use formwork_services::request::input::check_name;
+use formwork_store_core::{ObjectWrite, SavedPlan};
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The name under which the observations are encrypted.
+const OBSERVED: &str = "$observed";
+
+/// A saved plan, without its secrets.
+#[derive(Clone, Debug)]
+pub struct SavedPlanView {
+    /// Its hash.
+    pub hash: PlanHash,
+    /// The plan.
+    pub plan: Arc<Plan>,
+    /// The formation that it is for; `None` for a new one.
+    pub formation: Option<StackId>,
+    /// When it was made.
+    pub created_at: Timestamp,
+    /// The errors that applying it now would end with.
+    pub refusals: Vec<Failure>,
+    /// The present warnings of rules, and that of an emergency.
+    pub warnings: Vec<Diagnostic>,
+    /// The resources that it has not read, unless it was to read all.
+    pub refresh: Option<RefreshReport>,
+    /// How many rules have checked how many changes, if there are any.
+    pub rule_checks: Option<formwork_deploy::rules::RuleChecks>,
+}
+
+/// The inputs that only the saved plan of a template has.
+#[derive(Debug, Serialize, Deserialize)]
+struct ApplyInputs {
+    formation: Option<StackId>,
+    /// The digest of the formation's template at planning time. A later deploy may change only
+    /// outputs or metadata, which no row reflects, and applying the plan would lose that change.
+    #[serde(default)]
+    base: Option<Digest>,
+    /// Encrypted and bound to the formation's id, or to the placeholder id of a new one.
+    template: Sealed,
+    resolved_parameters: Option<Json>,
+    /// The environment that it was made for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    environment: Option<EnvironmentName>,
+    /// The environment that the formation had at planning time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    base_environment: Option<EnvironmentName>,
+    /// The observations. The other inputs are stored in the clear, but these may show a value that the plan makes secret.
+    #[serde(default)]
+    sealed_observed: Option<Sealed>,
+}
+
+/// Inputs for saving a plan.
+pub(crate) struct SavePlan<'a> {
+    pub(super) hash: PlanHash,
+    pub(crate) secrets: &'a SecretSlots,
+    pub(crate) plan: &'a Arc<Plan>,
+    pub(super) existing: Option<&'a FormationRecord>,
+    pub(crate) template: &'a Json,
+    pub(super) environment: Option<EnvironmentName>,
+    pub(super) inputs: SavedInputs,
+}
+
+impl Formations {
+    /// Saves a plan.
+    pub(crate) async fn store_plan(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
+        let SavePlan { hash, secrets, plan, existing, template, environment, mut inputs } = kept;
+        let owner = existing.map_or_else(|| StackId::from(PLACEHOLDER_ID), |record| record.id.clone());
+        let observed = serde_json::to_vec(&std::mem::take(&mut inputs.observed)).ok();
+        let own = ApplyInputs {
+            formation: existing.map(|record| record.id.clone()),
+            base: existing.map(|record| self.template_digest(record)).transpose()?,
+            template: seal_template(&self.key, &owner, template),
+            resolved_parameters: inputs.notes.resolved_parameters.clone(),
+            sealed_observed: observed.map(|observed| self.key.seal(&aad(hash, &OBSERVED.into()), &observed)),
+            environment,
+            base_environment: existing.and_then(|record| record.doc.environment.clone()),
+        };
+        let seal = |slot: &SlotId, secret: &Secret<Json>| {
+            self.key.seal(&aad(hash, slot), secret.expose().to_string().as_bytes())
+        };
+        let saved = SavedPlan {
+            hash,
+            project: plan.project.clone(),
+            plan: plan.clone(),
+            slots: secrets.iter().map(|(slot, secret)| (slot.clone(), seal(slot, secret))).collect(),
+            request: serde_json::to_value(Saved { inputs, own }).unwrap_or_default(),
+            created_at: self.clock.now(),
+        };
+        Ok(self.store.save_plan(saved).await?)
+    }
+
+    /// Loads a saved plan. One of a project that the caller may not see counts as missing.
+    async fn saved(&self, p: &Principal, hash: PlanHash) -> Result<SavedPlan, ControlError> {
+        let saved = self.reader.saved_plan(&hash).await?.filter(|saved| authorise::sees(p, &saved.project));
+        saved.ok_or_else(|| ControlError::not_found("Plan", &hash.to_string()))
+    }
+
+    /// Decodes the inputs of a saved plan, with its observations.
+    fn open_inputs(&self, hash: PlanHash, stored: &Json) -> Result<Saved<ApplyInputs>, ControlError> {
+        let missing = |_| ControlError::not_found("Plan", &hash.to_string());
+        let mut saved = Saved::<ApplyInputs>::decode(stored).map_err(missing)?;
+        if let Some(sealed) = &saved.own.sealed_observed {
+            let observed = self.open_slot(hash, &OBSERVED.into(), sealed)?;
+            saved.inputs.observed = Vec::deserialize(observed.expose()).map_err(missing)?;
+        }
+        Ok(saved)
+    }
+
+    /// A saved plan, judged with the rules and the emergency of `options`. With `observe`, its refusals include the objects
+    /// that have changed since it was made. `name` is for a new formation.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, also where the principal may not see it; `VALIDATION_FAILED`.
+    pub fn saved_plan<'a>(
+        &'a self,
+        p: &'a Principal,
+        hash: PlanHash,
+        observe: ObservePolicy,
+        name: Option<&'a str>,
+        options: &'a RequestOptions,
+    ) -> BoxFuture<'a, Result<SavedPlanView, ControlError>> {
+        Box::pin(async move {
+            let saved = self.saved(p, hash).await?;
+            let Saved { inputs, own: request } = self.open_inputs(hash, &saved.request)?;
+            if !authorise::may(p, &Self::planning(&saved.project, request.formation.as_ref())) {
+                return Err(ControlError::not_found("Plan", &hash.to_string()));
+            }
+            let mut plan = Arc::clone(&saved.plan);
+            let mut rows = Vec::new();
+            if let Some(stack) = &request.formation {
+                rows = self.reader.rows(stack).await?;
+            } else if let Some(name) = name {
+                // Rules and requirements go by the name.
+                check_name(name)?;
+                let key = StackKey::new(saved.project.clone(), name);
+                rebind(Arc::make_mut(&mut plan), &StackId::from(ids::mint("form")), &key);
+            }
+            let options = RequestOptions {
+                dry_run: matches!(observe, ObservePolicy::Live),
+                ..inputs.options(options, saved.created_at)
+            };
+            let of_rows = inputs.check_rows_unchanged(&plan, &rows);
+            let prepared = inputs.into_prepared(plan, hash, SecretSlots::new(), rows);
+            let of_state =
+                Box::pin(self.check_saved_state(p, &prepared, of_rows, &request, &options)).await?;
+            let of_rules = self.pipeline.assessor.check_rules(p, &prepared, &options).await?;
+            let mut warnings = of_state.warnings;
+            warnings.retain(|warning| warning.precise_code == Some(ErrorCode::NeedsApproval));
+            warnings.extend(of_rules.warnings);
+            Ok(SavedPlanView {
+                refusals: of_state.refusals.into_iter().chain(of_rules.refusals).collect(),
+                warnings,
+                hash,
+                plan: saved.plan,
+                formation: request.formation,
+                refresh: prepared.refresh,
+                rule_checks: of_rules.rule_checks,
+                created_at: saved.created_at,
+            })
+        })
+    }
+
+    /// The findings about a saved plan that depend on the stored state. `of_rows` says whether its rows are unchanged.
+    async fn check_saved_state(
+        &self,
+        p: &Principal,
+        prepared: &PreparedPlan,
+        of_rows: Result<(), ControlError>,
+        request: &ApplyInputs,
+        options: &RequestOptions,
+    ) -> Result<SavedFindings, ControlError> {
+        let formation = request.formation.as_ref();
+        // A new formation has no state, but its name or its place may require approval.
+        if formation.is_none() && options.emergency.is_none() {
+            return Ok(SavedFindings::default());
+        }
+        let findings = async {
+            if let Some(stack) = formation {
+                self.unchanged_formation(p, stack, request).await?;
+                of_rows?;
+            }
+            let clearance = &self.authorise(p, &prepared.plan.project, Purpose::Plan, formation).await?;
+            let request = AssessRequest { clearance, options, intent: Intent::Preview };
+            self.pipeline.assessor.check_state(prepared, request).await
+        };
+        // A preview reports an outdated plan as a refusal, instead of failing.
+        match findings.await {
+            Err(error)
+                if matches!(
+                    error.code,
+                    WireCode::PlanOutdated | WireCode::OperationInProgress | WireCode::ResourceNotFound
+                ) =>
+            {
+                Ok(SavedFindings { refusals: vec![error.into()], ..SavedFindings::default() })
+            }
+            findings => findings,
+        }
+    }
+
+    /// The formation of a saved plan, if it is idle and still has the template that it had at planning time.
+    async fn unchanged_formation(
+        &self,
+        p: &Principal,
+        stack: &StackId,
+        request: &ApplyInputs,
+    ) -> Result<FormationRecord, ControlError> {
+        let existing = self.formation_records.get(p, stack).await?;
+        self.pipeline.locks.ensure_idle(p, &existing.id).await?;
+        if let Some(base) = request.base
+            && base != self.template_digest(&existing)?
+        {
+            return Err(ControlError::new(
+                WireCode::PlanOutdated,
+                "The formation was deployed with another template since the plan was made. Plan again.",
+            ));
+        }
+        if request.environment.is_some() {
+            // Taking the formation over was allowed when the plan was made, from the environment that had it then.
+            let take_over = existing.doc.environment == request.base_environment;
+            let as_planned = RequestOptions {
+                environment: request.environment.clone(),
+                take_over,
+                ..RequestOptions::default()
+            };
+            claim(&existing.doc, &as_planned).map_err(|_| {
+                let message =
+                    "Another environment has taken over the formation since the plan was made. Plan again.";
+                ControlError::new(WireCode::PlanOutdated, message)
+            })?;
+        }
+        Ok(existing)
+    }
+
+    /// Applies a saved plan exactly as it was planned. `name` is for a new formation.
+    ///
+    /// # Errors
+    /// `PLAN_OUTDATED` names the first step whose state has changed since planning, or reports that
+    /// the formation's template has changed; `FORBIDDEN`, `RESOURCE_NOT_FOUND`, `NAME_CONFLICT`,
+    /// `OPERATION_IN_PROGRESS`, `VALIDATION_FAILED`.
+    pub fn apply_plan<'a>(
+        &'a self,
+        p: &'a Principal,
+        hash: PlanHash,
+        name: Option<&'a str>,
+        options: &'a RequestOptions,
+    ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
+        self.apply_plan_with(p, hash, name, options, None)
+    }
+
+    /// The inputs that are saved with a plan. Saving another template with the same plan replaces them.
+    pub fn saved_inputs<'a>(
+        &'a self,
+        p: &'a Principal,
+        hash: PlanHash,
+    ) -> BoxFuture<'a, Result<Json, ControlError>> {
+        Box::pin(async move { Ok(self.saved(p, hash).await?.request) })
+    }
+
+    /// The present template of a saved plan's formation, or null, and the plan's own. `inputs` is the result of
+    /// [`Self::saved_inputs`].
+    pub fn saved_templates<'a>(
+        &'a self,
+        p: &'a Principal,
+        inputs: &'a Json,
+    ) -> BoxFuture<'a, Result<[Json; 2], ControlError>> {
+        Box::pin(async move {
+            let inputs = ApplyInputs::deserialize(inputs)
+                .map_err(|_| ControlError::new(WireCode::InternalError, "The saved plan cannot be read."))?;
+            let old = match &inputs.formation {
+                Some(id) => self.formation_records.get(p, id).await?.template(&self.key)?,
+                None => Json::Null,
+            };
+            let owner = inputs.formation.unwrap_or_else(|| StackId::from(PLACEHOLDER_ID));
+            Ok([old, open_template(&self.key, &owner, &inputs.template)?])
+        })
+    }
+
+    /// Applies a saved plan, with the given result of [`Self::saved_inputs`] or else with the current one.
+    pub fn apply_plan_with<'a>(
+        &'a self,
+        p: &'a Principal,
+        hash: PlanHash,
+        name: Option<&'a str>,
+        options: &'a RequestOptions,
+        inputs: Option<Json>,
+    ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
+        Box::pin(async move {
+            let saved = self.saved(p, hash).await?;
+            let Saved { inputs, own: request } =
+                self.open_inputs(hash, inputs.as_ref().unwrap_or(&saved.request))?;
+            let permit = self.permit_apply(p, &saved, &request, name).await?;
+            let p = self.authorise(p, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
+            check_planned_for(request.environment.as_ref(), options)?;
+            self.pipeline.versions.restore_plan(&saved.plan, &inputs).await?;
+            let mut secrets = SecretSlots::new();
+            for (slot, sealed) in &saved.slots {
+                secrets.insert(slot.clone(), self.open_slot(hash, slot, sealed)?);
+            }
+            let operation = OperationId::from(ids::mint("form_op"));
+            let mut plan = Plan::clone(&saved.plan);
+            let new_name = if request.formation.is_none() { name } else { None };
+            let onto = match request.formation.clone() {
+                Some(id) => self.onto_existing(&p, id, request, &inputs.notes, &operation).await?,
+                None => self.onto_new(&saved, request, &inputs.notes, name, &operation, &mut plan)?,
+            };
+            let Destination { stack, rows, record } = onto;
+            inputs.check_rows_unchanged(&plan, &rows)?;
+            let p = &p.with_formation_permit(permit, stack.as_str());
+            let options = inputs.options(options, saved.created_at);
+            let mut prepared = inputs.into_prepared(plan.into(), hash, secrets, rows);
+            prepared.records.push(record);
+            let checks = DeployChecks { formations: self, new_name };
+            let deploy = Deploy { formation: stack, operation };
+            self.start_formation(p, prepared, &options, &checks, deploy).await
+        })
+    }
+
+    /// Checks the permission to apply a saved plan, before any error in the request's body is
+    /// reported.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
+    pub fn gate_apply<'a>(
+        &'a self,
+        p: &'a Principal,
+        hash: PlanHash,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let saved = self.saved(p, hash).await?;
+            let request = self.open_inputs(hash, &saved.request)?.own;
+            self.permit_apply(p, &saved, &request, None).await.map(drop)
+        })
+    }
+
+    /// Authorises the update of the plan's formation, or the creation of a new one.
+    async fn permit_apply(
+        &self,
+        p: &Principal,
+        saved: &SavedPlan,
+        request: &ApplyInputs,
+        name: Option<&str>,
+    ) -> Result<Permit, ControlError> {
+        match &request.formation {
+            Some(id) => {
+                let existing = self.formation_records.get(p, id).await?;
+                self.authoriser
+                    .permit(p, &existing.access_request("formations:UpdateFormation"), id.as_str())
+                    .await
+            }
+            None => {
+                self.authoriser.permit(p, &Self::creating(&saved.project), name.unwrap_or_default()).await
+            }
+        }
+    }
+
+    /// Checks that the existing formation is as planned, and returns it with the write that marks it as updating.
+    async fn onto_existing(
+        &self,
+        p: &Principal,
+        stack: StackId,
+        request: ApplyInputs,
+        notes: &Notes,
+        operation: &OperationId,
+    ) -> Result<Destination, ControlError> {
+        let existing = self.unchanged_formation(p, &stack, &request).await?;
+        let pending = PendingDeploy {
+            kept_secrets: notes.kept_secrets.clone(),
+            origin: notes.origin.clone(),
+            ..pending(operation, OperationKind::Update, request.template, request.resolved_parameters)
+        };
+        let doc = FormationDoc {
+            status: FormationStatus::Updating,
+            pending: Some(pending),
+            environment: request.environment.or_else(|| existing.doc.environment.clone()),
+            ..existing.doc.clone()
+        };
+        let record = existing.replaced_by(&doc);
+        Ok(Destination { rows: self.reader.rows(&stack).await?, stack, record })
+    }
+
+    /// Gives a new formation its id and name, also in `plan`, and returns it with the write that creates its record.
+    fn onto_new(
+        &self,
+        saved: &SavedPlan,
+        request: ApplyInputs,
+        notes: &Notes,
+        name: Option<&str>,
+        operation: &OperationId,
+        plan: &mut Plan,
+    ) -> Result<Destination, ControlError> {
+        let name = name.ok_or_else(|| {
+            ControlError::validation("Missing required field(s): name")
+                .with_meta(serde_json::json!({ "missingFields": ["name"] }))
+        })?;
+        check_name(name)?;
+        let stack = StackId::from(ids::mint("form"));
+        rebind(plan, &stack, &StackKey::new(saved.project.clone(), name));
+        // The template was bound to the placeholder id, so encrypt it again for the real one.
+        let template = open_template(&self.key, &PLACEHOLDER_ID.into(), &request.template)?;
+        let template = seal_template(&self.key, &stack, &template);
+        let kind = OperationKind::Create;
+        let pending = PendingDeploy {
+            origin: notes.origin.clone(),
+            ..pending(operation, kind, template, request.resolved_parameters)
+        };
+        let doc =
+            FormationDoc { environment: request.environment, ..FormationDoc::creating(name, None, pending) };
+        let record = doc.creation(&stack, &saved.project);
+        Ok(Destination { stack, rows: Vec::new(), record })
+    }
+
+    fn template_digest(&self, record: &FormationRecord) -> Result<Digest, ControlError> {
+        Ok(digest_of(&self.key, &record.template(&self.key)?))
+    }
+
+    /// Decrypts one secret of a saved plan.
+    fn open_slot(
+        &self,
+        hash: PlanHash,
+        slot: &SlotId,
+        sealed: &Sealed,
+    ) -> Result<Secret<Json>, ControlError> {
+        let refused = || {
+            ControlError::new(
+                WireCode::SecretNotDecryptable,
+                "The plan's secrets cannot be decrypted with this instance key.",
+            )
+        };
+        let opened = self.key.open(&aad(hash, slot), sealed).map_err(|_| refused())?;
+        read_stored(&String::from_utf8_lossy(opened.expose())).map(Secret::new).map_err(|_| refused())
+    }
+}
+
+/// The formation that a saved plan is applied to.
+struct Destination {
+    stack: StackId,
+    rows: Vec<Row>,
+    record: ObjectWrite,
+}
+
+/// The associated data that binds an encrypted secret to its plan and slot.
+fn aad(hash: PlanHash, slot: &SlotId) -> Vec<u8> {
+    format!("plan:{hash}:{slot}").into_bytes()
+}
+
+fn pending(
+    operation: &OperationId,
+    kind: OperationKind,
+    template: Sealed,
+    resolved_parameters: Option<Json>,
+) -> PendingDeploy {
+    PendingDeploy {
+        operation: operation.clone(),
+        kind,
+        template: Some(template),
+        resolved_parameters,
+        kept_secrets: BTreeMap::new(),
+        origin: None,
+    }
+}

@@ -1,0 +1,14 @@
+//! The use cases of the two front ends: `forma/` applies, destroys and rolls back formae, and `formation/` deploys
+//! templates. `operations/` follows and cancels their runs.
+//!
+//! The front ends do not use each other. `conventions.rs` and `selection.rs` know the records of both.
+//!
+//! The terms that all use cases share are defined in [`formwork_services`].
+
+#![allow(missing_docs, reason = "most public items only serve the other crates of the use cases")]
+
+pub mod conventions;
+pub mod forma;
+pub mod formation;
+pub mod operations;
+pub mod selection;

@@ -1,0 +1,235 @@
+//! Reading, following and canceling operations.
+
+mod commands;
+
+pub use commands::{
+    CancelSelector, CommandList, CommandQuery, CommandState, CommandView, ResourceUpdate, UpdateState,
+    command_name, passes,
+};
+
+use formwork_access::Authoriser;
+use formwork_access::operations::{Intent, access_requests, follows, stacks_of};
+use formwork_core_model::restore::restore_id;
+use formwork_core_model::{Event, OperationId, OperationRecord, Plan, StackId};
+use formwork_deploy::restore::{self, ReportDoc, RestoreStatus};
+use formwork_deploy::secrets::later_secrets::SecretHistory;
+use formwork_engine::Waiting;
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_services::services::engine::RunningOperations;
+use formwork_store_core::{Reader, Store};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The interval for polling an operation that runs in another process.
+const POLL: Duration = Duration::from_millis(200);
+/// The most events an operation's view carries.
+const MAX_EVENTS: usize = 1_000_000;
+
+/// An operation with its events and plan.
+#[derive(Clone, Debug)]
+pub struct OperationView {
+    /// The record.
+    pub record: OperationRecord,
+    /// The events, in order.
+    pub events: Vec<Event>,
+    /// The plan that it executes. Very large strings in it may be empty.
+    pub plan: Option<Arc<Plan>>,
+    /// The formation.
+    pub formation: StackId,
+}
+
+/// Lists, follows and cancels operations.
+pub struct Operations {
+    authoriser: Arc<Authoriser>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    runs: RunningOperations,
+    secrets: SecretHistory,
+}
+
+impl Operations {
+    pub fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
+        Self {
+            authoriser: authoriser.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            runs: services.runs.clone(),
+            secrets: SecretHistory::new(services),
+        }
+    }
+
+    /// One operation's record, without its events and its plan.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
+    pub fn record<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a OperationId,
+    ) -> BoxFuture<'a, Result<OperationRecord, ControlError>> {
+        Box::pin(async move {
+            let found = self.reader.operation(id).await?;
+            let record = found
+                .filter(|record| follows(p, record))
+                .ok_or_else(|| ControlError::not_found("Operation", id.as_str()))?;
+            crate::selection::check_operation_environment(&*self.reader, p, &record).await?;
+            Ok(record)
+        })
+    }
+
+    /// One operation.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
+    pub fn get<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a OperationId,
+    ) -> BoxFuture<'a, Result<OperationView, ControlError>> {
+        Box::pin(async move {
+            let record = self.record(p, id).await?;
+            operation_view(&*self.reader, &self.secrets, record).await
+        })
+    }
+
+    /// Whether an apply has failed, and its restore has not ended.
+    async fn awaits_restore(&self, apply: &OperationRecord) -> Result<bool, ControlError> {
+        let status = restore::report_of(&*self.reader, apply).await?.map(|report| report.status);
+        Ok(matches!(status, Some(RestoreStatus::Pending | RestoreStatus::Running)))
+    }
+
+    /// The events of an operation after a cursor.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
+    pub fn events<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a OperationId,
+        after: u64,
+        limit: usize,
+    ) -> BoxFuture<'a, Result<Vec<Event>, ControlError>> {
+        Box::pin(async move {
+            let record = self.record(p, id).await?;
+            let mut events = self.reader.events(id, after, limit).await?;
+            if events.iter().any(|event| event.failure.is_some() || event.note.is_some()) {
+                self.secrets.redact_failures(&mut [record], &mut events).await?;
+            }
+            Ok(events)
+        })
+    }
+
+    /// A counter that increases with every event that this process stores.
+    pub fn event_signal(&self) -> tokio::sync::watch::Receiver<u64> {
+        self.store.event_signal()
+    }
+
+    /// The current waits of an operation that runs in this process.
+    pub fn waiting(&self, id: &OperationId) -> Vec<Waiting> {
+        self.runs.handle(id).map(|handle| handle.waiting()).unwrap_or_default()
+    }
+
+    /// Waits until an operation ends, in this process or another.
+    ///
+    /// # Errors
+    /// Store errors.
+    pub fn wait<'a>(&'a self, id: &'a OperationId) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            if let Some(handle) = self.runs.handle(id) {
+                handle.finished().await;
+            }
+            // Another process may run it or have taken it over, so the store has the final status.
+            while self.reader.operation(id).await?.is_some_and(|record| !record.status.is_final()) {
+                tokio::time::sleep(POLL).await;
+            }
+            Ok(())
+        })
+    }
+
+    /// Waits until this process abandons an operation because it can't reach the store. Never returns if the
+    /// operation ends, or runs elsewhere.
+    pub fn given_up<'a>(&'a self, id: &'a OperationId) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            match self.runs.handle(id) {
+                Some(handle) => handle.given_up().await,
+                None => std::future::pending().await,
+            }
+        })
+    }
+
+    /// Asks an operation to stop, whichever process runs it; `force` also skips its rollback, and gives up its restore.
+    /// Requires the permission to start it, on each of its stacks.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
+    pub fn cancel<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a OperationId,
+        force: bool,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let record = self.record(p, id).await?;
+            let mut permits = Vec::new();
+            for request in access_requests(&record, Intent::Start) {
+                permits.push(self.authoriser.permit(p, &request, id.as_str()).await?);
+            }
+            let has_ended = record.status.is_final();
+            if has_ended && !(force && self.awaits_restore(&record).await?) {
+                return Ok(());
+            }
+            // Audit before canceling. The effects of the cancellation are in the operation's own journal.
+            let detail = serde_json::json!({ "cancel": true, "force": force });
+            for permit in permits {
+                self.store.audit(permit.record(id.as_str(), detail.clone())).await?;
+            }
+            let restore = restore_id(id);
+            let mut id = id;
+            // The apply itself is over, so its restore is what gets cancelled.
+            if has_ended {
+                restore::close(&*self.store, id, &ReportDoc::skipped(restore::GIVEN_UP), Vec::new()).await?;
+                if self.reader.operation(&restore).await?.is_none_or(|record| record.status.is_final()) {
+                    return Ok(());
+                }
+                id = &restore;
+            }
+            self.store.request_cancel(id, force).await?;
+            // If this process runs it, it need not wait until it finds the stored request.
+            self.runs.cancel(id, force).await;
+            Ok(())
+        })
+    }
+
+    /// The operations that run in this process.
+    pub fn running(&self) -> Vec<OperationId> {
+        self.runs.running().iter().map(|handle| handle.id().clone()).collect()
+    }
+}
+
+/// Loads an operation's events and plan, with secrets redacted from its failure messages.
+pub(crate) async fn operation_view(
+    reader: &dyn Reader,
+    secrets: &SecretHistory,
+    mut record: OperationRecord,
+) -> Result<OperationView, ControlError> {
+    let mut events = reader.events(&record.id, 0, MAX_EVENTS).await?;
+    secrets.redact_failures(std::slice::from_mut(&mut record), &mut events).await?;
+    let plan = reader.plan_outline(&record.id).await?;
+    let formation = record.stacks.first().cloned().unwrap_or_else(|| "".into());
+    Ok(OperationView { record, events, plan, formation })
+}
+
+/// Summarises failed deletions: "2 resource(s) could not be removed: Bot (agent), Kb (memory)".
+pub(crate) fn name_failures(failures: &[formwork_core_model::Json]) -> String {
+    let named: Vec<_> = failures
+        .iter()
+        .map(|failure| {
+            let text = |key: &str| failure[key].as_str().unwrap_or("?").to_owned();
+            format!("{} ({})", text("logical_id"), text("resource_type"))
+        })
+        .collect();
+    format!("{} resource(s) could not be removed: {}", failures.len(), named.join(", "))
+}
