@@ -110,21 +110,23 @@ impl Discovery {
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND` for a target that does not exist, `TARGET_REAPED`.
     pub fn discover<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         target: Option<&'a str>,
     ) -> BoxFuture<'a, Result<DiscoveryReport, ControlError>> {
         Box::pin(async move {
             const ACTION: &str = "stacks:ApplyStack";
-            let project = self.authoriser.project_to_write(p, project, ACTION).await?;
-            authorise::check_allowed(p, &stack_request(ACTION, &project, "*"))?;
+            let project = self.authoriser.project_to_write(principal, project, ACTION).await?;
+            authorise::check_allowed(principal, &stack_request(ACTION, &project, "*"))?;
             let named: Effects = target.iter().map(|name| Effect::UseTarget((*name).to_owned())).collect();
-            let clearance = self.pipeline.authoriser.authorise(p, &project, Purpose::Apply, named).await?;
+            let clearance =
+                self.pipeline.authoriser.authorise(principal, &project, Purpose::Apply, named).await?;
             // The targets that the caller may not use are treated as if they did not exist.
             let mut closed = clearance.closed_targets(Purpose::Apply).await?;
             if target.is_none() {
                 closed.extend(
-                    formwork_commands::selection::targets_of_others(&*self.reader, p, &project).await?,
+                    formwork_commands::selection::targets_of_others(&*self.reader, principal, &project)
+                        .await?,
                 );
             }
             let mut rows = self.reader.rows(&target_stack(&project)).await?;
@@ -148,7 +150,7 @@ impl Discovery {
                 } else if self.catalog.lacks_plugin_for(target) {
                     all.leave_out(target, Failure::new(WireCode::PluginUnavailable, "no plugin serves it"));
                 } else {
-                    self.discover_at(p, &project, target, &mut all).await?;
+                    self.discover_at(principal, &project, target, &mut all).await?;
                 }
             }
             Ok(all)
@@ -185,8 +187,9 @@ impl Discovery {
                     let mut due =
                         timers.0.get(&key).copied().unwrap_or(now.plus(FIRST_SCAN_DELAY.min(interval)));
                     if due <= now {
-                        let p = system_principal(DISCOVERER, &project);
-                        let scan = self.discover_at(&p, &project, &target, all.get_or_insert_default());
+                        let principal = system_principal(DISCOVERER, &project);
+                        let scan =
+                            self.discover_at(&principal, &project, &target, all.get_or_insert_default());
                         if let Err(error) = VersionChoice::default().scope(scan).await {
                             let error = &error as &dyn std::error::Error;
                             tracing::warn!(%project, target = %target.label, error, "discovery failed");
@@ -204,15 +207,19 @@ impl Discovery {
     /// Scans one target, adds the results to `all`, and stores them.
     async fn discover_at(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         target: &Row,
         all: &mut DiscoveryReport,
     ) -> Result<(), ControlError> {
         let effect = Effect::UseTarget(target.label.to_string());
-        let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Apply, effect.into()).await?;
-        let discoveries =
-            self.pipeline.observer.discover(p, self.discover_request(p, project, target).await?).await?;
+        let clearance =
+            &self.pipeline.authoriser.authorise(principal, project, Purpose::Apply, effect.into()).await?;
+        let discoveries = self
+            .pipeline
+            .observer
+            .discover(clearance, self.discover_request(clearance, project, target).await?)
+            .await?;
         // If the target changed during the scan, the results may describe another location.
         let now = self.reader.row(&target.id).await?;
         if now.is_none_or(|now| now.generation != target.generation) {
@@ -228,7 +235,7 @@ impl Discovery {
             all.left_out.push((target.label.to_string(), left_out));
         }
         let mut docs = Vec::new();
-        let mut scopes = Scopes::of_request(&self.pipeline.locator, p);
+        let mut scopes = Scopes::of_request(&self.pipeline.locator, clearance);
         let nested = self.nested_roots(target).await?;
         for mut doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::of(target, found)) {
             withhold_content(&mut doc, self.catalog.hints());
@@ -271,7 +278,7 @@ impl Discovery {
     /// The discovery request for a target, with the objects and labels that are already known there.
     async fn discover_request(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         target: &Row,
     ) -> Result<DiscoverRequest, ControlError> {
@@ -301,8 +308,8 @@ impl Discovery {
         former_secrets::add_managed(&mut secret_paths, &rows, self.catalog.hints());
         Ok(DiscoverRequest {
             project: project.clone(),
-            actor: p.actor.clone(),
-            trace: p.trace.clone(),
+            actor: principal.actor.clone(),
+            trace: principal.trace.clone(),
             target: Some(target.clone()),
             types: self.catalog.discovered_at(target),
             catalog: self.catalog.clone(),

@@ -101,24 +101,24 @@ impl Reaper {
     /// concurrently.
     pub fn reap<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
     ) -> BoxFuture<'a, Result<Option<ReapReport>, ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, project, DESTROY).await?;
-            authorise::check_allowed(p, &stack_request(DESTROY, &project, "*"))?;
-            let p = &self
+            let project = self.authoriser.project_to_write(principal, project, DESTROY).await?;
+            authorise::check_allowed(principal, &stack_request(DESTROY, &project, "*"))?;
+            let clearance = &self
                 .pipeline
                 .authoriser
-                .authorise(p, &project, Purpose::Destroy, Effects::default())
+                .authorise(principal, &project, Purpose::Destroy, Effects::default())
                 .await?;
             // Skip the targets that the caller may not use.
-            let closed = p.closed_targets(Purpose::Destroy).await?;
+            let closed = clearance.closed_targets(Purpose::Destroy).await?;
             let mut targets = self.reader.rows(&target_stack(&project)).await?;
             targets.retain(|row| !closed.contains(row.label.as_str()));
             let mut due = Vec::new();
             for target in targets.iter().filter(|row| row.current.is_some()) {
-                if due.len() < MAX_TARGETS && self.is_to_be_reaped(p, &project, target).await? {
+                if due.len() < MAX_TARGETS && self.is_to_be_reaped(clearance, &project, target).await? {
                     due.push(target.clone());
                 }
             }
@@ -131,7 +131,7 @@ impl Reaper {
             let operation = self
                 .redeclarer
                 .redeclare(
-                    p,
+                    clearance,
                     marked_as_reaped(&project, self.stacks.rebuild_declarations(&project, &due).await?),
                     &due,
                     named,
@@ -144,7 +144,7 @@ impl Reaper {
     /// Probes an unreachable target again. Returns whether it has exceeded its limit and none of its stacks is locked.
     async fn is_to_be_reaped(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         target: &Row,
     ) -> Result<bool, ControlError> {
@@ -167,7 +167,7 @@ impl Reaper {
         let seen = self
             .pipeline
             .observer
-            .observe_with(p, project, probes, std::slice::from_ref(target), Share::Spare)
+            .observe_with(clearance, project, probes, std::slice::from_ref(target), Share::Spare)
             .await?;
         let reachability = seen.values().map(Reachability::from).max();
         self.health.sample(project, target, reachability.unwrap_or_default()).await?;

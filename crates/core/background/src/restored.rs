@@ -130,7 +130,7 @@ impl RestoredWork {
     /// `FORBIDDEN`; `RESOURCE_NOT_FOUND` if an id is not that of paused work.
     pub fn decide<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         verdict: RestoreDecision,
         ids: Option<BTreeSet<String>>,
     ) -> BoxFuture<'a, Result<Vec<PausedWork>, ControlError>> {
@@ -140,9 +140,9 @@ impl RestoredWork {
                 RestoreDecision::Discard => "admin:DiscardAutomation",
             };
             let request = AccessRequest::global(action, Srn::any_global("automation"));
-            let permit = self.authoriser.permit(p, &request, "").await?;
+            let permit = self.authoriser.permit(principal, &request, "").await?;
             let key = self.key.clone();
-            let actor = p.actor.clone();
+            let actor = principal.actor.clone();
             let now = self.clock.now();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 let chosen = chosen(paused(tx)?, ids.as_ref())?;

@@ -256,8 +256,8 @@ impl RotationSchedules {
         generator: &Row,
         render: RenderPlan,
     ) -> Result<Option<OperationId>, ControlError> {
-        let p = &system_principal(ROTATOR, project);
-        if !Box::pin(self.formae.has_rotation_work(p, project, stack, generator.clone())).await? {
+        let principal = &system_principal(ROTATOR, project);
+        if !Box::pin(self.formae.has_rotation_work(principal, project, stack, generator.clone())).await? {
             return Ok(None);
         }
         let request = Rotate {
@@ -267,14 +267,14 @@ impl RotationSchedules {
             simulate: false,
             options: RequestOptions::default(),
         };
-        let mut error = match self.formae.rotate(p, &request).await {
+        let mut error = match self.formae.rotate(principal, &request).await {
             Err(error) if needs_approval(&error) => error,
             outcome => return outcome.map(|applied| applied.operation),
         };
         let source = format!("rotation of {stack}/{}", generator.label).chars().take(MAX_SOURCE).collect();
         let submission =
             Submission { proposal: Proposal::Rotate(request), plan_hash: None, environment: None, source };
-        let review = self.reviews.submit(p, submission, render).await?.id;
+        let review = self.reviews.submit(principal, submission, render).await?.id;
         error.message =
             format!("it needs approval. Approve `{review}`, then run `formwork review apply {review}`.");
         Err(error)

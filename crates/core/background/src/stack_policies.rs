@@ -129,16 +129,16 @@ impl StackPolicies {
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
     pub fn check_ttl<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
     ) -> BoxFuture<'a, Result<Vec<PolicyAction>, ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, project, DESTROY).await?;
-            authorise::check_allowed(p, &stack_request(DESTROY, &project, "*"))?;
+            let project = self.authoriser.project_to_write(principal, project, DESTROY).await?;
+            authorise::check_allowed(principal, &stack_request(DESTROY, &project, "*"))?;
             let named = self.stacks.policies_in(&project).await?;
             let mut actions = Vec::new();
             for stack in self.stacks.stack_records(&project, &Query::default(), "stack").await? {
-                if !authorise::may(p, &stack_request(DESTROY, &project, &stack.doc.label)) {
+                if !authorise::may(principal, &stack_request(DESTROY, &project, &stack.doc.label)) {
                     continue;
                 }
                 let end = end(&named.acting_on(&stack.doc), stack.created_at);
@@ -160,13 +160,13 @@ impl StackPolicies {
     /// starting the operation.
     pub fn reconcile<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         label: &'a str,
     ) -> BoxFuture<'a, Result<Option<OperationId>, ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, project, APPLY).await?;
-            authorise::check_allowed(p, &stack_request(APPLY, &project, label))?;
+            let project = self.authoriser.project_to_write(principal, project, APPLY).await?;
+            authorise::check_allowed(principal, &stack_request(APPLY, &project, label))?;
             let stacks = self.stacks.stack_records(&project, &Query::default(), "stack").await?;
             let stack = stacks.into_iter().find(|stack| stack.doc.label == label);
             let stack = stack.ok_or_else(|| ControlError::not_found("Stack", label))?;
@@ -179,7 +179,7 @@ impl StackPolicies {
                 return Err(ControlError::of(ErrorCode::NoReconcilePolicy, message));
             }
             // The same work as the policy's, but with the caller as the actor.
-            self.revert(p, &project, &stack).await
+            self.revert(principal, &project, &stack).await
         })
     }
 
@@ -263,15 +263,19 @@ impl StackPolicies {
     /// user's approval.
     async fn revert(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         stack: &StackRecord,
     ) -> Result<Option<OperationId>, ControlError> {
         check_not_paused(stack)?;
         let effect = Effect::Stack(stack.doc.label.clone());
-        let p =
-            &self.redeclarer.pipeline.authoriser.authorise(p, project, Purpose::Apply, effect.into()).await?;
-        self.stacks.confine_policy_run(p, project, &stack.doc.label).await?;
+        let clearance = &self
+            .redeclarer
+            .pipeline
+            .authoriser
+            .authorise(principal, project, Purpose::Apply, effect.into())
+            .await?;
+        self.stacks.confine_policy_run(clearance, project, &stack.doc.label).await?;
         self.redeclarer.pipeline.versions.follow([stack.id.clone()].into()).await?;
         let reaped = self.stacks.reaped(project).await?;
         let mut rows = self.reader.rows(&stack.id).await?;
@@ -280,7 +284,7 @@ impl StackPolicies {
         let mut resources = self.stacks.rebuild_declarations(project, &rows).await?;
         own_unset_properties(&mut resources, &rows);
         self.redeclarer
-            .redeclare(p, as_declared(project, stack, resources), &rows, own)
+            .redeclare(clearance, as_declared(project, stack, resources), &rows, own)
             .await
             .map_err(|error| with_reason(error, "reconcile", stack))
     }
@@ -311,7 +315,7 @@ impl Redeclarer {
     /// `OPERATION_IN_PROGRESS`; `PLAN_OUTDATED` if one of the rows has changed since it was read.
     pub(crate) async fn redeclare(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         desired: Desired,
         made_from: &[Row],
         scope: RequestScope,
@@ -319,11 +323,10 @@ impl Redeclarer {
         let mut input = FormaPlanInput { scope, ..FormaPlanInput::new(desired) };
         input.cascade.following = made_from.iter().map(|row| row.id.clone()).collect();
         input.sources.add(made_from);
-        self.planner.load(p, &mut input).await?;
-        let planned = self.planner.plan_desired(p, input, Command::Policy).await?;
-        let (prepared, checks) = self.planner.prepare(p, planned, Vec::new()).await?;
-        let request =
-            AssessRequest { clearance: p, options: &RequestOptions::default(), intent: Intent::Run };
+        self.planner.load(clearance, &mut input).await?;
+        let planned = self.planner.plan_desired(clearance, input, Command::Policy).await?;
+        let (prepared, checks) = self.planner.prepare(clearance, planned, Vec::new()).await?;
+        let request = AssessRequest { clearance, options: &RequestOptions::default(), intent: Intent::Run };
         let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
         Ok(show_or_start(&self.pipeline, assessed, OperationKind::Update).await?.operation)
     }

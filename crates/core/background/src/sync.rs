@@ -60,7 +60,7 @@ fn log_failure(project: &ProjectId, error: &ControlError) {
 
 /// The values that all reads of one sync share.
 struct SyncContext<'a> {
-    p: &'a Clearance,
+    clearance: &'a Clearance,
     project: &'a ProjectId,
     targets: Vec<Row>,
     reaped: ReapedTargets,
@@ -139,19 +139,22 @@ impl Syncer {
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
     pub fn synchronize<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a Synchronize,
     ) -> BoxFuture<'a, Result<Synchronized, ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), PLAN).await?;
-            authorise::check_allowed(p, &stack_request(PLAN, &project, "*"))?;
+            let project =
+                self.authoriser.project_to_write(principal, request.project_id.as_ref(), PLAN).await?;
+            authorise::check_allowed(principal, &stack_request(PLAN, &project, "*"))?;
             let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
-            let stacks = self.watched.looked_at(p, &project, &query).await?;
+            let stacks = self.watched.looked_at(principal, &project, &query).await?;
             if stacks.is_empty() {
                 self.projects.check_project_exists(&project).await?;
             }
-            self.sync_stacks(p, &project, &stacks, |stack, row| query.passes(&SearchableRow { stack, row }))
-                .await
+            self.sync_stacks(principal, &project, &stacks, |stack, row| {
+                query.passes(&SearchableRow { stack, row })
+            })
+            .await
         })
     }
 
@@ -172,11 +175,11 @@ impl Syncer {
             let mut all = Vec::new();
             let mut candidates = Vec::new();
             for project in self.projects.ids().await? {
-                let p = system_principal(SYNC_ACTOR, &project);
-                match self.objects_of(&p, &project).await {
+                let principal = system_principal(SYNC_ACTOR, &project);
+                match self.objects_of(&principal, &project).await {
                     Ok((stacks, found)) => {
                         candidates.extend(found);
-                        all.push((p, project, stacks));
+                        all.push((principal, project, stacks));
                     }
                     Err(error) => log_failure(&project, &error),
                 }
@@ -189,9 +192,9 @@ impl Syncer {
             }
             let mut round = Synchronized::default();
             let mut unseen = due.clone();
-            for (p, project, stacks) in &all {
+            for (principal, project, stacks) in &all {
                 // A failure in one project must not stop the others.
-                match self.sync_stacks(p, project, stacks, |_, row| due.contains(&row.id)).await {
+                match self.sync_stacks(principal, project, stacks, |_, row| due.contains(&row.id)).await {
                     Ok(seen) => round.add(seen),
                     Err(error) => log_failure(project, &error),
                 }
@@ -212,10 +215,10 @@ impl Syncer {
     /// The stacks of a project, and their objects that can be synced.
     async fn objects_of(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
     ) -> Result<(Vec<StackRef>, Vec<Candidate>), ControlError> {
-        let stacks = self.watched.readable(p, project).await?;
+        let stacks = self.watched.readable(principal, project).await?;
         let reaped = self.stacks.reaped(project).await?;
         let mut candidates = Vec::new();
         for stack in &stacks {
@@ -242,16 +245,17 @@ impl Syncer {
     /// Syncs the wanted rows of some stacks, and records the health of the project's targets.
     async fn sync_stacks(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         stacks: &[StackRef],
         is_wanted: impl Fn(&str, &Row) -> bool + Sync,
     ) -> Result<Synchronized, ControlError> {
         let effects: Effects = stacks.iter().map(StackRef::effect).collect();
-        let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Plan, effects).await?;
+        let clearance =
+            &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effects).await?;
         let targets = self.reader.rows(&target_stack(project)).await?;
         let sync = SyncContext {
-            p,
+            clearance,
             project,
             reaped: ReapedTargets::among(&targets),
             targets,
@@ -346,7 +350,7 @@ impl Syncer {
         rows: Vec<Row>,
     ) -> Result<Synchronized, ControlError> {
         let request =
-            self.pipeline.locator.observing(sync.p, sync.project, rows, group.targets, Share::Spare);
+            self.pipeline.locator.observing(sync.clearance, sync.project, rows, group.targets, Share::Spare);
         let _forecast = formwork_engine::progress::forecast_reads(&request.rows, &*request.types);
         let should_list =
             sync.outage(&group.key).is_none() && self.reader.lease(&group.stack.id).await?.is_none();
@@ -398,7 +402,7 @@ impl Syncer {
         let observed = self
             .pipeline
             .observer
-            .observe_with(sync.p, sync.project, rows.to_vec(), group.targets, Share::Spare)
+            .observe_with(sync.clearance, sync.project, rows.to_vec(), group.targets, Share::Spare)
             .await?;
         self.store_seen(sync, group, rows, observed).await
     }
@@ -421,9 +425,12 @@ impl Syncer {
         let mut found = self
             .pipeline
             .observer
-            .drift_of_rows(sync.p, sync.project, rows, group.targets, &observed, Share::Spare)
+            .drift_of_rows(sync.clearance, sync.project, rows, group.targets, &observed, Share::Spare)
             .await?;
-        self.pipeline.observer.conceal_synced(sync.p, sync.project, rows, &mut observed, &mut found).await?;
+        self.pipeline
+            .observer
+            .conceal_synced(sync.clearance, sync.project, rows, &mut observed, &mut found)
+            .await?;
         let is_held = self.reader.lease(&stack.id).await?.is_some();
         let mut writes = Vec::new();
         for row in rows {

@@ -48,28 +48,32 @@ impl WatchedStacks {
     /// The forma stacks and formations of a project that the principal may plan.
     pub async fn looked_at(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         query: &Query,
     ) -> Result<Vec<StackRef>, ControlError> {
         let stacks = self.stacks.stack_records(project, query, "stack").await?;
         let mut formations = live_formations(&*self.reader, project).await?;
         formations.retain(|formation| query.allows("stack", &formation.doc.name));
-        plannable(p, project, stacks, formations, &query.only("stack").unwrap_or_default())
+        plannable(principal, project, stacks, formations, &query.only("stack").unwrap_or_default())
     }
 
     /// The same for background work, which logs a damaged record and goes on with the others.
-    pub async fn readable(&self, p: &Principal, project: &ProjectId) -> Result<Vec<StackRef>, ControlError> {
+    pub async fn readable(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+    ) -> Result<Vec<StackRef>, ControlError> {
         let stacks = self.stacks.readable_stacks(project).await?;
         let objects = self.reader.objects(&live_in(project)).await?.items;
         let formations = objects.into_iter().map(FormationRecord::decode).filter_map(reported).collect();
-        plannable(p, project, stacks, formations, &[])
+        plannable(principal, project, stacks, formations, &[])
     }
 }
 
 /// Keeps the stacks and formations that the principal may plan and that the request's selection covers.
 fn plannable(
-    p: &Principal,
+    principal: &Principal,
     project: &ProjectId,
     stacks: Vec<StackRecord>,
     formations: Vec<FormationRecord>,
@@ -77,15 +81,15 @@ fn plannable(
 ) -> Result<Vec<StackRef>, ControlError> {
     let mut found = Vec::new();
     for stack in stacks {
-        if authorise::may(p, &stack_request(PLAN, project, &stack.doc.label))
-            && covers_stack(p, &stack.doc, in_query)?
+        if authorise::may(principal, &stack_request(PLAN, project, &stack.doc.label))
+            && covers_stack(principal, &stack.doc, in_query)?
         {
             found.push(StackRef { id: stack.id, name: stack.doc.label });
         }
     }
     for formation in formations {
-        if authorise::may(p, &formation.access_request("formations:PlanFormation"))
-            && covers_formation(p, &formation, in_query)?
+        if authorise::may(principal, &formation.access_request("formations:PlanFormation"))
+            && covers_formation(principal, &formation, in_query)?
         {
             found.push(StackRef { id: formation.id, name: formation.doc.name });
         }

@@ -154,13 +154,13 @@ impl FormationNames {
     /// The name of a formation that the caller may read and whose name or id passes a test.
     pub(crate) async fn formation_named(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         is_named: &(dyn Fn(&str) -> bool + Sync),
     ) -> Result<Option<String>, ControlError> {
         for record in live_formations(&*self.reader, project).await? {
             if (is_named(&record.doc.name) || is_named(record.id.as_str()))
-                && authorise::may(p, &record.access_request("formations:GetFormation"))
+                && authorise::may(principal, &record.access_request("formations:GetFormation"))
             {
                 return Ok(Some(record.doc.name));
             }

@@ -48,8 +48,8 @@ impl Owner {
     }
 
     /// Whether the caller's lists include the items of this owner.
-    pub fn is_selected_by(&self, p: &Principal) -> bool {
-        p.via.selection.as_deref().is_none_or(|selection| self.is_in(selection))
+    pub fn is_selected_by(&self, principal: &Principal) -> bool {
+        principal.via.selection.as_deref().is_none_or(|selection| self.is_in(selection))
     }
 
     /// Fails if this owner is another environment. `noun` and `name` identify the item in the error.
@@ -77,45 +77,49 @@ fn is_named(selection: &EnvironmentSelection, in_query: &[&str], name: &str) -> 
 ///
 /// # Errors
 /// `VALIDATION_FAILED` if it names the stack, which belongs to another environment.
-pub fn covers_stack(p: &Principal, stack: &StackDoc, in_query: &[&str]) -> Result<bool, ControlError> {
-    let Some(selection) = p.via.selection.as_deref() else { return Ok(true) };
+pub fn covers_stack(
+    principal: &Principal,
+    stack: &StackDoc,
+    in_query: &[&str],
+) -> Result<bool, ControlError> {
+    let Some(selection) = principal.via.selection.as_deref() else { return Ok(true) };
     if is_named(selection, in_query, &stack.label) {
-        return check_stack_environment(p, stack).map(|()| true);
+        return check_stack_environment(principal, stack).map(|()| true);
     }
     Ok(stack.owner().is_in(selection))
 }
 
 /// The same for a formation.
 pub fn covers_formation(
-    p: &Principal,
+    principal: &Principal,
     formation: &FormationRecord,
     in_query: &[&str],
 ) -> Result<bool, ControlError> {
-    let Some(selection) = p.via.selection.as_deref() else { return Ok(true) };
+    let Some(selection) = principal.via.selection.as_deref() else { return Ok(true) };
     if is_named(selection, in_query, &formation.doc.name) {
-        check_formation_environment(p, formation)?;
+        check_formation_environment(principal, formation)?;
     }
     Ok(Owner::of_formation(formation).is_in(selection))
 }
 
 /// Whether a list of formations has this one. One that is named stays, so that the request for it says why it fails.
-pub(crate) fn lists_formation(p: &Principal, formation: &FormationRecord) -> bool {
-    covers_formation(p, formation, &[]).unwrap_or(true)
+pub(crate) fn lists_formation(principal: &Principal, formation: &FormationRecord) -> bool {
+    covers_formation(principal, formation, &[]).unwrap_or(true)
 }
 
 /// Fails if a stack belongs to another environment. The caller must be allowed to know of it.
-pub fn check_stack_environment(p: &Principal, stack: &StackDoc) -> Result<(), ControlError> {
-    let Some(selection) = p.via.selection.as_deref() else { return Ok(()) };
+pub fn check_stack_environment(principal: &Principal, stack: &StackDoc) -> Result<(), ControlError> {
+    let Some(selection) = principal.via.selection.as_deref() else { return Ok(()) };
     stack.owner().check_environment(selection, "stack", &stack.label)
 }
 
 /// Fails if a formation that the caller may read belongs to another environment.
 pub(crate) fn check_formation_environment(
-    p: &Principal,
+    principal: &Principal,
     formation: &FormationRecord,
 ) -> Result<(), ControlError> {
-    let Some(selection) = p.via.selection.as_deref() else { return Ok(()) };
-    if !authorise::may(p, &formation.access_request("formations:GetFormation")) {
+    let Some(selection) = principal.via.selection.as_deref() else { return Ok(()) };
+    if !authorise::may(principal, &formation.access_request("formations:GetFormation")) {
         return Ok(());
     }
     Owner::of_formation(formation).check_environment(selection, "formation", &formation.doc.name)
@@ -124,10 +128,10 @@ pub(crate) fn check_formation_environment(
 /// The labels of the targets at which only stacks outside the selection have resources.
 pub async fn targets_of_others(
     reader: &dyn Reader,
-    p: &Principal,
+    principal: &Principal,
     project: &ProjectId,
 ) -> Result<BTreeSet<String>, ControlError> {
-    let Some(selection) = p.via.selection.as_deref() else { return Ok(BTreeSet::new()) };
+    let Some(selection) = principal.via.selection.as_deref() else { return Ok(BTreeSet::new()) };
     let mut own = BTreeSet::new();
     let mut others = BTreeSet::new();
     for stack in all_stacks(reader, project).await? {
@@ -156,23 +160,23 @@ impl<'a> SelectedOperations<'a> {
     /// `VALIDATION_FAILED` if the request names a stack or a formation of another environment.
     pub async fn load(
         reader: &'a dyn Reader,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: &ProjectId,
         query: &'a Query,
     ) -> Result<Self, ControlError> {
-        let selection = p.via.selection.as_deref();
+        let selection = principal.via.selection.as_deref();
         let in_query = query.only("stack").unwrap_or_default();
         let mut owners = BTreeMap::new();
         if selection.is_some() {
             for stack in all_stacks(reader, project).await? {
-                if authorise::may(p, &stack_request(LIST, project, &stack.doc.label)) {
+                if authorise::may(principal, &stack_request(LIST, project, &stack.doc.label)) {
                     // Called only for its error, which must not reveal a stack that the caller may not list.
-                    covers_stack(p, &stack.doc, &in_query)?;
+                    covers_stack(principal, &stack.doc, &in_query)?;
                 }
                 owners.insert(stack.id, stack.doc.owner());
             }
             for formation in live_formations(reader, project).await? {
-                covers_formation(p, &formation, &in_query)?;
+                covers_formation(principal, &formation, &in_query)?;
                 owners.insert(formation.id.clone(), Owner::of_formation(&formation));
             }
         }
@@ -236,12 +240,12 @@ impl<'a> SelectedOperations<'a> {
 /// Fails if an operation that the caller has named by its id, and may follow, belongs to another environment.
 pub(crate) async fn check_operation_environment(
     reader: &dyn Reader,
-    p: &Principal,
+    principal: &Principal,
     record: &OperationRecord,
 ) -> Result<(), ControlError> {
-    let Some(selection) = p.via.selection.as_deref() else { return Ok(()) };
+    let Some(selection) = principal.via.selection.as_deref() else { return Ok(()) };
     let query = Query::default();
-    let operations = SelectedOperations::load(reader, p, &record.project, &query).await?;
+    let operations = SelectedOperations::load(reader, principal, &record.project, &query).await?;
     let owners = operations.owners_of(record).await?;
     if owners.iter().any(|owner| owner.is_in(selection)) {
         return Ok(());

@@ -100,80 +100,104 @@ impl Gatekeeper {
     ///
     /// # Errors
     /// The error that the use case's first check would return.
-    pub fn check<'a>(&'a self, p: &'a Principal, gate: &'a Gate) -> BoxFuture<'a, Result<(), ControlError>> {
+    pub fn check<'a>(
+        &'a self,
+        principal: &'a Principal,
+        gate: &'a Gate,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             match gate {
                 Gate::Open => Ok(()),
                 Gate::PlanFormation(named) => {
-                    let project = authorise::project_of(p, named.as_ref())?;
-                    authorise::check_allowed(p, &Formations::planning(&project, None))
+                    let project = authorise::project_of(principal, named.as_ref())?;
+                    authorise::check_allowed(principal, &Formations::planning(&project, None))
                 }
                 Gate::CreateFormation(named) => {
                     let project = self
                         .authoriser
-                        .project_to_write(p, named.as_ref(), "formations:CreateFormation")
+                        .project_to_write(principal, named.as_ref(), "formations:CreateFormation")
                         .await?;
-                    self.authoriser.permit(p, &Formations::creating(&project), "").await.map(drop)
+                    self.authoriser.permit(principal, &Formations::creating(&project), "").await.map(drop)
                 }
                 Gate::UpdateFormation(id) => {
-                    let record = self.formation_records.get(p, id).await?;
+                    let record = self.formation_records.get(principal, id).await?;
                     self.authoriser
-                        .permit(p, &record.access_request("formations:UpdateFormation"), id.as_str())
+                        .permit(principal, &record.access_request("formations:UpdateFormation"), id.as_str())
                         .await
                         .map(drop)
                 }
-                Gate::ApplyPlan(hash) => self.formations.gate_apply(p, *hash).await,
+                Gate::ApplyPlan(hash) => self.formations.gate_apply(principal, *hash).await,
                 Gate::ApplyForma(named) => {
-                    let project =
-                        self.authoriser.project_to_write(p, named.as_ref(), "stacks:ApplyStack").await?;
-                    self.authoriser.permit(p, &Formae::applying(&project), "").await.map(drop)
+                    let project = self
+                        .authoriser
+                        .project_to_write(principal, named.as_ref(), "stacks:ApplyStack")
+                        .await?;
+                    self.authoriser.permit(principal, &Formae::applying(&project), "").await.map(drop)
                 }
                 Gate::PlanForma(named) => {
-                    let project = authorise::project_of(p, named.as_ref())?;
-                    authorise::check_allowed(p, &Formae::planning_formae(&project))
+                    let project = authorise::project_of(principal, named.as_ref())?;
+                    authorise::check_allowed(principal, &Formae::planning_formae(&project))
                 }
                 Gate::CreateResource(type_name, named) => {
                     let access = self.resources.access(type_name)?;
-                    let project = self.resources.home(p, type_name, named.as_ref(), &access).await?;
-                    let request =
-                        access.writing(p, Verb::Create, project.as_ref(), Target::New(&Json::Null))?;
-                    self.authoriser.permit(p, &request, "").await.map(drop)
+                    let project = self.resources.home(principal, type_name, named.as_ref(), &access).await?;
+                    let request = access.writing(
+                        principal,
+                        Verb::Create,
+                        project.as_ref(),
+                        Target::New(&Json::Null),
+                    )?;
+                    self.authoriser.permit(principal, &request, "").await.map(drop)
                 }
                 Gate::UpdateResource(type_name, id) => {
                     let access = self.resources.access(type_name)?;
-                    let object = self.resources.resource(p, type_name, id).await?;
-                    let request =
-                        access.writing(p, Verb::Update, object.project.as_ref(), Target::Stored(&object))?;
-                    self.authoriser.permit(p, &request, id).await.map(drop)
+                    let object = self.resources.resource(principal, type_name, id).await?;
+                    let request = access.writing(
+                        principal,
+                        Verb::Update,
+                        object.project.as_ref(),
+                        Target::Stored(&object),
+                    )?;
+                    self.authoriser.permit(principal, &request, id).await.map(drop)
                 }
                 Gate::ActOnResource(type_name, id, action) => {
                     let access = self.resources.access(type_name)?;
-                    let object = self.resources.resource(p, type_name, id).await?;
-                    let request = access.doing(p, action.operation, &object);
-                    self.authoriser.permit(p, &request, id).await.map(drop)
+                    let object = self.resources.resource(principal, type_name, id).await?;
+                    let request = access.doing(principal, action.operation, &object);
+                    self.authoriser.permit(principal, &request, id).await.map(drop)
                 }
-                Gate::ValidateOrchestration(named) => Resources::check_may_validate(p, named.as_ref()),
+                Gate::ValidateOrchestration(named) => {
+                    Resources::check_may_validate(principal, named.as_ref())
+                }
                 Gate::UploadFile(named) => {
-                    let project =
-                        self.authoriser.project_to_write(p, named.as_ref(), "files:UploadFile").await?;
-                    self.authoriser.permit(p, &Resources::uploading(&project), "").await.map(drop)
+                    let project = self
+                        .authoriser
+                        .project_to_write(principal, named.as_ref(), "files:UploadFile")
+                        .await?;
+                    self.authoriser.permit(principal, &Resources::uploading(&project), "").await.map(drop)
                 }
                 Gate::UpdateProject(project) => {
-                    let _ = self.authoriser.permit(p, &Projects::updating(project), project.as_str()).await?;
+                    let _ = self
+                        .authoriser
+                        .permit(principal, &Projects::updating(project), project.as_str())
+                        .await?;
                     self.projects.check_project_exists(project).await
                 }
                 Gate::SetPrices(project) => {
-                    let _ = self.authoriser.permit(p, &Resources::pricing(project), project.as_str()).await?;
+                    let _ = self
+                        .authoriser
+                        .permit(principal, &Resources::pricing(project), project.as_str())
+                        .await?;
                     self.projects.check_project_exists(project).await
                 }
                 Gate::CreateToken(named) => {
-                    self.tokens.token_project(p, named.as_ref()).await?;
-                    self.tokens.permit_token(p, "tokens:CreateToken", "").await.map(drop)
+                    self.tokens.token_project(principal, named.as_ref()).await?;
+                    self.tokens.permit_token(principal, "tokens:CreateToken", "").await.map(drop)
                 }
-                Gate::AttachPolicies(user) => self.users.gate_attach(p, user).await,
+                Gate::AttachPolicies(user) => self.users.gate_attach(principal, user).await,
                 Gate::Admin { action, srn_type } => self
                     .authoriser
-                    .permit(p, &AccessRequest::global(*action, Srn::any_global(srn_type)), "")
+                    .permit(principal, &AccessRequest::global(*action, Srn::any_global(srn_type)), "")
                     .await
                     .map(drop),
             }

@@ -55,19 +55,23 @@ impl Formae {
     /// error stores nothing, except the audit record of a denial.
     pub fn apply<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: ApplyForma,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
-            retry_if_outdated(request.options.plan_hash, || self.apply_once(p, &request)).await
+            retry_if_outdated(request.options.plan_hash, || self.apply_once(principal, &request)).await
         })
     }
 
     /// One attempt: authorises, plans and checks the forma, and starts the operation if there is work to do.
-    async fn apply_once(&self, p: &Principal, request: &ApplyForma) -> Result<AppliedForma, ControlError> {
-        let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
-        let p = &self.planner.authorise(p, &project, Purpose::Apply, &request.forma).await?;
-        let assessed = self.assess_forma(p, &project, request, Intent::Run).await?;
+    async fn apply_once(
+        &self,
+        principal: &Principal,
+        request: &ApplyForma,
+    ) -> Result<AppliedForma, ControlError> {
+        let project = self.authoriser.project_to_write(principal, request.project_id.as_ref(), APPLY).await?;
+        let clearance = &self.planner.authorise(principal, &project, Purpose::Apply, &request.forma).await?;
+        let assessed = self.assess_forma(clearance, &project, request, Intent::Run).await?;
         let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
         // Watch the operation, in order to restore the previous state if it fails and the request asks for
         // that.

@@ -63,7 +63,7 @@ impl FormaPlanner {
     /// `FORBIDDEN`.
     pub fn authorise<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: &'a ProjectId,
         purpose: Purpose,
         forma: &'a Forma,
@@ -72,8 +72,11 @@ impl FormaPlanner {
             let mut stacks = stack_labels(forma);
             stacks.extend(forma.all_outputs().filter_map(|output| output.stack).map(str::to_owned));
             let ids = stacks.iter().map(|label| stack_id(project, label)).collect();
-            let clearance =
-                self.pipeline.authoriser.authorise(p, project, purpose, Effects::on_stacks(stacks)).await?;
+            let clearance = self
+                .pipeline
+                .authoriser
+                .authorise(principal, project, purpose, Effects::on_stacks(stacks))
+                .await?;
             self.pipeline.versions.adopt_to_apply(ids).await?;
             let outputs: Vec<_> =
                 forma.all_outputs().map(|output| (output.stack.unwrap_or_default(), output.value)).collect();
@@ -91,11 +94,11 @@ impl FormaStacks {
     /// `FORBIDDEN`.
     pub(super) async fn cover_policies(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         edits: PolicyEdits,
     ) -> Result<(), ControlError> {
-        if p.is_unlimited() || edits.named.is_empty() && edits.attached.values().all(Vec::is_empty) {
+        if clearance.is_unlimited() || edits.named.is_empty() && edits.attached.values().all(Vec::is_empty) {
             return Ok(());
         }
         let stored = self.policies_in(project).await?;
@@ -137,7 +140,7 @@ impl FormaStacks {
                 effects.add_stored(&label, &self.reader.rows(&id).await?);
             }
         }
-        p.authorise(effects).await
+        clearance.authorise(effects).await
     }
 
     /// The labels of the stacks that refer to a stack's resources.
@@ -161,11 +164,11 @@ impl FormaStacks {
     /// `FORBIDDEN`.
     pub(super) async fn sign_policies(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         records: &mut [ObjectWrite],
     ) -> Result<(), ControlError> {
-        let author = Author { keeper: TargetOwner::of(p), is_limited: !p.may_destroy_all() };
+        let author = Author { keeper: TargetOwner::of(clearance), is_limited: !clearance.may_destroy_all() };
         let mut edits = PolicyEdits::default();
         for write in &mut *records {
             let (ObjectWrite::Insert(NewObject { id, doc, .. })
@@ -191,16 +194,16 @@ impl FormaStacks {
             }
         }
         if !(edits.named.is_empty() && edits.attached.is_empty()) {
-            self.note_guests(p, project, &edits, records).await?;
+            self.note_guests(clearance, project, &edits, records).await?;
         }
-        self.cover_policies(p, project, edits).await
+        self.cover_policies(clearance, project, edits).await
     }
 
     /// Updates record writes with the stacks that become [guests](super::stacks::guests) of named policies, and with the version
     /// of each changed policy that applies to its guests.
     async fn note_guests(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         edits: &PolicyEdits,
         records: &mut [ObjectWrite],
@@ -215,7 +218,7 @@ impl FormaStacks {
             };
             if id.starts_with(POLICY_ID_PREFIX) {
                 let policy = PolicyDoc::from_document(id, doc)?;
-                let for_guests = version_for_guests(p, &policy, &named, &stacks).await?;
+                let for_guests = version_for_guests(clearance, &policy, &named, &stacks).await?;
                 *doc = encode_over(&PolicyDoc { for_guests, ..policy }, doc);
                 continue;
             }
@@ -233,7 +236,7 @@ impl FormaStacks {
                     || before.is_some_and(|stack| stack.doc.shared_policies().any(|known| known == label)))
             });
             for label in labels {
-                let version = self.version_as_guest(p, &label, &named, &stacks).await?;
+                let version = self.version_as_guest(clearance, &label, &named, &stacks).await?;
                 stack.guest_of.extend(version.map(|version| (label, version)));
             }
             *doc = encode_over(&stack, doc);
@@ -244,14 +247,14 @@ impl FormaStacks {
     /// Keeps the run of a stack's policy from reading other stacks, if a limited caller has set one of its policies.
     pub async fn confine_policy_run(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         stack: &str,
     ) -> Result<(), ControlError> {
-        if [EXPIRER, RECONCILER].contains(&p.actor.as_str())
+        if [EXPIRER, RECONCILER].contains(&clearance.actor.as_str())
             && !self.limited_authors(project, stack, |_| true).await?.is_empty()
         {
-            p.confine();
+            clearance.confine();
         }
         Ok(())
     }

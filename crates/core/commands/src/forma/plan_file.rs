@@ -124,27 +124,28 @@ impl Formae {
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `DRIFTED` for a plan that an apply would reject.
     pub fn seal_plan<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a ApplyForma,
     ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
-        Box::pin(self.seal_plan_for(p, request, Intent::Save))
+        Box::pin(self.seal_plan_for(principal, request, Intent::Save))
     }
 
     /// [`seal_plan`](Self::seal_plan), for a file or for a review.
     pub fn seal_plan_for<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a ApplyForma,
         intent: Intent,
     ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
         Box::pin(async move {
-            let project = formwork_access::authorise::project_of(p, request.project_id.as_ref())?;
-            let p = &self.planner.authorise(p, &project, Purpose::Plan, &request.forma).await?;
+            let project = formwork_access::authorise::project_of(principal, request.project_id.as_ref())?;
+            let clearance =
+                &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
             if request.options.forgoes_connecting {
-                p.forgo_connecting();
+                clearance.forgo_connecting();
             }
             let after_operation = SavedAt::latest_operation(&*self.reader, &project).await?;
-            let preview = self.assess_forma(p, &project, request, intent).await?.preview();
+            let preview = self.assess_forma(clearance, &project, request, intent).await?.preview();
             if !ModuleDecisions::are_all_planned(&preview.prepared, &request.options.decisions) {
                 return Err(ControlError::validation(
                     "A saved plan cannot include decisions about `unknown_outcomes`: give them when you apply it.",
@@ -177,8 +178,8 @@ impl Formae {
                 owners: Owners::of(&request.origin(), NamedStack::docs(&stacks)),
                 origin: Some(request.origin()),
                 rule_checks: planned.rule_checks,
-                effects: p.effects(),
-                reads: self.reads_to_repeat(p, request, &planned.plan, &planned.changes).await?,
+                effects: clearance.effects(),
+                reads: self.reads_to_repeat(clearance, request, &planned.plan, &planned.changes).await?,
                 destroy: None,
                 sealed_plan,
             };
@@ -193,13 +194,14 @@ impl Formae {
     /// As [`destroy`](Self::destroy).
     pub fn seal_destroy<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: DestroyForma,
     ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
+            let project =
+                self.authoriser.project_to_write(principal, request.project_id.as_ref(), DESTROY).await?;
             let after_operation = Some(SavedAt::latest_operation(&*self.reader, &project).await?);
-            let planned = self.destroy_once(p, &request, Intent::Save).await?.planned;
+            let planned = self.destroy_once(principal, &request, Intent::Save).await?.planned;
             if planned.is_rejected {
                 return Ok((planned, None));
             }
@@ -255,7 +257,7 @@ impl Formae {
     /// planning; `FORBIDDEN`, `OPERATION_IN_PROGRESS`.
     pub fn apply_plan_file<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: ApplyPlanFile,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
@@ -275,20 +277,23 @@ impl Formae {
                 let options = RequestOptions { plan_hash: Some(public.plan_hash), ..options };
                 let destroy =
                     saved.into_request(&public.project_id, options).ok_or_else(of_another_version)?;
-                return self.destroy(p, &DestroyForma { simulate: request.simulate, ..destroy }).await;
+                return self
+                    .destroy(principal, &DestroyForma { simulate: request.simulate, ..destroy })
+                    .await;
             }
-            let project = self.authoriser.project_to_write(p, Some(&public.project_id), APPLY).await?;
+            let project =
+                self.authoriser.project_to_write(principal, Some(&public.project_id), APPLY).await?;
             let labels = labels_of(&public.plan);
             let purpose = if request.simulate { Purpose::Plan } else { Purpose::Apply };
-            let p = &self
+            let clearance = &self
                 .pipeline
                 .authoriser
-                .authorise(p, &project, purpose, Effects::on_stacks(labels.clone()))
+                .authorise(principal, &project, purpose, Effects::on_stacks(labels.clone()))
                 .await?;
             // Whoever applies the file needs all permissions that its plan needed.
-            p.authorise(rest.effects).await?;
+            clearance.authorise(rest.effects).await?;
             self.pipeline.versions.restore_plan(&public.plan, &inputs).await?;
-            self.stacks.sign_policies(p, &project, &mut inputs.records).await?;
+            self.stacks.sign_policies(clearance, &project, &mut inputs.records).await?;
             self.projects.check_project_exists(&project).await?;
             // Reject the plan if anything that it was based on has changed: owners, targets, rows or lookups.
             if let Some(owners) = &rest.owners {
@@ -297,7 +302,7 @@ impl Formae {
                 ))?;
             }
             if let Some(origin) = &rest.origin {
-                origin.check_shared(self.stacks.shared_targets(p, origin, &public.plan).await?)?;
+                origin.check_shared(self.stacks.shared_targets(clearance, origin, &public.plan).await?)?;
             }
             let mut rows = Vec::new();
             for stack in &rest.stacks {
@@ -305,12 +310,12 @@ impl Formae {
             }
             inputs.check_rows_unchanged(&public.plan, &rows)?;
             self.check_lookups_unchanged(&public.plan, &public.lookups).await?;
-            self.check_answers_unchanged(p, &project, &rest.reads, request.simulate).await?;
+            self.check_answers_unchanged(clearance, &project, &rest.reads, request.simulate).await?;
             let mut prepared = inputs.into_prepared(public.plan.into(), public.plan_hash, secrets, rows);
             let intent = Intent::of_simulation(request.simulate);
             // If the plan asks for a restore after a failure, prepare what that needs.
-            Box::pin(self.restorer.arm(p, &mut prepared, &options, intent)).await?;
-            let request = AssessRequest { clearance: p, options: &options, intent };
+            Box::pin(self.restorer.arm(clearance, &mut prepared, &options, intent)).await?;
+            let request = AssessRequest { clearance, options: &options, intent };
             let assessed =
                 self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
             let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
@@ -326,16 +331,16 @@ impl Formae {
     /// As [`apply_plan_file`](Self::apply_plan_file), except `PLAN_OUTDATED`.
     pub fn show_plan_file<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         text: &'a str,
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
             let PlanFile { public, inputs, rest, concealed, .. } = self.decode_plan_file(text)?;
-            let project = formwork_access::authorise::project_of(p, Some(&public.project_id))?;
+            let project = formwork_access::authorise::project_of(principal, Some(&public.project_id))?;
             let stacks = Effects::on_stacks(labels_of(&public.plan));
             self.pipeline
                 .authoriser
-                .authorise(p, &project, Purpose::Plan, stacks)
+                .authorise(principal, &project, Purpose::Plan, stacks)
                 .await?
                 .authorise(rest.effects)
                 .await?;

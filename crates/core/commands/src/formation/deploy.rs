@@ -82,17 +82,17 @@ impl Formations {
     /// except the audit record of a denial.
     pub fn create<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: CreateFormation,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
         Box::pin(async move {
             let project = self
                 .authoriser
-                .project_to_write(p, request.project_id.as_ref(), "formations:CreateFormation")
+                .project_to_write(principal, request.project_id.as_ref(), "formations:CreateFormation")
                 .await?;
-            let permit = self.authoriser.permit(p, &Self::creating(&project), &request.name).await?;
-            let p = &self
-                .authorise(p, &project, Purpose::Apply, None)
+            let permit = self.authoriser.permit(principal, &Self::creating(&project), &request.name).await?;
+            let clearance = &self
+                .authorise(principal, &project, Purpose::Apply, None)
                 .await?
                 .with_formation_permit(permit, &request.name);
             self.projects.check_project_exists(&project).await?;
@@ -102,7 +102,7 @@ impl Formations {
             let mut checked = self.templates.prepare(&request.template).await?;
             let supplied = supplied(request.parameters.as_ref(), false);
             let plan_input = FormationPlanInput {
-                principal: p,
+                clearance,
                 project: &project,
                 name: UNNAMED,
                 existing: None,
@@ -138,7 +138,7 @@ impl Formations {
             prepared.records.push(doc.creation(&stack, &project));
             let deploy = Deploy { formation: stack, operation };
             let checks = DeployChecks { formations: self, new_name: Some(&request.name) };
-            self.start_formation(p, prepared, &request.options, &checks, deploy).await
+            self.start_formation(clearance, prepared, &request.options, &checks, deploy).await
         })
     }
 
@@ -149,35 +149,36 @@ impl Formations {
     /// `OPERATION_IN_PROGRESS`.
     pub fn update<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a StackId,
         request: UpdateFormation,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
         Box::pin(async move {
-            retry_if_outdated(request.options.plan_hash, || self.update_once(p, id, request.clone())).await
+            retry_if_outdated(request.options.plan_hash, || self.update_once(principal, id, request.clone()))
+                .await
         })
     }
 
     /// One attempt: authorises and plans the deploy, and starts it with the formation marked as updating.
     async fn update_once(
         &self,
-        p: &Principal,
+        principal: &Principal,
         id: &StackId,
         request: UpdateFormation,
     ) -> Result<Deploy, ControlError> {
-        let existing = self.formation_records.get(p, id).await?;
+        let existing = self.formation_records.get(principal, id).await?;
         let permit = self
             .authoriser
-            .permit(p, &existing.access_request("formations:UpdateFormation"), id.as_str())
+            .permit(principal, &existing.access_request("formations:UpdateFormation"), id.as_str())
             .await?;
-        let p = &self
-            .authorise(p, &existing.project, Purpose::Apply, Some(id))
+        let clearance = &self
+            .authorise(principal, &existing.project, Purpose::Apply, Some(id))
             .await?
             .with_formation_permit(permit, id.as_str());
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
         // Fails if the formation belongs to another environment.
         let environment = claim(&existing.doc, &request.options)?;
-        self.pipeline.locks.ensure_idle(p, &existing.id).await?;
+        self.pipeline.locks.ensure_idle(clearance, &existing.id).await?;
         self.pipeline.versions.adopt_to_apply([id.clone()].into()).await?;
         let wanted = TemplateRequest {
             template: request.template,
@@ -187,7 +188,7 @@ impl Formations {
         let ChosenTemplate { mut checked, source: template_source, supplied } =
             self.choose_template(wanted, Some(&existing)).await?;
         let plan_input = FormationPlanInput {
-            principal: p,
+            clearance,
             project: &existing.project,
             name: &existing.doc.name,
             existing: Some(&existing),
@@ -217,7 +218,7 @@ impl Formations {
         prepared.records.push(existing.replaced_by(&doc));
         let deploy = Deploy { formation: id.clone(), operation };
         let checks = DeployChecks { formations: self, new_name: None };
-        self.start_formation(p, prepared, &request.options, &checks, deploy).await
+        self.start_formation(clearance, prepared, &request.options, &checks, deploy).await
     }
 
     /// Assesses the plan of a formation, and starts it as the operation of `deploy`.

@@ -36,19 +36,19 @@ impl Formations {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `OPERATION_IN_PROGRESS`, `FORMATION_DELETE_FAILED`, `PLAN_OUTDATED`.
     pub fn delete<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a StackId,
         options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
         Box::pin(async move {
-            let existing = self.formation_records.get(p, id).await?;
+            let existing = self.formation_records.get(principal, id).await?;
             let permit = self
                 .authoriser
-                .permit(p, &existing.access_request("formations:DeleteFormation"), id.as_str())
+                .permit(principal, &existing.access_request("formations:DeleteFormation"), id.as_str())
                 .await?;
-            let p = self.authorise(p, &existing.project, Purpose::Destroy, Some(id)).await?;
-            let p = &p.with_formation_permit(permit, id.as_str());
-            self.pipeline.locks.ensure_idle(p, &existing.id).await?;
+            let clearance = self.authorise(principal, &existing.project, Purpose::Destroy, Some(id)).await?;
+            let clearance = &clearance.with_formation_permit(permit, id.as_str());
+            self.pipeline.locks.ensure_idle(clearance, &existing.id).await?;
             let mut prepared = self.prepare_deletion(&existing, options).await?;
             let operation = OperationId::from(ids::mint("form_op"));
             let doc = FormationDoc {
@@ -65,8 +65,14 @@ impl Formations {
             };
             prepared.records.push(existing.replaced_by(&doc));
             let checks = DeleteChecks { formations: self, record: &existing };
-            self.start_formation(p, prepared, options, &checks, Deploy { formation: id.clone(), operation })
-                .await
+            self.start_formation(
+                clearance,
+                prepared,
+                options,
+                &checks,
+                Deploy { formation: id.clone(), operation },
+            )
+            .await
         })
     }
 
@@ -76,24 +82,24 @@ impl Formations {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `FORMATION_DELETE_FAILED`.
     pub fn plan_deletion<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a StackId,
         options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { Ok(self.show_deletion(p, id, options, Intent::Preview).await?.into()) })
+        Box::pin(async move { Ok(self.show_deletion(principal, id, options, Intent::Preview).await?.into()) })
     }
 
     /// Plans the deletion of a formation, for a preview or a review.
     pub fn show_deletion<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a StackId,
         options: &'a RequestOptions,
         intent: Intent,
     ) -> BoxFuture<'a, Result<ShownPlan, ControlError>> {
         Box::pin(async move {
-            let existing = self.formation_records.get(p, id).await?;
-            let clearance = &self.authorise(p, &existing.project, Purpose::Plan, Some(id)).await?;
+            let existing = self.formation_records.get(principal, id).await?;
+            let clearance = &self.authorise(principal, &existing.project, Purpose::Plan, Some(id)).await?;
             let prepared = self.prepare_deletion(&existing, options).await?;
             let checks = DeleteChecks { formations: self, record: &existing };
             let assessed = self
@@ -136,7 +142,7 @@ impl Formations {
     /// Fails if the platform knows of something that would keep one of the objects from being deleted.
     pub(super) async fn preflight(
         &self,
-        p: &Principal,
+        principal: &Principal,
         record: &FormationRecord,
         rows: &[Row],
     ) -> Result<(), ControlError> {
@@ -154,7 +160,7 @@ impl Formations {
             return Ok(());
         }
         let deadline = self.clock.now().plus(PREFLIGHT_MILLIS);
-        let context = CallContext::observing(record.project.clone(), p.actor.clone(), deadline);
+        let context = CallContext::observing(record.project.clone(), principal.actor.clone(), deadline);
         let blockers = self
             .platform
             .delete_blockers(&context, &to_delete)

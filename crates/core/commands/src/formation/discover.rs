@@ -28,13 +28,13 @@ impl Formations {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
     pub fn discover<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a StackId,
         scope: DiscoveryScope,
     ) -> BoxFuture<'a, Result<Discoveries, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(p, id).await?;
-            let p = &self.authorise(p, &record.project, Purpose::Plan, Some(id)).await?;
+            let record = self.formation_records.get(principal, id).await?;
+            let clearance = &self.authorise(principal, &record.project, Purpose::Plan, Some(id)).await?;
             let rows = self.reader.rows(id).await?;
             let managed: BTreeSet<_> = match scope {
                 DiscoveryScope::Others => {
@@ -53,8 +53,8 @@ impl Formations {
             for target in rows.iter().filter(|row| row.is_target() && row.current.is_some()) {
                 let request = DiscoverRequest {
                     project: record.project.clone(),
-                    actor: p.actor.clone(),
-                    trace: p.trace.clone(),
+                    actor: clearance.actor.clone(),
+                    trace: clearance.trace.clone(),
                     secret_paths: secret_paths.clone(),
                     target: Some(target.clone()),
                     types: self.catalog.discovered_at(target),
@@ -62,7 +62,7 @@ impl Formations {
                     managed: managed.clone(),
                     labels: BTreeMap::new(),
                 };
-                let found = self.pipeline.observer.discover(p, request).await?;
+                let found = self.pipeline.observer.discover(clearance, request).await?;
                 all.found.extend(found.found);
                 all.left_out.extend(found.left_out);
             }

@@ -120,14 +120,14 @@ impl FormationViews {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
     pub fn revisions<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a StackId,
         limit: usize,
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<RevisionView>, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(p, id).await?;
-            authorise::check_allowed(p, &record.access_request("formations:GetFormation"))?;
+            let record = self.formation_records.get(principal, id).await?;
+            authorise::check_allowed(principal, &record.access_request("formations:GetFormation"))?;
             let numbers = kept(&record.doc);
             let total = numbers.clone().count();
             let mut docs = Vec::new();
@@ -148,13 +148,13 @@ impl FormationViews {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
     pub fn revision<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a StackId,
         number: u64,
     ) -> BoxFuture<'a, Result<RevisionView, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(p, id).await?;
-            authorise::check_allowed(p, &record.access_request("formations:GetFormation"))?;
+            let record = self.formation_records.get(principal, id).await?;
+            authorise::check_allowed(principal, &record.access_request("formations:GetFormation"))?;
             let doc = self.formation_records.revision(&record, number).await?;
             Ok(self.revision_views(&record, vec![doc], true).await?.remove(0))
         })

@@ -173,10 +173,10 @@ impl Formations {
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `RESOURCE_NOT_FOUND` for a formation that does not exist.
     pub fn plan<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: PlanFormation,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { Ok(self.plan_for_purpose(p, request, PlanUse::Preview).await?.into()) })
+        Box::pin(async move { Ok(self.plan_for_purpose(principal, request, PlanUse::Preview).await?.into()) })
     }
 
     /// Plans a deploy, and rejects missing parameters as the deploy would.
@@ -185,10 +185,10 @@ impl Formations {
     /// As [`plan`](Self::plan), and `FORMATION_MISSING_PARAMETERS`.
     pub fn plan_strictly<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: PlanFormation,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { Ok(self.plan_for_purpose(p, request, PlanUse::Approve).await?.into()) })
+        Box::pin(async move { Ok(self.plan_for_purpose(principal, request, PlanUse::Approve).await?.into()) })
     }
 
     /// Plans a deploy and saves the plan, so that it can be shown and applied by its hash.
@@ -197,26 +197,26 @@ impl Formations {
     /// As [`plan`](Self::plan).
     pub fn save_plan<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: PlanFormation,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { Ok(self.plan_for_purpose(p, request, PlanUse::Save).await?.into()) })
+        Box::pin(async move { Ok(self.plan_for_purpose(principal, request, PlanUse::Save).await?.into()) })
     }
 
     /// Plans a deploy for a review, and saves the plan.
     pub fn plan_for_review<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: PlanFormation,
         new_name: Option<&'a str>,
     ) -> BoxFuture<'a, Result<ShownPlan, ControlError>> {
-        Box::pin(async move { self.plan_for_purpose(p, request, PlanUse::Review { new_name }).await })
+        Box::pin(async move { self.plan_for_purpose(principal, request, PlanUse::Review { new_name }).await })
     }
 
     /// Authorises, plans and assesses a deploy. Saves the plan too, if it is to be applied or reviewed later.
     async fn plan_for_purpose(
         &self,
-        p: &Principal,
+        principal: &Principal,
         request: PlanFormation,
         purpose: PlanUse<'_>,
     ) -> Result<ShownPlan, ControlError> {
@@ -228,22 +228,24 @@ impl Formations {
         };
         let is_saved = intent != Intent::Preview;
         let existing = match &request.formation_id {
-            Some(id) => Some(self.formation_records.get(p, id).await?),
+            Some(id) => Some(self.formation_records.get(principal, id).await?),
             None => None,
         };
         let project = match &existing {
-            Some(record) => {
-                authorise::project_of(p, Some(request.project_id.as_ref().unwrap_or(&record.project)))?
-            }
-            None => authorise::project_of(p, request.project_id.as_ref())?,
+            Some(record) => authorise::project_of(
+                principal,
+                Some(request.project_id.as_ref().unwrap_or(&record.project)),
+            )?,
+            None => authorise::project_of(principal, request.project_id.as_ref())?,
         };
         if let Some(record) = existing.as_ref().filter(|record| record.project != project) {
             return Err(ControlError::not_found("Formation", record.id.as_str()));
         }
-        let p =
-            &self.authorise(p, &project, Purpose::Plan, existing.as_ref().map(|record| &record.id)).await?;
+        let clearance = &self
+            .authorise(principal, &project, Purpose::Plan, existing.as_ref().map(|record| &record.id))
+            .await?;
         if options.forgoes_connecting {
-            p.forgo_connecting();
+            clearance.forgo_connecting();
         }
         self.pipeline
             .versions
@@ -252,7 +254,7 @@ impl Formations {
         if let Some(record) = &existing {
             if options.take_over && is_saved {
                 // The plan keeps this consent for the user who applies it.
-                authorise::check_allowed(p, &record.access_request("formations:UpdateFormation"))?;
+                authorise::check_allowed(clearance, &record.access_request("formations:UpdateFormation"))?;
             }
             claim(&record.doc, options)?;
         }
@@ -267,7 +269,7 @@ impl Formations {
         let ChosenTemplate { mut checked, source: template_source, supplied } =
             self.choose_template(wanted, existing.as_ref()).await?;
         let plan_input = FormationPlanInput {
-            principal: p,
+            clearance,
             project: &project,
             name: existing.as_ref().map_or(UNNAMED, |record| record.doc.name.as_str()),
             existing: existing.as_ref(),
@@ -293,7 +295,7 @@ impl Formations {
         let assessed = self
             .pipeline
             .assessor
-            .assess(prepared, AssessRequest { clearance: p, options, intent }, &checks)
+            .assess(prepared, AssessRequest { clearance, options, intent }, &checks)
             .await?;
         let mut preview = assessed.preview();
         super::failed_reads::mark(&mut preview);
@@ -301,7 +303,7 @@ impl Formations {
             return Ok(preview.shown);
         }
         let (shown, mut inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
-        inputs.notes = inputs.notes.saved(p);
+        inputs.notes = inputs.notes.saved(clearance);
         let kept = SavePlan {
             hash: shown.hash,
             secrets: &secrets,
@@ -318,13 +320,13 @@ impl Formations {
     /// Authorises a request on an existing formation, or a new one. Planning adds the effects of its template.
     pub(super) async fn authorise(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         purpose: Purpose,
         formation: Option<&StackId>,
     ) -> Result<Clearance, ControlError> {
         let effects = Effect::Formation(formation.cloned()).into();
-        let clearance = self.pipeline.authoriser.authorise(p, project, purpose, effects).await?;
+        let clearance = self.pipeline.authoriser.authorise(principal, project, purpose, effects).await?;
         self.pipeline.versions.follow(formation.into_iter().cloned().collect()).await?;
         Ok(clearance)
     }
@@ -534,7 +536,7 @@ impl Formations {
         plan_input: &FormationPlanInput<'_>,
     ) -> Result<PreparedPlan, ControlError> {
         let _phase = progress::enter(Phase::Planning);
-        let p = plan_input.principal;
+        let principal = plan_input.principal;
         let stack = plan_input.existing.map_or_else(|| PLACEHOLDER_ID.into(), |record| record.id.clone());
         let key = StackKey::new(plan_input.project.clone(), plan_input.name);
         let mut desired =
@@ -547,9 +549,9 @@ impl Formations {
             None => Vec::new(),
         };
         // Authorise and validate the declarations before any object is read.
-        p.authorise_declared(&desired, &rows).await?;
+        principal.authorise_declared(&desired, &rows).await?;
         self.pipeline.versions.check_declared(&desired).await?;
-        let found = self.pipeline.consultant.ask_handlers(p, &desired).await?;
+        let found = self.pipeline.consultant.ask_handlers(principal, &desired).await?;
         if found.has_errors() {
             return Err(ControlError::invalid_template(&found));
         }
@@ -570,7 +572,7 @@ impl Formations {
         let imports = self
             .pipeline
             .importer
-            .imports(p, &mut desired, &rows, &BTreeMap::new(), BTreeMap::new(), &consultation.fresh)
+            .imports(principal, &mut desired, &rows, &BTreeMap::new(), BTreeMap::new(), &consultation.fresh)
             .await?;
         if !incomplete && has_kept_parts(&desired) {
             let matched = self.matched(&desired, &rows, &relocations.facts);
@@ -606,13 +608,20 @@ impl Formations {
             if incomplete {
                 break plan(&request);
             }
-            let to_see = match self.pipeline.consultant.consult(p, &request, &mut consultation).await? {
-                Consulted::Done(planning) => break *planning,
-                Consulted::NeedsReads(wanted) => consultation.take_deferred(&wanted, &rows),
-            };
+            let to_see =
+                match self.pipeline.consultant.consult(principal, &request, &mut consultation).await? {
+                    Consulted::Done(planning) => break *planning,
+                    Consulted::NeedsReads(wanted) => consultation.take_deferred(&wanted, &rows),
+                };
             let observer = &self.pipeline.observer;
-            let reading =
-                observer.observe_as_declared(p, &desired, &relocations, to_see, &rows, &consultation.fresh);
+            let reading = observer.observe_as_declared(
+                principal,
+                &desired,
+                &relocations,
+                to_see,
+                &rows,
+                &consultation.fresh,
+            );
             observed.extend(Box::pin(reading).await?);
             if let Some(lowered) = &lowered {
                 desired.clone_from(lowered);
@@ -637,7 +646,7 @@ impl Formations {
         let moves = &relocations.facts;
         kept.warnings.extend(self.kept_property_warnings(plan_input, template, &desired, &prepared, moves)?);
         self.pipeline.observer.report_unread(&mut consultation, &mut prepared).await?;
-        self.pipeline.consultant.keep_reads(p, prepared.hash, consultation);
+        self.pipeline.consultant.keep_reads(principal, prepared.hash, consultation);
         checked.warnings.extend(missing.into_iter().map(missing_parameter_warning));
         prepared.notes = super::notes::notes(
             &checked.template,

@@ -48,17 +48,17 @@ impl Formations {
     /// `FORBIDDEN`, `SECRET_NOT_DECRYPTABLE`.
     pub fn purge_secret_outputs<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         dry_run: bool,
     ) -> BoxFuture<'a, Result<Purge, ControlError>> {
         Box::pin(async move {
             let question =
                 AccessRequest::global("formations:PurgeSecretOutputs", Srn::any_global(FORMATION_SRN_TYPE));
             if dry_run {
-                authorise::check_allowed(p, &question)?;
+                authorise::check_allowed(principal, &question)?;
                 return Ok(Purge { dry_run, formations: self.formations_to_purge().await? });
             }
-            let permit = self.authoriser.permit(p, &question, "").await?;
+            let permit = self.authoriser.permit(principal, &question, "").await?;
             let formations = self.formations_to_purge().await?;
             let to_purge: Vec<_> = formations.iter().filter(|formation| !formation.busy).cloned().collect();
             let detail: Vec<Json> = to_purge

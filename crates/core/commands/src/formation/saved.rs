@@ -119,8 +119,9 @@ impl Formations {
     }
 
     /// Loads a saved plan. One of a project that the caller may not see counts as missing.
-    async fn saved(&self, p: &Principal, hash: PlanHash) -> Result<SavedPlan, ControlError> {
-        let saved = self.reader.saved_plan(&hash).await?.filter(|saved| authorise::sees(p, &saved.project));
+    async fn saved(&self, principal: &Principal, hash: PlanHash) -> Result<SavedPlan, ControlError> {
+        let saved =
+            self.reader.saved_plan(&hash).await?.filter(|saved| authorise::sees(principal, &saved.project));
         saved.ok_or_else(|| ControlError::not_found("Plan", &hash.to_string()))
     }
 
@@ -142,16 +143,16 @@ impl Formations {
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it; `VALIDATION_FAILED`.
     pub fn saved_plan<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         hash: PlanHash,
         observe: ObservePolicy,
         name: Option<&'a str>,
         options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<SavedPlanView, ControlError>> {
         Box::pin(async move {
-            let saved = self.saved(p, hash).await?;
+            let saved = self.saved(principal, hash).await?;
             let Saved { inputs, own: request } = self.open_inputs(hash, &saved.request)?;
-            if !authorise::may(p, &Self::planning(&saved.project, request.formation.as_ref())) {
+            if !authorise::may(principal, &Self::planning(&saved.project, request.formation.as_ref())) {
                 return Err(ControlError::not_found("Plan", &hash.to_string()));
             }
             let mut plan = Arc::clone(&saved.plan);
@@ -171,8 +172,8 @@ impl Formations {
             let of_rows = inputs.check_rows_unchanged(&plan, &rows);
             let prepared = inputs.into_prepared(plan, hash, SecretSlots::new(), rows);
             let of_state =
-                Box::pin(self.check_saved_state(p, &prepared, of_rows, &request, &options)).await?;
-            let of_rules = self.pipeline.assessor.check_rules(p, &prepared, &options).await?;
+                Box::pin(self.check_saved_state(principal, &prepared, of_rows, &request, &options)).await?;
+            let of_rules = self.pipeline.assessor.check_rules(principal, &prepared, &options).await?;
             let mut warnings = of_state.warnings;
             warnings.retain(|warning| warning.precise_code == Some(ErrorCode::NeedsApproval));
             warnings.extend(of_rules.warnings);
@@ -192,7 +193,7 @@ impl Formations {
     /// The findings about a saved plan that depend on the stored state. `of_rows` says whether its rows are unchanged.
     async fn check_saved_state(
         &self,
-        p: &Principal,
+        principal: &Principal,
         prepared: &PreparedPlan,
         of_rows: Result<(), ControlError>,
         request: &ApplyInputs,
@@ -205,10 +206,11 @@ impl Formations {
         }
         let findings = async {
             if let Some(stack) = formation {
-                self.unchanged_formation(p, stack, request).await?;
+                self.unchanged_formation(principal, stack, request).await?;
                 of_rows?;
             }
-            let clearance = &self.authorise(p, &prepared.plan.project, Purpose::Plan, formation).await?;
+            let clearance =
+                &self.authorise(principal, &prepared.plan.project, Purpose::Plan, formation).await?;
             let request = AssessRequest { clearance, options, intent: Intent::Preview };
             self.pipeline.assessor.check_state(prepared, request).await
         };
@@ -229,12 +231,12 @@ impl Formations {
     /// The formation of a saved plan, if it is idle and still has the template that it had at planning time.
     async fn unchanged_formation(
         &self,
-        p: &Principal,
+        principal: &Principal,
         stack: &StackId,
         request: &ApplyInputs,
     ) -> Result<FormationRecord, ControlError> {
-        let existing = self.formation_records.get(p, stack).await?;
-        self.pipeline.locks.ensure_idle(p, &existing.id).await?;
+        let existing = self.formation_records.get(principal, stack).await?;
+        self.pipeline.locks.ensure_idle(principal, &existing.id).await?;
         if let Some(base) = request.base
             && base != self.template_digest(&existing)?
         {
@@ -268,35 +270,35 @@ impl Formations {
     /// `OPERATION_IN_PROGRESS`, `VALIDATION_FAILED`.
     pub fn apply_plan<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         hash: PlanHash,
         name: Option<&'a str>,
         options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
-        self.apply_plan_with(p, hash, name, options, None)
+        self.apply_plan_with(principal, hash, name, options, None)
     }
 
     /// The inputs that are saved with a plan. Saving another template with the same plan replaces them.
     pub fn saved_inputs<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         hash: PlanHash,
     ) -> BoxFuture<'a, Result<Json, ControlError>> {
-        Box::pin(async move { Ok(self.saved(p, hash).await?.request) })
+        Box::pin(async move { Ok(self.saved(principal, hash).await?.request) })
     }
 
     /// The present template of a saved plan's formation, or null, and the plan's own. `inputs` is the result of
     /// [`Self::saved_inputs`].
     pub fn saved_templates<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         inputs: &'a Json,
     ) -> BoxFuture<'a, Result<[Json; 2], ControlError>> {
         Box::pin(async move {
             let inputs = ApplyInputs::deserialize(inputs)
                 .map_err(|_| ControlError::new(WireCode::InternalError, "The saved plan cannot be read."))?;
             let old = match &inputs.formation {
-                Some(id) => self.formation_records.get(p, id).await?.template(&self.key)?,
+                Some(id) => self.formation_records.get(principal, id).await?.template(&self.key)?,
                 None => Json::Null,
             };
             let owner = inputs.formation.unwrap_or_else(|| StackId::from(PLACEHOLDER_ID));
@@ -307,18 +309,19 @@ impl Formations {
     /// Applies a saved plan, with the given result of [`Self::saved_inputs`] or else with the current one.
     pub fn apply_plan_with<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         hash: PlanHash,
         name: Option<&'a str>,
         options: &'a RequestOptions,
         inputs: Option<Json>,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
         Box::pin(async move {
-            let saved = self.saved(p, hash).await?;
+            let saved = self.saved(principal, hash).await?;
             let Saved { inputs, own: request } =
                 self.open_inputs(hash, inputs.as_ref().unwrap_or(&saved.request))?;
-            let permit = self.permit_apply(p, &saved, &request, name).await?;
-            let p = self.authorise(p, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
+            let permit = self.permit_apply(principal, &saved, &request, name).await?;
+            let clearance =
+                self.authorise(principal, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
             check_planned_for(request.environment.as_ref(), options)?;
             self.pipeline.versions.restore_plan(&saved.plan, &inputs).await?;
             let mut secrets = SecretSlots::new();
@@ -329,18 +332,18 @@ impl Formations {
             let mut plan = Plan::clone(&saved.plan);
             let new_name = if request.formation.is_none() { name } else { None };
             let onto = match request.formation.clone() {
-                Some(id) => self.onto_existing(&p, id, request, &inputs.notes, &operation).await?,
+                Some(id) => self.onto_existing(&clearance, id, request, &inputs.notes, &operation).await?,
                 None => self.onto_new(&saved, request, &inputs.notes, name, &operation, &mut plan)?,
             };
             let Destination { stack, rows, record } = onto;
             inputs.check_rows_unchanged(&plan, &rows)?;
-            let p = &p.with_formation_permit(permit, stack.as_str());
+            let clearance = &clearance.with_formation_permit(permit, stack.as_str());
             let options = inputs.options(options, saved.created_at);
             let mut prepared = inputs.into_prepared(plan.into(), hash, secrets, rows);
             prepared.records.push(record);
             let checks = DeployChecks { formations: self, new_name };
             let deploy = Deploy { formation: stack, operation };
-            self.start_formation(p, prepared, &options, &checks, deploy).await
+            self.start_formation(clearance, prepared, &options, &checks, deploy).await
         })
     }
 
@@ -351,33 +354,35 @@ impl Formations {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
     pub fn gate_apply<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         hash: PlanHash,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let saved = self.saved(p, hash).await?;
+            let saved = self.saved(principal, hash).await?;
             let request = self.open_inputs(hash, &saved.request)?.own;
-            self.permit_apply(p, &saved, &request, None).await.map(drop)
+            self.permit_apply(principal, &saved, &request, None).await.map(drop)
         })
     }
 
     /// Authorises the update of the plan's formation, or the creation of a new one.
     async fn permit_apply(
         &self,
-        p: &Principal,
+        principal: &Principal,
         saved: &SavedPlan,
         request: &ApplyInputs,
         name: Option<&str>,
     ) -> Result<Permit, ControlError> {
         match &request.formation {
             Some(id) => {
-                let existing = self.formation_records.get(p, id).await?;
+                let existing = self.formation_records.get(principal, id).await?;
                 self.authoriser
-                    .permit(p, &existing.access_request("formations:UpdateFormation"), id.as_str())
+                    .permit(principal, &existing.access_request("formations:UpdateFormation"), id.as_str())
                     .await
             }
             None => {
-                self.authoriser.permit(p, &Self::creating(&saved.project), name.unwrap_or_default()).await
+                self.authoriser
+                    .permit(principal, &Self::creating(&saved.project), name.unwrap_or_default())
+                    .await
             }
         }
     }
@@ -385,13 +390,13 @@ impl Formations {
     /// Checks that the existing formation is as planned, and returns it with the write that marks it as updating.
     async fn onto_existing(
         &self,
-        p: &Principal,
+        principal: &Principal,
         stack: StackId,
         request: ApplyInputs,
         notes: &Notes,
         operation: &OperationId,
     ) -> Result<Destination, ControlError> {
-        let existing = self.unchanged_formation(p, &stack, &request).await?;
+        let existing = self.unchanged_formation(principal, &stack, &request).await?;
         let pending = PendingDeploy {
             kept_secrets: notes.kept_secrets.clone(),
             origin: notes.origin.clone(),

@@ -86,20 +86,20 @@ impl Formations {
         rows: &[Row],
         consultation: &mut formwork_deploy::consult::Consultation,
     ) -> Result<(Relocations, BTreeMap<RowId, Observation>), ControlError> {
-        let p = plan_input.principal;
+        let principal = plan_input.principal;
         let mut observed = BTreeMap::new();
-        self.pipeline.host.check_host_access(p, desired, rows, &[], p.may_connect()).await?;
+        self.pipeline.host.check_host_access(principal, desired, rows, &[], principal.may_connect()).await?;
         if plan_input.existing.is_none() || plan_input.observe != ObservePolicy::Live {
             return Ok((Relocations::default(), observed));
         }
-        let may_connect = p.may_connect();
+        let may_connect = principal.may_connect();
         let mut relocations =
             Relocations { may_connect, take_over: plan_input.options.take_over, ..Relocations::default() };
         let fresh = &consultation.fresh;
         self.pipeline
             .observer
             .relocate(
-                p,
+                principal,
                 desired,
                 rows,
                 &KnownStacks::new(),
@@ -113,7 +113,7 @@ impl Formations {
         observed.extend(
             self.pipeline
                 .observer
-                .observe_as_declared(p, desired, &relocations, unseen, rows, &consultation.fresh)
+                .observe_as_declared(principal, desired, &relocations, unseen, rows, &consultation.fresh)
                 .await?,
         );
         Ok((relocations, observed))

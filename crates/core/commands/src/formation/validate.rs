@@ -60,11 +60,11 @@ impl Templates {
     /// `FORMATION_HANDLER_FAILED`: a handler failed to validate; `RATE_LIMITED`.
     pub fn validate<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a ValidateFormation,
     ) -> BoxFuture<'a, Result<Validation, ControlError>> {
         Box::pin(async move {
-            let validation = self.validate_with(p, request, Handlers::Asked).await?;
+            let validation = self.validate_with(principal, request, Handlers::Asked).await?;
             if validation.found.errors().any(|error| error.code == DiagnosticCode::ExposedCredential) {
                 return Err(ControlError::invalid_template(&validation.found));
             }
@@ -78,10 +78,10 @@ impl Templates {
     /// A plugin failed to validate. An invalid template is not an error: the result reports it.
     pub fn validate_offline<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a ValidateFormation,
     ) -> BoxFuture<'a, Result<Validation, ControlError>> {
-        Box::pin(async move { self.validate_with(p, request, Handlers::NotAsked).await })
+        Box::pin(async move { self.validate_with(principal, request, Handlers::NotAsked).await })
     }
 
     /// [`validate_offline`](Self::validate_offline), and then the validation of the template's Terraform providers.
@@ -90,15 +90,15 @@ impl Templates {
     /// The same; `FORBIDDEN` if the principal may not validate formations in any project, or not start a provider.
     pub fn validate_with_providers<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a ValidateFormation,
     ) -> BoxFuture<'a, Result<Validation, ControlError>> {
         Box::pin(async move {
-            if !self.may_call_handlers(p).await? {
+            if !self.may_call_handlers(principal).await? {
                 let message = "Starting providers requires `formations:ValidateFormation` in a project.";
                 return Err(ControlError::new(WireCode::Forbidden, message));
             }
-            self.validate_with(p, request, Handlers::OnlyProviders).await
+            self.validate_with(principal, request, Handlers::OnlyProviders).await
         })
     }
 
@@ -106,7 +106,7 @@ impl Templates {
     /// before.
     async fn validate_with(
         &self,
-        p: &Principal,
+        principal: &Principal,
         request: &ValidateFormation,
         handlers: Handlers,
     ) -> Result<Validation, ControlError> {
@@ -124,7 +124,7 @@ impl Templates {
         if !found.has_errors()
             && let Some(template) = template
         {
-            self.check_lowered(p, template, &supplied, handlers, &mut found).await?;
+            self.check_lowered(principal, template, &supplied, handlers, &mut found).await?;
         }
         Ok(Validation { valid: is_template && !found.has_errors(), found })
     }
@@ -133,7 +133,7 @@ impl Templates {
     /// calls the handlers.
     async fn check_lowered(
         &self,
-        p: &Principal,
+        principal: &Principal,
         template: Template,
         supplied: &Supplied,
         handlers: Handlers,
@@ -160,23 +160,31 @@ impl Templates {
             self.catalog.is_outside(&resource.type_name)
                 && rules.is_some_and(|rules| rules.capabilities().validate)
         });
-        if takes_handlers && !self.may_call_handlers(p).await? {
+        if takes_handlers && !self.may_call_handlers(principal).await? {
             found.push(Diagnostic::warning(DiagnosticCode::HandlerNotAsked, Path::root(), NOT_ASKED));
             return Ok(());
         }
         found.extend(
-            self.pipeline.consultant.ask_handlers_of(p, &desired, asked.into_iter()).await?.iter().cloned(),
+            self.pipeline
+                .consultant
+                .ask_handlers_of(principal, &desired, asked.into_iter())
+                .await?
+                .iter()
+                .cloned(),
         );
         if handlers == Handlers::OnlyProviders && !found.has_errors() {
-            found.extend(self.pipeline.consultant.ask_providers(p, &desired).await?.iter().cloned());
+            found.extend(self.pipeline.consultant.ask_providers(principal, &desired).await?.iter().cloned());
         }
         Ok(())
     }
 
     /// Whether the principal may validate, plan or deploy formations in any project.
-    async fn may_call_handlers(&self, p: &Principal) -> Result<bool, ControlError> {
+    async fn may_call_handlers(&self, principal: &Principal) -> Result<bool, ControlError> {
         for action in HANDLER_ACTIONS {
-            let reach = self.authoriser.reach(p, p.scope.as_ref(), action, FORMATION_SRN_TYPE).await?;
+            let reach = self
+                .authoriser
+                .reach(principal, principal.scope.as_ref(), action, FORMATION_SRN_TYPE)
+                .await?;
             if reach.is_none_or(|projects| !projects.is_empty()) {
                 return Ok(true);
             }

@@ -75,14 +75,14 @@ fn rows_to_show(mut rows: Vec<Row>, status: FormationStatus) -> Vec<Row> {
 
 impl FormationRecords {
     /// The record of a formation that is not deleted.
-    pub async fn get(&self, p: &Principal, id: &StackId) -> Result<FormationRecord, ControlError> {
+    pub async fn get(&self, principal: &Principal, id: &StackId) -> Result<FormationRecord, ControlError> {
         let missing = || ControlError::not_found("Formation", id.as_str());
         let object = self.reader.object(id.as_str()).await?.filter(|object| object.type_name == TYPE);
         let record = FormationRecord::decode(object.ok_or_else(missing)?)?;
-        if record.doc.status == FormationStatus::Deleted || !authorise::sees(p, &record.project) {
+        if record.doc.status == FormationStatus::Deleted || !authorise::sees(principal, &record.project) {
             return Err(missing());
         }
-        selection::check_formation_environment(p, &record)?;
+        selection::check_formation_environment(principal, &record)?;
         Ok(record)
     }
 }
@@ -94,14 +94,14 @@ impl FormationViews {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
     pub fn get<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a StackId,
     ) -> BoxFuture<'a, Result<FormationView, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(p, id).await?;
+            let record = self.formation_records.get(principal, id).await?;
             let question = record.access_request("formations:GetFormation");
-            authorise::check_allowed(p, &question)?;
-            self.authoriser.audit_read(p, &question, id.as_str()).await?;
+            authorise::check_allowed(principal, &question)?;
+            self.authoriser.audit_read(principal, &question, id.as_str()).await?;
             let rows = self.reader.rows(id).await?;
             self.view(record, Some(rows))
         })
@@ -113,11 +113,11 @@ impl FormationViews {
     /// `RESOURCE_NOT_FOUND`.
     pub fn deployed<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         deploy: &'a Deploy,
     ) -> BoxFuture<'a, Result<FormationView, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(p, &deploy.formation).await?;
+            let record = self.formation_records.get(principal, &deploy.formation).await?;
             let rows = self.reader.rows(&deploy.formation).await?;
             self.view(record, Some(rows))
         })
@@ -130,16 +130,18 @@ impl FormationViews {
     /// `API_KEY_PROJECT_SCOPE`.
     pub fn list<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         limit: usize,
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<FormationView>, ControlError>> {
         Box::pin(async move {
-            let projects =
-                self.authoriser.reach(p, project, "formations:ListFormations", FORMATION_SRN_TYPE).await?;
+            let projects = self
+                .authoriser
+                .reach(principal, project, "formations:ListFormations", FORMATION_SRN_TYPE)
+                .await?;
             self.authoriser
-                .audit_list(p, projects.as_deref(), "formations:ListFormations", FORMATION_SRN_TYPE)
+                .audit_list(principal, projects.as_deref(), "formations:ListFormations", FORMATION_SRN_TYPE)
                 .await?;
             if projects.as_ref().is_some_and(Vec::is_empty) {
                 return Ok(Page { items: Vec::new(), total: 0 });
@@ -154,17 +156,17 @@ impl FormationViews {
             let may_get = |object: &StoredObject| {
                 object.project.as_ref().is_some_and(|project| {
                     let srn = Srn::new(project, FORMATION_SRN_TYPE, &object.id);
-                    authorise::may(p, &AccessRequest::new("formations:GetFormation", project, srn))
+                    authorise::may(principal, &AccessRequest::new("formations:GetFormation", project, srn))
                 })
             };
             // A damaged record stays, so that it is reported.
             let is_selected = |object: &StoredObject| {
-                p.via.selection.is_none()
+                principal.via.selection.is_none()
                     || FormationRecord::decode(object.clone())
                         .ok()
-                        .is_none_or(|record| selection::lists_formation(p, &record))
+                        .is_none_or(|record| selection::lists_formation(principal, &record))
             };
-            let page = if p.is_unlimited() && p.via.selection.is_none() {
+            let page = if principal.is_unlimited() && principal.via.selection.is_none() {
                 self.reader.objects(&query).await?
             } else {
                 page_where(&*self.reader, query, |object| Ok(may_get(object) && is_selected(object))).await?
@@ -182,18 +184,18 @@ impl FormationViews {
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` if there is no default project.
     pub fn find<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         name: &'a str,
     ) -> BoxFuture<'a, Result<Option<FormationView>, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, project)?;
+            let project = authorise::project_of(principal, project)?;
             let projects = self
                 .authoriser
-                .reach(p, Some(&project), "formations:ListFormations", FORMATION_SRN_TYPE)
+                .reach(principal, Some(&project), "formations:ListFormations", FORMATION_SRN_TYPE)
                 .await?;
             self.authoriser
-                .audit_list(p, projects.as_deref(), "formations:ListFormations", FORMATION_SRN_TYPE)
+                .audit_list(principal, projects.as_deref(), "formations:ListFormations", FORMATION_SRN_TYPE)
                 .await?;
             if projects.as_ref().is_some_and(Vec::is_empty) {
                 return Ok(None);
@@ -204,7 +206,7 @@ impl FormationViews {
             };
             let record = FormationRecord::decode(object)?;
             let is_listed = record.doc.status != FormationStatus::Deleted
-                && authorise::may(p, &record.access_request("formations:GetFormation"));
+                && authorise::may(principal, &record.access_request("formations:GetFormation"));
             is_listed.then(|| self.view(record, None)).transpose()
         })
     }
@@ -215,14 +217,14 @@ impl FormationViews {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
     pub fn operations<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a StackId,
         limit: usize,
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<OperationView>, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(p, id).await?;
-            authorise::check_allowed(p, &record.access_request("formations:ListFormationEvents"))?;
+            let record = self.formation_records.get(principal, id).await?;
+            authorise::check_allowed(principal, &record.access_request("formations:ListFormationEvents"))?;
             let page = self.reader.operations(id, limit, offset).await?;
             let mut items = Vec::with_capacity(page.items.len());
             for record in page.items {

@@ -221,21 +221,21 @@ impl Operations {
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
     pub fn commands<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         asked: &'a CommandQuery,
         limit: usize,
     ) -> BoxFuture<'a, Result<CommandList, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, asked.project_id.as_ref())?;
-            let query = Self::command_query(p, asked)?;
-            let selected = SelectedOperations::load(&*self.reader, p, &project, &query).await?;
+            let project = authorise::project_of(principal, asked.project_id.as_ref())?;
+            let query = Self::command_query(principal, asked)?;
+            let selected = SelectedOperations::load(&*self.reader, principal, &project, &query).await?;
             let mut found = if let Some(ids) = query.only("id") {
                 selected.among(self.operations_named(ids).await?).await?
             } else {
                 let most = limit.saturating_add(1);
-                self.latest(&project, &selected, most, |record| passes(p, &query, record)).await?
+                self.latest(&project, &selected, most, |record| passes(principal, &query, record)).await?
             };
-            found.retain(|record| record.project == project && passes(p, &query, record));
+            found.retain(|record| record.project == project && passes(principal, &query, record));
             self.listed(found, limit).await
         })
     }
@@ -266,13 +266,13 @@ impl Operations {
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
     pub fn command<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a OperationId,
     ) -> BoxFuture<'a, Result<CommandView, ControlError>> {
         Box::pin(async move {
-            let found = self.reader.operation(id).await?.filter(|record| follows(p, record));
+            let found = self.reader.operation(id).await?.filter(|record| follows(principal, record));
             let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
-            check_operation_environment(&*self.reader, p, &record).await?;
+            check_operation_environment(&*self.reader, principal, &record).await?;
             let view = operation_view(&*self.reader, &self.secrets, record).await?;
             let state = self.command_state(&view.record).await?;
             let updates =
@@ -307,18 +307,18 @@ impl Operations {
     /// `RESOURCE_NOT_FOUND` if there is none; as [`cancel`](Self::cancel) for the first that can't be stopped.
     pub fn cancel_commands<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         which: &'a CancelSelector,
         force: bool,
     ) -> BoxFuture<'a, Result<Vec<OperationId>, ControlError>> {
         Box::pin(async move {
             let running = match which {
-                CancelSelector::One(id) => self.running_by_id(p, id).await?,
-                CancelSelector::Found(asked) => self.running_by_query(p, asked).await?,
+                CancelSelector::One(id) => self.running_by_id(principal, id).await?,
+                CancelSelector::Found(asked) => self.running_by_query(principal, asked).await?,
             };
             let mut canceled = Vec::new();
             for record in running {
-                self.cancel(p, &record.id, force).await?;
+                self.cancel(principal, &record.id, force).await?;
                 canceled.push(record.id);
             }
             Ok(canceled)
@@ -328,12 +328,12 @@ impl Operations {
     /// The one command with this id. Fails if it has ended, unless its restore has not.
     async fn running_by_id(
         &self,
-        p: &Principal,
+        principal: &Principal,
         id: &OperationId,
     ) -> Result<Vec<OperationRecord>, ControlError> {
-        let found = self.reader.operation(id).await?.filter(|record| follows(p, record));
+        let found = self.reader.operation(id).await?.filter(|record| follows(principal, record));
         let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
-        check_operation_environment(&*self.reader, p, &record).await?;
+        check_operation_environment(&*self.reader, principal, &record).await?;
         if record.status.is_final() && !self.awaits_restore(&record).await? {
             let message = format!("Command '{id}' is not in progress any more.");
             return Err(ControlError::of(ErrorCode::CommandAlreadyEnded, message));
@@ -344,20 +344,20 @@ impl Operations {
     /// The running commands that match a query or, without one, the caller's latest. Fails if there is none.
     async fn running_by_query(
         &self,
-        p: &Principal,
+        principal: &Principal,
         asked: &CommandQuery,
     ) -> Result<Vec<OperationRecord>, ControlError> {
-        let project = authorise::project_of(p, asked.project_id.as_ref())?;
-        let query = Self::command_query(p, asked)?;
+        let project = authorise::project_of(principal, asked.project_id.as_ref())?;
+        let query = Self::command_query(principal, asked)?;
         let open = self.reader.open_operations().await?;
         let mut running: Vec<OperationRecord> =
             open.into_iter().filter_map(|open| open.record.ok()).collect();
-        running.retain(|record| record.project == project && passes(p, &query, record));
-        let selected = SelectedOperations::load(&*self.reader, p, &project, &query).await?;
+        running.retain(|record| record.project == project && passes(principal, &query, record));
+        let selected = SelectedOperations::load(&*self.reader, principal, &project, &query).await?;
         let mut running = selected.among(running).await?;
         if asked.query.is_none() {
             // The newest comes last.
-            running.retain(|record| record.actor == p.actor);
+            running.retain(|record| record.actor == principal.actor);
             running.drain(..running.len().saturating_sub(1));
         }
         if running.is_empty() {
@@ -365,7 +365,7 @@ impl Operations {
                 Some(_) => "No command that matches the query is in progress",
                 None => "No command of yours is in progress",
             };
-            let message = match &p.via.selection {
+            let message = match &principal.via.selection {
                 Some(selection) => format!("{message} in the environment `{}`.", selection.environment),
                 None => format!("{message}."),
             };
@@ -375,8 +375,8 @@ impl Operations {
     }
 
     /// Parses a query of commands, in which `client:me` means the caller.
-    pub fn command_query(p: &Principal, asked: &CommandQuery) -> Result<Query, ControlError> {
-        Ok(Query::maybe(asked.query.as_deref(), &COMMANDS)?.meaning("client", "me", p.actor.as_str()))
+    pub fn command_query(principal: &Principal, asked: &CommandQuery) -> Result<Query, ControlError> {
+        Ok(Query::maybe(asked.query.as_deref(), &COMMANDS)?.meaning("client", "me", principal.actor.as_str()))
     }
 
     /// The operations with these ids that exist, newest first.
@@ -421,8 +421,8 @@ impl Operations {
 }
 
 /// Whether an operation matches a query and the principal may follow it.
-pub fn passes(p: &Principal, query: &Query, record: &OperationRecord) -> bool {
-    query.passes(&SearchedCommand(record)) && follows(p, record)
+pub fn passes(principal: &Principal, query: &Query, record: &OperationRecord) -> bool {
+    query.passes(&SearchedCommand(record)) && follows(principal, record)
 }
 
 /// The action and progress of each resource in a plan.

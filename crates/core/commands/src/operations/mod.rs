@@ -67,15 +67,15 @@ impl Operations {
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
     pub fn record<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a OperationId,
     ) -> BoxFuture<'a, Result<OperationRecord, ControlError>> {
         Box::pin(async move {
             let found = self.reader.operation(id).await?;
             let record = found
-                .filter(|record| follows(p, record))
+                .filter(|record| follows(principal, record))
                 .ok_or_else(|| ControlError::not_found("Operation", id.as_str()))?;
-            crate::selection::check_operation_environment(&*self.reader, p, &record).await?;
+            crate::selection::check_operation_environment(&*self.reader, principal, &record).await?;
             Ok(record)
         })
     }
@@ -86,11 +86,11 @@ impl Operations {
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
     pub fn get<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a OperationId,
     ) -> BoxFuture<'a, Result<OperationView, ControlError>> {
         Box::pin(async move {
-            let record = self.record(p, id).await?;
+            let record = self.record(principal, id).await?;
             operation_view(&*self.reader, &self.secrets, record).await
         })
     }
@@ -107,13 +107,13 @@ impl Operations {
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
     pub fn events<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a OperationId,
         after: u64,
         limit: usize,
     ) -> BoxFuture<'a, Result<Vec<Event>, ControlError>> {
         Box::pin(async move {
-            let record = self.record(p, id).await?;
+            let record = self.record(principal, id).await?;
             let mut events = self.reader.events(id, after, limit).await?;
             if events.iter().any(|event| event.failure.is_some() || event.note.is_some()) {
                 self.secrets.redact_failures(&mut [record], &mut events).await?;
@@ -167,15 +167,15 @@ impl Operations {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
     pub fn cancel<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a OperationId,
         force: bool,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let record = self.record(p, id).await?;
+            let record = self.record(principal, id).await?;
             let mut permits = Vec::new();
             for request in access_requests(&record, Intent::Start) {
-                permits.push(self.authoriser.permit(p, &request, id.as_str()).await?);
+                permits.push(self.authoriser.permit(principal, &request, id.as_str()).await?);
             }
             let has_ended = record.status.is_final();
             if has_ended && !(force && self.awaits_restore(&record).await?) {

@@ -120,14 +120,14 @@ impl History {
     /// formation that the caller may not plan.
     pub fn blame<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         query: &'a BlameQuery,
     ) -> BoxFuture<'a, Result<Blame, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, query.project_id.as_ref())?;
-            let mut rows = self.rows_like(p, &project, None, &query.address).await?;
+            let project = authorise::project_of(principal, query.project_id.as_ref())?;
+            let mut rows = self.rows_like(principal, &project, None, &query.address).await?;
             rows.retain(|(_, row)| row.is_live());
-            let may_plan = |stack: &str| authorise::may(p, &stack_request(PLAN, &project, stack));
+            let may_plan = |stack: &str| authorise::may(principal, &stack_request(PLAN, &project, stack));
             let inner = find_shown_objects(&query.address, &rows, &self.catalog, &may_plan)?;
             let ((stack, row), resource) = if let Some(inner) = inner {
                 (inner.group, entry_of(&inner, may_plan(&inner.group.0), &self.catalog)?)
@@ -141,8 +141,11 @@ impl History {
                 may_plan(stack).then(|| Effect::Stack(stack.clone()))
             } else {
                 // As in the state, a formation's properties need the permission to plan it.
-                let record = self.formation_records.get(p, &row.stack).await?;
-                authorise::check_allowed(p, &Formations::planning(&record.project, Some(&record.id)))?;
+                let record = self.formation_records.get(principal, &row.stack).await?;
+                authorise::check_allowed(
+                    principal,
+                    &Formations::planning(&record.project, Some(&record.id)),
+                )?;
                 Some(Effect::Formation(Some(record.id)))
             };
             let empty = Stored::empty_object();
@@ -155,7 +158,11 @@ impl History {
             };
             let mut properties = Vec::new();
             for (path, value, cause) in explained {
-                properties.push(BlamedProperty { path, value, source: source_of(p, cause, &mut operations) });
+                properties.push(BlamedProperty {
+                    path,
+                    value,
+                    source: source_of(principal, cause, &mut operations),
+                });
             }
             let mut objects = Vec::new();
             if inner_address.is_none() && effect.is_some() {
@@ -163,14 +170,14 @@ impl History {
                 let sought = all.iter().map(|object| Sought::new(&object.address, None)).collect();
                 let causes = search().inner_causes(&project, sought).await?;
                 for (object, cause) in all.into_iter().zip(causes) {
-                    objects.push((object.address, source_of(p, cause, &mut operations)));
+                    objects.push((object.address, source_of(principal, cause, &mut operations)));
                 }
             }
             let values = properties.iter_mut().map(|property| &mut property.value).collect();
-            self.pipeline.observer.conceal_recorded(p, &project, row, values).await?;
+            self.pipeline.observer.conceal_recorded(principal, &project, row, values).await?;
             let mut named = Vec::new();
             for record in operations.into_values().rev() {
-                let provenance = self.provenance(p, &record).await?;
+                let provenance = self.provenance(principal, &record).await?;
                 // A template is sent without its name.
                 if !is_forma_stack(&row.stack)
                     && let Some(file) =
@@ -188,7 +195,9 @@ impl History {
             }
             let is_live = query.live && effect.is_some();
             let mut drift = match effect {
-                Some(effect) if query.live => self.live_drift(p, &project, effect, row, &rows).await?,
+                Some(effect) if query.live => {
+                    self.live_drift(principal, &project, effect, row, &rows).await?
+                }
                 Some(_) => self.pipeline.describer.recorded_drift(row),
                 None => None,
             };
@@ -196,7 +205,7 @@ impl History {
                 let shown = drift.iter_mut().collect();
                 self.pipeline
                     .observer
-                    .conceal_pasted(p, &project, &row.stack, shown, SecretSources::State)
+                    .conceal_pasted(principal, &project, &row.stack, shown, SecretSources::State)
                     .await?;
             }
             if let Some(address) = inner_address {
@@ -232,13 +241,14 @@ impl History {
     /// Reads a row's object from its provider, and returns its drift.
     async fn live_drift(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         effect: Effect,
         row: &Row,
         listed: &[(String, Row)],
     ) -> Result<Option<ResourceDrift>, ControlError> {
-        let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Plan, effect.into()).await?;
+        let clearance =
+            &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effect.into()).await?;
         let unread = |reason: &str| {
             self.pipeline.describer.describe_drift(row, DriftFound::Unreadable(reason.to_owned()), &[])
         };
@@ -255,26 +265,26 @@ impl History {
         }
         let rows = std::slice::from_ref(row);
         let observed: BTreeMap<_, Observation> =
-            self.pipeline.observer.observe(p, project, rows, &all).await?;
+            self.pipeline.observer.observe(clearance, project, rows, &all).await?;
         let share = formwork_engine::Share::Whole;
         let mut found =
-            self.pipeline.observer.drift_of_rows(p, project, rows, &all, &observed, share).await?;
+            self.pipeline.observer.drift_of_rows(clearance, project, rows, &all, &observed, share).await?;
         let shown = found.values_mut().collect();
-        let sources = SecretSources::StateAndProviders(p, &observed);
-        self.pipeline.observer.conceal_pasted(p, project, &row.stack, shown, sources).await?;
+        let sources = SecretSources::StateAndProviders(clearance, &observed);
+        self.pipeline.observer.conceal_pasted(clearance, project, &row.stack, shown, sources).await?;
         Ok(found.remove(&row.id))
     }
 }
 
 /// A cause as the caller may see it. Its operation is added to `operations`.
 fn source_of(
-    p: &Principal,
+    principal: &Principal,
     cause: Option<Cause>,
     operations: &mut NamedOperations,
 ) -> Option<PropertySource> {
-    let cause = cause.filter(|cause| follows(p, &cause.record))?;
+    let cause = cause.filter(|cause| follows(principal, &cause.record))?;
     // Reverted drift is a live value, which needs more permission than an applied one.
-    let is_hidden = cause.reverts && !may_see_values(p, &cause.record);
+    let is_hidden = cause.reverts && !may_see_values(principal, &cause.record);
     let before = if is_hidden { None } else { cause.before };
     let source = PropertySource {
         operation: cause.record.id.clone(),

@@ -45,18 +45,18 @@ impl History {
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query, or a name that is not that of one resource.
     pub fn commands<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         asked: &'a CommandQuery,
         filter: &'a HistoryFilter,
         limit: usize,
     ) -> BoxFuture<'a, Result<CommandList, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, asked.project_id.as_ref())?;
-            let query = formwork_commands::operations::Operations::command_query(p, asked)?;
-            let selected = SelectedOperations::load(&*self.reader, p, &project, &query).await?;
+            let project = authorise::project_of(principal, asked.project_id.as_ref())?;
+            let query = formwork_commands::operations::Operations::command_query(principal, asked)?;
+            let selected = SelectedOperations::load(&*self.reader, principal, &project, &query).await?;
             let stack = filter.stack.as_deref();
             let (rows, mut trail) = match &filter.resource {
-                Some(name) => self.rows_named(p, &project, stack, name).await?,
+                Some(name) => self.rows_named(principal, &project, stack, name).await?,
                 None => (Vec::new(), None),
             };
             // Use the narrowest index: that of the resource's rows, that of the stack, or none.
@@ -86,7 +86,7 @@ impl History {
                     {
                         continue;
                     }
-                    if !formwork_commands::operations::passes(p, &query, &record)
+                    if !formwork_commands::operations::passes(principal, &query, &record)
                         || !selected.covers(&record).await?
                     {
                         continue;
@@ -135,19 +135,19 @@ impl History {
     /// they are those of the group, and come with a trail.
     async fn rows_named(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         stack: Option<&str>,
         name: &str,
     ) -> Result<(Vec<Row>, Option<ObjectTrail>), ControlError> {
-        let mut rows = self.rows_like(p, project, stack, name).await?;
+        let mut rows = self.rows_like(principal, project, stack, name).await?;
         let address =
             |(stack, row): &ListedRow| (stack.clone(), row.type_name.to_string(), row.label.to_string());
         // One row stands for each address: the live one, if there is any.
         rows.sort_by_cached_key(|listed| (address(listed), !listed.1.is_live()));
         let mut distinct = rows.clone();
         distinct.dedup_by_key(|listed| address(listed));
-        let may_plan = |stack: &str| authorise::may(p, &stack_request(PLAN, project, stack));
+        let may_plan = |stack: &str| authorise::may(principal, &stack_request(PLAN, project, stack));
         let (wanted, trail) = match find_shown_objects(name, &distinct, &self.catalog, &may_plan)? {
             Some(named) => {
                 named.check_visible(may_plan(&named.group.0))?;
@@ -162,21 +162,23 @@ impl History {
     /// The rows of the visible stacks and formations in which a name may be, or of the one that is given.
     pub(super) async fn rows_like(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         stack: Option<&str>,
         name: &str,
     ) -> Result<Vec<ListedRow>, ControlError> {
-        let visible = self.stacks.visible_stacks(p, project, &Query::default(), "stack").await?;
+        let visible = self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await?;
         let mut stacks: BTreeMap<StackId, String> =
             visible.into_iter().map(|record| (record.id, record.doc.label)).collect();
         // A destroyed stack has no record, but its rows remain.
-        if let Some(label) = stack.filter(|label| authorise::may(p, &stack_request(LIST, project, label))) {
+        if let Some(label) =
+            stack.filter(|label| authorise::may(principal, &stack_request(LIST, project, label)))
+        {
             stacks.insert(stack_id(project, label), label.to_owned());
         }
         for record in formwork_commands::formation::live_formations(&*self.reader, project).await? {
-            if authorise::may(p, &record.access_request("formations:GetFormation"))
-                && covers_formation(p, &record, &[])?
+            if authorise::may(principal, &record.access_request("formations:GetFormation"))
+                && covers_formation(principal, &record, &[])?
             {
                 stacks.insert(record.id, record.doc.name);
             }

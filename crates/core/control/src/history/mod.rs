@@ -65,10 +65,10 @@ impl History {
     /// The store fails.
     pub fn provenance<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         record: &'a OperationRecord,
     ) -> BoxFuture<'a, Result<Option<Provenance>, ControlError>> {
-        Box::pin(async move { Ok(self.provenances(p, &[record]).await?.pop().flatten()) })
+        Box::pin(async move { Ok(self.provenances(principal, &[record]).await?.pop().flatten()) })
     }
 
     /// The [`provenance`](Self::provenance) of each of some operations.
@@ -77,7 +77,7 @@ impl History {
     /// The store fails.
     pub fn provenances<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         records: &'a [&'a OperationRecord],
     ) -> BoxFuture<'a, Result<Vec<Option<Provenance>>, ControlError>> {
         Box::pin(async move {
@@ -87,7 +87,7 @@ impl History {
                     self.reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
                 let mut found: Option<Provenance> = body.map(read_entry).transpose()?;
                 if let Some(found) = found.as_mut()
-                    && !may_see_values(p, record)
+                    && !may_see_values(principal, record)
                 {
                     found.variables.clear();
                 }
@@ -124,12 +124,12 @@ impl History {
     /// planned or started it.
     pub fn plan<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a OperationId,
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
-            let record = self.operations.record(p, id).await?;
-            if !may_see_values(p, &record) {
+            let record = self.operations.record(principal, id).await?;
+            if !may_see_values(principal, &record) {
                 let message = "Forbidden: the values in a plan need the permission to plan its stacks.";
                 return Err(ControlError::new(WireCode::Forbidden, message));
             }

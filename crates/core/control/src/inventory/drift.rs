@@ -130,21 +130,21 @@ impl DriftReports {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` if an operation is changing the stack.
     pub fn stack<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         label: &'a str,
     ) -> BoxFuture<'a, Result<StackDrift, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, project)?;
-            let p = &self
+            let project = authorise::project_of(principal, project)?;
+            let clearance = &self
                 .pipeline
                 .authoriser
-                .authorise(p, &project, Purpose::Plan, Effect::Stack(label.to_owned()).into())
+                .authorise(principal, &project, Purpose::Plan, Effect::Stack(label.to_owned()).into())
                 .await?;
             let stack = self.stacks.known_stack(&project, label).await?;
             let Some(record) = &stack.record else { return Err(ControlError::not_found("Stack", label)) };
-            formwork_commands::selection::check_stack_environment(p, &record.doc)?;
-            self.drift_of(p, &project, &stack.id, label).await
+            formwork_commands::selection::check_stack_environment(clearance, &record.doc)?;
+            self.drift_of(clearance, &project, &stack.id, label).await
         })
     }
 
@@ -155,16 +155,19 @@ impl DriftReports {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` if a deploy is changing the formation.
     pub fn formation<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a StackId,
     ) -> BoxFuture<'a, Result<FormationDrift, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(p, id).await?;
+            let record = self.formation_records.get(principal, id).await?;
             let effect = Effect::Formation(Some(id.clone()));
-            let p =
-                &self.pipeline.authoriser.authorise(p, &record.project, Purpose::Plan, effect.into()).await?;
-            self.pipeline.locks.ensure_idle(p, &record.id).await?;
-            let found = self.drift_of(p, &record.project, id, &record.doc.name).await?;
+            let clearance = &self
+                .pipeline
+                .authoriser
+                .authorise(principal, &record.project, Purpose::Plan, effect.into())
+                .await?;
+            self.pipeline.locks.ensure_idle(clearance, &record.id).await?;
+            let found = self.drift_of(clearance, &record.project, id, &record.doc.name).await?;
             Ok(FormationDrift {
                 formation: id.clone(),
                 checked: found.checked,
@@ -180,23 +183,24 @@ impl DriftReports {
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
     pub fn project<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
     ) -> BoxFuture<'a, Result<ProjectDrift, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, project)?;
-            let mut stacks = self.watched.looked_at(p, &project, &Query::default()).await?;
+            let project = authorise::project_of(principal, project)?;
+            let mut stacks = self.watched.looked_at(principal, &project, &Query::default()).await?;
             if stacks.is_empty() {
                 // An empty report would tell a caller who may see nothing that there is no drift.
-                authorise::check_allowed(p, &Formae::planning_formae(&project))?;
+                authorise::check_allowed(principal, &Formae::planning_formae(&project))?;
                 self.projects.check_project_exists(&project).await?;
             }
             stacks.sort_by(|left, right| (&left.name, &left.id).cmp(&(&right.name, &right.id)));
             let effects: Effects = stacks.iter().map(StackRef::effect).collect();
-            let p = &self.pipeline.authoriser.authorise(p, &project, Purpose::Plan, effects).await?;
+            let clearance =
+                &self.pipeline.authoriser.authorise(principal, &project, Purpose::Plan, effects).await?;
             let mut all = ProjectDrift::default();
             for stack in stacks {
-                match self.drift_of(p, &project, &stack.id, &stack.name).await {
+                match self.drift_of(clearance, &project, &stack.id, &stack.name).await {
                     Ok(drift) => all.stacks.push(drift),
                     Err(error) if error.code == WireCode::OperationInProgress => all.busy.push(stack.name),
                     Err(error) => return Err(error),
@@ -209,12 +213,12 @@ impl DriftReports {
     /// Reads the objects of a stack or a formation and reports their drift.
     async fn drift_of(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         id: &StackId,
         name: &str,
     ) -> Result<StackDrift, ControlError> {
-        let mut rows = self.idle_rows(p, id).await?;
+        let mut rows = self.idle_rows(clearance, id).await?;
         self.pipeline.versions.follow([id.clone()].into()).await?;
         let revision = |row: &Row| (row.id.clone(), row.revision);
         let revisions: Vec<_> = rows.iter().map(revision).collect();
@@ -225,7 +229,7 @@ impl DriftReports {
         if is_forma_stack(id) {
             all.extend(self.reader.rows(&target_stack(project)).await?);
         }
-        let mut observed = self.pipeline.observer.observe(p, project, &rows, &all).await?;
+        let mut observed = self.pipeline.observer.observe(clearance, project, &rows, &all).await?;
         for row in
             hidden.into_iter().filter(|row| row.current.is_some() && self.pipeline.locator.can_be_read(row))
         {
@@ -236,10 +240,13 @@ impl DriftReports {
             );
             rows.push(row);
         }
-        let mut drift =
-            self.pipeline.observer.drift_of_rows(p, project, &rows, &all, &observed, Share::Whole).await?;
+        let mut drift = self
+            .pipeline
+            .observer
+            .drift_of_rows(clearance, project, &rows, &all, &observed, Share::Whole)
+            .await?;
         // Formwork's own changes are not drift. A concurrent sync does not raise revisions, so it passes.
-        if !self.idle_rows(p, id).await?.iter().map(revision).eq(revisions) {
+        if !self.idle_rows(clearance, id).await?.iter().map(revision).eq(revisions) {
             let message = format!("'{name}' was changed during the drift check. Try again.");
             return Err(ControlError::new(WireCode::OperationInProgress, message));
         }
@@ -254,7 +261,13 @@ impl DriftReports {
         let shown = resources.iter_mut().chain(&mut computed).collect();
         self.pipeline
             .observer
-            .conceal_pasted(p, project, id, shown, SecretSources::StateAndProviders(p, &observed))
+            .conceal_pasted(
+                clearance,
+                project,
+                id,
+                shown,
+                SecretSources::StateAndProviders(clearance, &observed),
+            )
             .await?;
         self.add_history(id, &mut resources).await?;
         let formation = (!is_forma_stack(id)).then(|| id.clone());
@@ -262,8 +275,8 @@ impl DriftReports {
     }
 
     /// The stored resources of a stack. Fails while an operation holds it.
-    async fn idle_rows(&self, p: &Principal, stack: &StackId) -> Result<Vec<Row>, ControlError> {
-        self.pipeline.locks.ensure_idle(p, stack).await?;
+    async fn idle_rows(&self, principal: &Principal, stack: &StackId) -> Result<Vec<Row>, ControlError> {
+        self.pipeline.locks.ensure_idle(principal, stack).await?;
         Ok(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?)
     }
 

@@ -19,18 +19,18 @@ impl Inventory {
     /// resource.
     pub fn formation_state<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a StackId,
         address: Option<&'a str>,
     ) -> BoxFuture<'a, Result<Vec<StateEntry>, ControlError>> {
         Box::pin(async move {
-            let formation = self.formation_views.get(p, id).await?;
+            let formation = self.formation_views.get(principal, id).await?;
             let live = formation.resources.into_iter().flatten().filter(Row::is_live);
             let mut rows: Vec<ListedRow> = live.map(|row| (formation.name.clone(), row)).collect();
             rows.sort_by(|(_, left), (_, right)| left.label.cmp(&right.label));
             let Some(name) = address else { return Ok(rows.iter().map(entry).collect()) };
             let listed @ (_, row) = find_row(name, &rows)?;
-            let may_plan = authorise::may(p, &Formations::planning(&formation.project_id, Some(id)));
+            let may_plan = authorise::may(principal, &Formations::planning(&formation.project_id, Some(id)));
             let object = if may_plan { row.current.as_ref() } else { None };
             Ok(vec![StateEntry {
                 properties: object.map(|object| shown_properties(object, &self.catalog)),

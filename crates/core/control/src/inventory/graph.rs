@@ -116,13 +116,13 @@ impl FormaGraphs {
     /// `FORBIDDEN`, `VALIDATION_FAILED`.
     pub fn graph<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         forma: &'a Forma,
     ) -> BoxFuture<'a, Result<FormaGraph, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, project)?;
-            let p = self.planner.authorise(p, &project, Purpose::Plan, forma).await?;
+            let project = authorise::project_of(principal, project)?;
+            let clearance = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
             self.projects.check_project_exists(&project).await?;
             let mut desired = desired(
                 forma,
@@ -133,7 +133,7 @@ impl FormaGraphs {
                     catalog: &*self.catalog,
                 },
             );
-            p.authorise_declared(&desired, &self.reader.rows(&target_stack(&project)).await?).await?;
+            clearance.authorise_declared(&desired, &self.reader.rows(&target_stack(&project)).await?).await?;
             // No object is read, so an imported resource is drawn like a new one.
             for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
                 resource.import = None;
@@ -145,7 +145,7 @@ impl FormaGraphs {
                 Ok(planning) => return Ok(graph(&planning.plan)),
                 Err(error) => error,
             };
-            Err(self.planner.with_stack_hints(&p, &input, error).await)
+            Err(self.planner.with_stack_hints(&clearance, &input, error).await)
         })
     }
 

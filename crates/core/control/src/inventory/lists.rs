@@ -163,15 +163,15 @@ impl Inventory {
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
     pub fn stacks<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a InventoryQuery,
     ) -> BoxFuture<'a, Result<Vec<InventoryStack>, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, request.project_id.as_ref())?;
+            let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &STACKS)?;
             let reaped = self.stacks.reaped(&project).await?;
             let mut stacks = Vec::new();
-            for record in self.stacks.visible_stacks(p, &project, &query, "label").await? {
+            for record in self.stacks.visible_stacks(principal, &project, &query, "label").await? {
                 if !query.passes(&record) {
                     continue;
                 }
@@ -201,15 +201,15 @@ impl Inventory {
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
     pub fn resources<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a InventoryQuery,
     ) -> BoxFuture<'a, Result<Vec<InventoryResource>, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, request.project_id.as_ref())?;
+            let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
             let reaped = self.stacks.reaped(&project).await?;
             let mut resources = Vec::new();
-            for record in self.stacks.visible_stacks(p, &project, &query, "stack").await? {
+            for record in self.stacks.visible_stacks(principal, &project, &query, "stack").await? {
                 let stack = &record.doc.label;
                 let mut rows = self.reader.rows(&record.id).await?;
                 rows.retain(|row| {
@@ -221,8 +221,8 @@ impl Inventory {
                 resources
                     .extend(rows.iter().map(|row| InventoryResource::managed(stack, row, &self.catalog)));
             }
-            if authorise::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
-                let found = self.unmanaged(p, &project, &query).await?;
+            if authorise::may(principal, &stack_request("stacks:ListStacks", &project, "*")) {
+                let found = self.unmanaged(principal, &project, &query).await?;
                 resources.extend(found.into_iter().map(|doc| InventoryResource::found(&project, doc)));
             }
             Ok(resources)
@@ -235,12 +235,12 @@ impl Inventory {
     /// `API_KEY_PROJECT_SCOPE`; `RESOURCE_NOT_FOUND`, also for one that the principal may not see.
     pub fn resource<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project_id: Option<ProjectId>,
         id: &'a str,
     ) -> BoxFuture<'a, Result<InventoryResource, ControlError>> {
         Box::pin(async move {
-            let all = self.resources(p, &InventoryQuery { project_id, query: None }).await?;
+            let all = self.resources(principal, &InventoryQuery { project_id, query: None }).await?;
             all.into_iter()
                 .find(|resource| resource.id == id)
                 .ok_or_else(|| ControlError::not_found("Resource", id))
@@ -250,18 +250,20 @@ impl Inventory {
     /// The labels of the targets that the caller may not list, or that only other environments use.
     async fn unlisted_targets(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
     ) -> Result<BTreeSet<String>, ControlError> {
-        let mut unlisted = self.pipeline.authoriser.unlisted_targets(p, project).await?;
-        unlisted.extend(formwork_commands::selection::targets_of_others(&*self.reader, p, project).await?);
+        let mut unlisted = self.pipeline.authoriser.unlisted_targets(principal, project).await?;
+        unlisted.extend(
+            formwork_commands::selection::targets_of_others(&*self.reader, principal, project).await?,
+        );
         Ok(unlisted)
     }
 
     /// The discovered objects that match a query and are still unmanaged.
     pub(super) async fn unmanaged(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         query: &Query,
     ) -> Result<Vec<UnmanagedDoc>, ControlError> {
@@ -270,7 +272,7 @@ impl Inventory {
             return Ok(unmanaged);
         }
         let mut scopes = Scopes::new(&self.pipeline.locator, ScopeSource::Records);
-        let closed = self.unlisted_targets(p, project).await?;
+        let closed = self.unlisted_targets(principal, project).await?;
         for doc in self.stacks.found_docs(project).await? {
             if !closed.contains(doc.target.as_str())
                 && query.passes(&doc)
@@ -289,14 +291,14 @@ impl Inventory {
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
     pub fn targets<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a InventoryQuery,
     ) -> BoxFuture<'a, Result<Vec<InventoryTarget>, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, request.project_id.as_ref())?;
+            let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &TARGETS)?;
-            authorise::check_allowed(p, &stack_request("stacks:ListStacks", &project, "*"))?;
-            let closed = self.unlisted_targets(p, &project).await?;
+            authorise::check_allowed(principal, &stack_request("stacks:ListStacks", &project, "*"))?;
+            let closed = self.unlisted_targets(principal, &project).await?;
             let mut targets = Vec::new();
             for row in self.reader.rows(&target_stack(&project)).await? {
                 let Some(object) = &row.current else { continue };
@@ -329,18 +331,18 @@ impl Inventory {
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
     pub fn policies<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a InventoryQuery,
     ) -> BoxFuture<'a, Result<Vec<InventoryPolicy>, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, request.project_id.as_ref())?;
+            let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &POLICIES)?;
             // Do not filter the stacks: a policy selected by one stack is shown with all the stacks that use it.
-            let stacks = self.stacks.visible_stacks(p, &project, &Query::default(), "stack").await?;
+            let stacks = self.stacks.visible_stacks(principal, &project, &Query::default(), "stack").await?;
             // A policy that no visible stack uses is shown only to callers who list all stacks.
             let mut named = self.stacks.named_policies(&project).await?;
-            if p.via.selection.is_some()
-                || !authorise::may(p, &stack_request("stacks:ListStacks", &project, "*"))
+            if principal.via.selection.is_some()
+                || !authorise::may(principal, &stack_request("stacks:ListStacks", &project, "*"))
             {
                 let has = |label: &str| {
                     stacks.iter().any(|stack| {

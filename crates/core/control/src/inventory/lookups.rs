@@ -48,20 +48,21 @@ impl Lookups {
     /// `FORBIDDEN`; `VALIDATION_FAILED` if there is no complete answer, or none yet.
     pub fn read<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a LookUp,
     ) -> BoxFuture<'a, Result<Lookup, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, request.project_id.as_ref())?;
-            let p = &self.pipeline.authoriser.authorise_lookup(p, &project, Purpose::Plan).await?;
+            let project = authorise::project_of(principal, request.project_id.as_ref())?;
+            let clearance =
+                &self.pipeline.authoriser.authorise_lookup(principal, &project, Purpose::Plan).await?;
             self.projects.check_project_exists(&project).await?;
             match request.kind {
                 LookupKind::Data if Lookup::serves_sources(&request.name) => {
-                    self.planner.read_capabilities(p, &project, request).await
+                    self.planner.read_capabilities(clearance, &project, request).await
                 }
-                LookupKind::Data => self.planner.read_data(p, &project, request).await,
-                LookupKind::Stack => self.stacks.read_outputs(p, &project, request).await,
-                LookupKind::Formation => self.read_formation(p, &project, request).await,
+                LookupKind::Data => self.planner.read_data(clearance, &project, request).await,
+                LookupKind::Stack => self.stacks.read_outputs(clearance, &project, request).await,
+                LookupKind::Formation => self.read_formation(clearance, &project, request).await,
             }
         })
     }
@@ -73,44 +74,49 @@ impl Lookups {
     /// `FORBIDDEN` if the caller could not use the lookup's target or stack now.
     pub fn recorded<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a LookUp,
     ) -> BoxFuture<'a, Result<Vec<(String, Lookup)>, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, request.project_id.as_ref())?;
-            let p = &self.pipeline.authoriser.authorise_lookup(p, &project, Purpose::Destroy).await?;
+            let project = authorise::project_of(principal, request.project_id.as_ref())?;
+            let clearance =
+                &self.pipeline.authoriser.authorise_lookup(principal, &project, Purpose::Destroy).await?;
             let question = match request.kind {
                 LookupKind::Data => self.planner.data_question(&project, request)?.asked,
                 LookupKind::Stack | LookupKind::Formation => WantedOutputs::of(request)?.asked,
             };
             match request.kind {
                 LookupKind::Data => {
-                    p.authorise(question.target.iter().cloned().map(Effect::UseTarget).collect()).await?;
+                    clearance
+                        .authorise(question.target.iter().cloned().map(Effect::UseTarget).collect())
+                        .await?;
                 }
-                LookupKind::Stack => p.authorise(Effect::Refer(request.name.clone()).into()).await?,
+                LookupKind::Stack => clearance.authorise(Effect::Refer(request.name.clone()).into()).await?,
                 LookupKind::Formation => {
                     // A formation that is gone has no id to ask about.
                     let any = Srn::unknown(&project, FORMATION_SRN_TYPE);
-                    if !authorise::may(p, &AccessRequest::new("formations:GetFormation", &project, any))
-                        && self.formations.find(p, Some(&project), &request.name).await?.is_none()
+                    if !authorise::may(
+                        clearance,
+                        &AccessRequest::new("formations:GetFormation", &project, any),
+                    ) && self.formations.find(clearance, Some(&project), &request.name).await?.is_none()
                     {
                         return Ok(Vec::new());
                     }
                 }
             }
-            self.stacks.recorded_answers(p, &project, &question).await
+            self.stacks.recorded_answers(clearance, &project, &question).await
         })
     }
 
     /// Answers a lookup of a formation's outputs. Fails unless its last deploy has succeeded.
     async fn read_formation(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         request: &LookUp,
     ) -> Result<Lookup, ControlError> {
         let wanted = WantedOutputs::of(request)?;
-        let Some(formation) = self.formations.find(p, Some(project), &request.name).await? else {
+        let Some(formation) = self.formations.find(clearance, Some(project), &request.name).await? else {
             let why = "there is no such formation, or you may not read it";
             return Err(too_early(&wanted.asked, why, "deploy the formation first"));
         };

@@ -38,19 +38,19 @@ impl Inventory {
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
     pub fn stats<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project_id: Option<ProjectId>,
     ) -> BoxFuture<'a, Result<Stats, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, project_id.as_ref())?;
-            authorise::check_allowed(p, &stack_request("stacks:ListStacks", &project, "*"))?;
+            let project = authorise::project_of(principal, project_id.as_ref())?;
+            authorise::check_allowed(principal, &stack_request("stacks:ListStacks", &project, "*"))?;
             let mut stats = Stats::default();
             let all = Query::default();
-            for target in self.targets(p, &InventoryQuery { project_id, query: None }).await? {
+            for target in self.targets(principal, &InventoryQuery { project_id, query: None }).await? {
                 *stats.targets.entry(target.health.state.name()).or_default() += 1;
             }
             let reaped = self.stacks.reaped(&project).await?;
-            for stack in self.stacks.visible_stacks(p, &project, &all, "stack").await? {
+            for stack in self.stacks.visible_stacks(principal, &project, &all, "stack").await? {
                 let mut rows = self.reader.rows(&stack.id).await?;
                 stats.reaped += rows.iter().filter(|row| reaped.hides(row)).count() as u64;
                 rows.retain(|row| row.is_live() && !reaped.hides(row));
@@ -59,7 +59,7 @@ impl Inventory {
                     *stats.managed.entry(row.type_name).or_default() += 1;
                 }
             }
-            for found in self.unmanaged(p, &project, &all).await? {
+            for found in self.unmanaged(principal, &project, &all).await? {
                 *stats.unmanaged.entry(found.type_name).or_default() += 1;
             }
             Ok(stats)
@@ -73,13 +73,13 @@ impl Inventory {
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
     pub fn provider_uses<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project_id: Option<ProjectId>,
     ) -> BoxFuture<'a, Result<ProviderUses, ControlError>> {
         // The caller's own lock file says nothing about the stacks.
         Box::pin(VersionChoice::default().scope(async move {
-            let project = authorise::project_of(p, project_id.as_ref())?;
-            authorise::check_allowed(p, &stack_request("stacks:ListStacks", &project, "*"))?;
+            let project = authorise::project_of(principal, project_id.as_ref())?;
+            authorise::check_allowed(principal, &stack_request("stacks:ListStacks", &project, "*"))?;
             let mut rows = self.pipeline.locator.rows_of(&project).await?;
             for formation in live_formations(&*self.reader, &project).await? {
                 rows.extend(self.reader.rows(&formation.id).await?);

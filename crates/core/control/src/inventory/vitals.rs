@@ -79,11 +79,11 @@ impl Monitoring {
     ///
     /// # Errors
     /// `FORBIDDEN`; store failures.
-    pub fn vitals<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<Vitals, ControlError>> {
+    pub fn vitals<'a>(&'a self, principal: &'a Principal) -> BoxFuture<'a, Result<Vitals, ControlError>> {
         Box::pin(async move {
             let project = &self.default_project;
             authorise::check_allowed(
-                p,
+                principal,
                 &AccessRequest::new("metrics:GetMetrics", project, Srn::any(project, "metrics")),
             )?;
             let census = self.census().await?;
@@ -120,10 +120,10 @@ impl Monitoring {
         }
         let mut census = Census::default();
         for project in self.projects.ids().await? {
-            let p = system_principal("agent:metrics", &project);
+            let principal = system_principal("agent:metrics", &project);
             let reaped = self.stacks.reaped(&project).await?;
             let counts = |row: &&Row| !row.is_target() && !reaped.hides(row);
-            for stack in self.watched.readable(&p, &project).await? {
+            for stack in self.watched.readable(&principal, &project).await? {
                 let rows = self.reader.rows(&stack.id).await?;
                 for object in rows.iter().filter(counts).filter_map(|row| row.current.as_ref()) {
                     census.managed += 1;

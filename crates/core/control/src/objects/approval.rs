@@ -18,7 +18,7 @@ impl Resources {
     /// `APPROVAL_REQUIRED`, or `FORBIDDEN` if the caller lacks the action too.
     pub fn check_no_approval_needed<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         action: &'a str,
         ids: &'a [String],
     ) -> BoxFuture<'a, Result<(), ControlError>> {
@@ -26,15 +26,15 @@ impl Resources {
             for id in ids {
                 let Some(object) = self.reader.object(id).await? else { continue };
                 // Skip an object that no guarded stack has.
-                if self.pipeline.approvals.guardian_of(p, &object).await?.is_none() {
+                if self.pipeline.approvals.guardian_of(principal, &object).await?.is_none() {
                     continue;
                 }
                 // An approval would not help a caller who lacks the permission.
                 if let Ok(access) = self.access(&object.type_name.as_str().into()) {
-                    let request = access.taking(p, action.to_owned(), &object);
-                    self.authoriser.permit(p, &request, id).await.map(drop)?;
+                    let request = access.taking(principal, action.to_owned(), &object);
+                    self.authoriser.permit(principal, &request, id).await.map(drop)?;
                 }
-                self.pipeline.approvals.check_object(p, action, &object).await?;
+                self.pipeline.approvals.check_object(principal, action, &object).await?;
             }
             Ok(())
         })
@@ -43,23 +43,23 @@ impl Resources {
     /// Refuses the delete of a guarded object, and one that would take such an object along or detach it.
     pub(super) async fn check_deletion_needs_no_approval(
         &self,
-        p: &Principal,
+        principal: &Principal,
         action: &str,
         object: &StoredObject,
         force: bool,
     ) -> Result<(), ControlError> {
         let approvals = &self.pipeline.approvals;
-        approvals.check_object(p, action, object).await?;
+        approvals.check_object(principal, action, object).await?;
         let Some(project) = &object.project else { return Ok(()) };
         let stacks = approvals.reached_by_deletion(project, &[object.id.as_str().into()], force).await?;
         let subjects = vec![object.id.as_str()];
-        approvals.refuse_write(p, RefusedChange { project, action, stacks: &stacks, subjects }).await
+        approvals.refuse_write(principal, RefusedChange { project, action, stacks: &stacks, subjects }).await
     }
 
     /// Refuses prices for a model that has a guarded one. They would overwrite it, or take its place.
     pub(super) async fn check_prices_need_no_approval(
         &self,
-        p: &Principal,
+        principal: &Principal,
         action: &str,
         project: &ProjectId,
         prices: &[Json],
@@ -75,6 +75,6 @@ impl Resources {
             }
         }
         let subjects = vec![project.as_str()];
-        approvals.refuse_write(p, RefusedChange { project, action, stacks: &stacks, subjects }).await
+        approvals.refuse_write(principal, RefusedChange { project, action, stacks: &stacks, subjects }).await
     }
 }

@@ -20,19 +20,20 @@ impl Resources {
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`, `VALIDATION_FAILED`, `NAME_CONFLICT`.
     pub fn upload_file<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         mut body: JsonMap,
     ) -> BoxFuture<'a, Result<Json, ControlError>> {
         Box::pin(async move {
             let named = named_project(&mut body)?;
             let body = Json::Object(body);
-            let project = self.authoriser.project_to_write(p, named.as_ref(), "files:UploadFile").await?;
+            let project =
+                self.authoriser.project_to_write(principal, named.as_ref(), "files:UploadFile").await?;
             let request =
                 AccessRequest { context: Context::of_properties(&body), ..Self::uploading(&project) };
-            let permit = self.authoriser.permit(p, &request, "").await?;
+            let permit = self.authoriser.permit(principal, &request, "").await?;
             self.projects.check_project_exists(&project).await?;
             let platform = self.platform_for_create(permit, "", Json::Null, &project);
-            Ok(platform.rest_upload(&caller(p), &project, body).await?)
+            Ok(platform.rest_upload(&caller(principal), &project, body).await?)
         })
     }
 
@@ -47,13 +48,13 @@ impl Resources {
     /// `RESOURCE_NOT_FOUND`, also if the principal may not see them.
     pub fn download_file<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a str,
     ) -> BoxFuture<'a, Result<FileBytes, ControlError>> {
         Box::pin(async move {
             let type_name = TypeName::from(FILE);
             if let Some(trace) = id.strip_prefix("file_").filter(|rest| rest.starts_with("trace_")) {
-                let steps = self.get(p, &"trace".into(), trace).await?["steps"].take();
+                let steps = self.get(principal, &"trace".into(), trace).await?["steps"].take();
                 if !steps.is_array() {
                     return Err(self.resource_missing(&type_name, id).await);
                 }
@@ -64,10 +65,10 @@ impl Resources {
                 });
             }
             let access = self.access(&type_name)?;
-            let object = self.resource(p, &type_name, id).await?;
-            let request = access.doing(p, "DownloadFile", &object);
-            self.authoriser.audit_read(p, &request, id).await?;
-            if !authorise::may(p, &request) {
+            let object = self.resource(principal, &type_name, id).await?;
+            let request = access.doing(principal, "DownloadFile", &object);
+            self.authoriser.audit_read(principal, &request, id).await?;
+            if !authorise::may(principal, &request) {
                 return Err(self.resource_missing(&type_name, id).await);
             }
             Ok(self.platform.rest_download(within(&object).as_deref(), id).await?)
@@ -80,18 +81,18 @@ impl Resources {
     /// `FORBIDDEN`, `VALIDATION_FAILED`; `NAME_CONFLICT` for a change of one that is in effect.
     pub fn set_project_prices<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: &'a ProjectId,
         prices: Vec<Json>,
     ) -> BoxFuture<'a, Result<Vec<Json>, ControlError>> {
         Box::pin(async move {
             let request = Self::pricing(project);
-            let permit = self.authoriser.permit(p, &request, project.as_str()).await?;
+            let permit = self.authoriser.permit(principal, &request, project.as_str()).await?;
             self.projects.check_project_exists(project).await?;
-            self.check_prices_need_no_approval(p, &request.action, project, &prices).await?;
+            self.check_prices_need_no_approval(principal, &request.action, project, &prices).await?;
             let detail = serde_json::json!({ "prices": prices.len() });
             let platform = self.platform_for_create(permit, project.as_str(), detail, project);
-            Ok(platform.rest_set_prices(&caller(p), project, prices).await?)
+            Ok(platform.rest_set_prices(&caller(principal), project, prices).await?)
         })
     }
 

@@ -20,23 +20,29 @@ impl Resources {
     ///
     /// # Errors
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`, `VALIDATION_FAILED`.
-    pub fn validate_orchestration(p: &Principal, mut body: JsonMap) -> Result<Validation, ControlError> {
+    pub fn validate_orchestration(
+        principal: &Principal,
+        mut body: JsonMap,
+    ) -> Result<Validation, ControlError> {
         let project = named_project(&mut body)?;
-        Self::check_may_validate(p, project.as_ref())?;
+        Self::check_may_validate(principal, project.as_ref())?;
         let found = Platform::check(&"orchestration".into(), &Json::Object(body), &OPTIONAL);
         Ok(Validation { valid: !found.has_errors(), found })
     }
 
     /// Requires permission to validate orchestrations in a project.
-    pub(crate) fn check_may_validate(p: &Principal, project: Option<&ProjectId>) -> Result<(), ControlError> {
+    pub(crate) fn check_may_validate(
+        principal: &Principal,
+        project: Option<&ProjectId>,
+    ) -> Result<(), ControlError> {
         // Nothing is read from the project, so one who may validate in every project need not name one.
-        let project = match authorise::project_of(p, project) {
+        let project = match authorise::project_of(principal, project) {
             Err(_) if project.is_none() => ProjectId::from("*"),
             named => named?,
         };
         let srn = Srn::any(&project, "orchestration");
         authorise::check_allowed(
-            p,
+            principal,
             &AccessRequest::new("orchestrations:ValidateOrchestration", &project, srn),
         )
     }

@@ -65,12 +65,12 @@ impl Projects {
     /// `NAME_CONFLICT`, `FORBIDDEN`, `VALIDATION_FAILED`.
     pub fn create<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         name: &'a str,
     ) -> BoxFuture<'a, Result<Project, ControlError>> {
         Box::pin(async move {
             let request = AccessRequest::global("projects:CreateProject", Srn::any_global(TYPE));
-            let permit = self.authoriser.permit(p, &request, "").await?;
+            let permit = self.authoriser.permit(principal, &request, "").await?;
             check_name(name)?;
             let object = named(name);
             let record = permit.record(&object.id, serde_json::json!({ "name": name }));
@@ -86,22 +86,24 @@ impl Projects {
     /// The store fails.
     pub fn list<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         limit: usize,
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<Project>, ControlError>> {
         Box::pin(async move {
-            if p.is_unlimited() && p.scope.is_none() {
+            if principal.is_unlimited() && principal.scope.is_none() {
                 let page = self.reader.objects(&all(limit, offset)).await?;
                 let items = page.items.into_iter().map(Project::of).collect::<Result<_, _>>()?;
                 return Ok(Page { items, total: page.total });
             }
-            let candidates = match &p.scope {
+            let candidates = match &principal.scope {
                 Some(scope) => vec![scope.clone()],
                 None => self.records.ids().await?,
             };
             let sees = |id: &ProjectId| {
-                ["projects:ListProjects", "projects:GetProject"].iter().all(|action| may_read(p, action, id))
+                ["projects:ListProjects", "projects:GetProject"]
+                    .iter()
+                    .all(|action| may_read(principal, action, id))
             };
             let seen: Vec<_> = candidates.into_iter().filter(sees).collect();
             let mut items = Vec::new();
@@ -118,13 +120,17 @@ impl Projects {
     /// `RESOURCE_NOT_FOUND`, also if the principal may not see it.
     pub fn get<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a ProjectId,
     ) -> BoxFuture<'a, Result<Project, ControlError>> {
         Box::pin(async move {
             let request = project_request("projects:GetProject", id);
-            self.authoriser.audit_read(p, &request, id.as_str()).await?;
-            if may_read(p, &request.action, id) { self.records.get(id).await } else { Err(missing(id)) }
+            self.authoriser.audit_read(principal, &request, id.as_str()).await?;
+            if may_read(principal, &request.action, id) {
+                self.records.get(id).await
+            } else {
+                Err(missing(id))
+            }
         })
     }
 
@@ -135,12 +141,12 @@ impl Projects {
     /// settings.
     pub fn update<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a ProjectId,
         body: Json,
     ) -> BoxFuture<'a, Result<Project, ControlError>> {
         Box::pin(async move {
-            let permit = self.authoriser.permit(p, &Self::updating(id), id.as_str()).await?;
+            let permit = self.authoriser.permit(principal, &Self::updating(id), id.as_str()).await?;
             self.records.check_project_exists(id).await?;
             let change = ProjectChange::parse(body)?;
             if let Some(name) = change.name() {
@@ -183,13 +189,13 @@ impl Projects {
     /// `PROJECT_HAS_DEPENDENTS`, `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
     pub fn delete<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a ProjectId,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             let permit = self
                 .authoriser
-                .permit(p, &project_request("projects:DeleteProject", id).for_admins(), id.as_str())
+                .permit(principal, &project_request("projects:DeleteProject", id).for_admins(), id.as_str())
                 .await?;
             let name = self.records.get(id).await?.name;
             if self.default_project == *id {
@@ -230,7 +236,7 @@ impl Projects {
     /// `VALIDATION_FAILED` for a text that cannot be a name.
     pub fn id_of<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         given: &'a str,
     ) -> BoxFuture<'a, Result<ProjectId, ControlError>> {
         Box::pin(async move {
@@ -239,7 +245,7 @@ impl Projects {
             let key = UniqueKey { key: "name".to_owned(), value: given.to_owned() };
             let named = if is_id { None } else { self.reader.find_object(None, TYPE, &key).await? };
             let named = named.map(|object| ProjectId::from(object.id));
-            Ok(named.filter(|id| membership::is_member(p, id)).unwrap_or_else(|| given.into()))
+            Ok(named.filter(|id| membership::is_member(principal, id)).unwrap_or_else(|| given.into()))
         })
     }
 
@@ -247,13 +253,17 @@ impl Projects {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, alike for an unknown project and for one in which the caller may do nothing.
-    pub fn check_default_project<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<(), ControlError>> {
+    pub fn check_default_project<'a>(
+        &'a self,
+        principal: &'a Principal,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             // A credential that is confined to another project gets its own error from the route.
-            let Some(id) = p.default_project.as_ref().filter(|id| authorise::sees(p, id)) else {
+            let Some(id) = principal.default_project.as_ref().filter(|id| authorise::sees(principal, id))
+            else {
                 return Ok(());
             };
-            if membership::is_member(p, id) {
+            if membership::is_member(principal, id) {
                 self.records.check_project_exists(id).await
             } else {
                 Err(missing(id))
@@ -265,8 +275,8 @@ impl Projects {
     ///
     /// # Errors
     /// The request names none and there is no default, or the credential is confined to another project.
-    pub fn named(&self, p: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
-        authorise::project_of(p, named)
+    pub fn named(&self, principal: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
+        authorise::project_of(principal, named)
     }
 }
 
@@ -320,10 +330,11 @@ fn check_has_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -
 
 /// Whether a caller may list or get a project. Any permission in it implies that, since requests name it by
 /// its id.
-fn may_read(p: &Principal, action: &str, id: &ProjectId) -> bool {
+fn may_read(principal: &Principal, action: &str, id: &ProjectId) -> bool {
     let request = project_request(action, id);
-    authorise::may(p, &request)
-        || !p.subject.is_denied(action, &request.srn, &Context::new()) && membership::is_member(p, id)
+    authorise::may(principal, &request)
+        || !principal.subject.is_denied(action, &request.srn, &Context::new())
+            && membership::is_member(principal, id)
 }
 
 fn project_request<'a>(action: &'a str, id: &'a ProjectId) -> AccessRequest<'a> {

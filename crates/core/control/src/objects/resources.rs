@@ -36,7 +36,7 @@ impl Resources {
     /// Those of the type, `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
     pub fn create<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         type_name: &'a TypeName,
         body: Json,
     ) -> BoxFuture<'a, Result<Made, ControlError>> {
@@ -45,38 +45,39 @@ impl Resources {
             let (named, body) =
                 if Platform::is_global(type_name) { (None, body) } else { split_project(body)? };
             let named = match named {
-                None => self.project_of_owner(p, type_name, &body).await?,
+                None => self.project_of_owner(principal, type_name, &body).await?,
                 named => named,
             };
             // In SOAT such a key reaches every project. Here each key has one, so it gets the default project.
             let is_loose_key = type_name.as_str() == formwork_platform::ApiKeyRecord::TYPE
-                && p.scope.is_none()
-                && p.default_project.is_none();
+                && principal.scope.is_none()
+                && principal.default_project.is_none();
             let named = named.or_else(|| is_loose_key.then(|| self.default_project.clone()));
-            let project = self.home(p, type_name, named.as_ref(), &access).await?;
-            let request = access.writing(p, Verb::Create, project.as_ref(), Target::New(&body))?;
-            let permit = self.authoriser.permit(p, &request, "").await?;
+            let project = self.home(principal, type_name, named.as_ref(), &access).await?;
+            let request = access.writing(principal, Verb::Create, project.as_ref(), Target::New(&body))?;
+            let permit = self.authoriser.permit(principal, &request, "").await?;
             if let Some(project) = &project {
                 self.projects.check_project_exists(project).await?;
             }
-            self.check_inline_tools(p, type_name, project.as_ref(), &body).await?;
-            let owner = self.authoriser.owner_of_new_key(p, type_name, &body).await?;
+            self.check_inline_tools(principal, type_name, project.as_ref(), &body).await?;
+            let owner = self.authoriser.owner_of_new_key(principal, type_name, &body).await?;
             let record = permit.record("", owner);
             // The create's own transaction writes the audit record, and checks that the project still exists.
             let decided = WriteCheck { record, made_in: project.clone(), about: None };
             let platform = self.platform.accompanied(Arc::new(decided));
-            let made = platform.rest_create(&caller(p), type_name, project.as_ref(), body, None).await?;
+            let made =
+                platform.rest_create(&caller(principal), type_name, project.as_ref(), body, None).await?;
             if made.existed {
                 // A create must not reveal an existing object to a caller who may not read it.
                 let id = made.shown["id"].as_str().unwrap_or_default();
-                let object = self.resource(p, type_name, id).await?;
-                let reading = access.getting(p, &object);
-                if !authorise::may(p, &reading) {
+                let object = self.resource(principal, type_name, id).await?;
+                let reading = access.getting(principal, &object);
+                if !authorise::may(principal, &reading) {
                     let srn = project.as_ref().map_or_else(
                         || Srn::any_global(access.srn_type()),
                         |project| Srn::unknown(project, access.srn_type()),
                     );
-                    return Err(forbidden(p, &AccessRequest { srn, ..reading }));
+                    return Err(forbidden(principal, &AccessRequest { srn, ..reading }));
                 }
             }
             Ok(made)
@@ -87,7 +88,7 @@ impl Resources {
     /// secrets anywhere.
     async fn check_inline_tools(
         &self,
-        p: &Principal,
+        principal: &Principal,
         type_name: &TypeName,
         project: Option<&ProjectId>,
         body: &Json,
@@ -100,15 +101,15 @@ impl Resources {
             bindings.into_iter().flatten().map(|binding| &binding["tool"]).find(|tool| !tool.is_null());
         let Some(tool) = tool else { return Ok(()) };
         let access = self.access(&"tool".into())?;
-        let request = access.writing(p, Verb::Create, project, Target::New(tool))?;
-        self.authoriser.permit(p, &request, "").await.map(drop)
+        let request = access.writing(principal, Verb::Create, project, Target::New(tool))?;
+        self.authoriser.permit(principal, &request, "").await.map(drop)
     }
 
     /// The project of the object that a new one belongs to, such as a session's agent, if the principal may
     /// create the new one there. Otherwise the request goes on as if that object did not exist.
     async fn project_of_owner(
         &self,
-        p: &Principal,
+        principal: &Principal,
         type_name: &TypeName,
         body: &Json,
     ) -> Result<Option<ProjectId>, ControlError> {
@@ -116,14 +117,15 @@ impl Resources {
         let Some(id) = body[&property].as_str() else { return Ok(None) };
         let found = self.reader.object(id).await?.filter(|object| object.type_name == owner.as_str());
         let Some(project) = found.and_then(|object| object.project) else { return Ok(None) };
-        let request = self.access(type_name)?.writing(p, Verb::Create, Some(&project), Target::New(body))?;
-        Ok(authorise::may(p, &request).then(|| project.clone()))
+        let request =
+            self.access(type_name)?.writing(principal, Verb::Create, Some(&project), Target::New(body))?;
+        Ok(authorise::may(principal, &request).then(|| project.clone()))
     }
 
     /// The project of a new resource; `None` for a global type.
     pub(crate) async fn home(
         &self,
-        p: &Principal,
+        principal: &Principal,
         type_name: &TypeName,
         named: Option<&ProjectId>,
         access: &Access,
@@ -132,7 +134,7 @@ impl Resources {
             return Ok(None);
         }
         let action = access.action(Verb::Create)?;
-        self.authoriser.project_to_write(p, named, &action).await.map(Some)
+        self.authoriser.project_to_write(principal, named, &action).await.map(Some)
     }
 
     /// The project of the parent resource of a nested route. If `id` is given, it must be a child of that
@@ -142,16 +144,16 @@ impl Resources {
     /// `RESOURCE_NOT_FOUND`.
     pub fn parent_project<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         route: &'a RestRoute,
         parent: &'a RestParent,
         parent_id: &'a str,
         id: Option<&'a str>,
     ) -> BoxFuture<'a, Result<Option<ProjectId>, ControlError>> {
         Box::pin(async move {
-            let found = self.resource(p, &parent.type_name.into(), parent_id).await?;
+            let found = self.resource(principal, &parent.type_name.into(), parent_id).await?;
             let Some(id) = id else { return Ok(found.project) };
-            let item = self.resource(p, &route.type_name.into(), id).await?;
+            let item = self.resource(principal, &route.type_name.into(), id).await?;
             if shown_properties(&item)[parent.property].as_str() == Some(parent_id) {
                 return Ok(found.project);
             }
@@ -167,14 +169,14 @@ impl Resources {
     /// The error for a missing resource.
     pub fn check_parent_visible<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         parent: &'a RestParent,
         parent_id: &'a str,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             let type_name: TypeName = parent.type_name.into();
-            let found = self.resource(p, &type_name, parent_id).await?;
-            if authorise::may(p, &self.access(&type_name)?.getting(p, &found)) {
+            let found = self.resource(principal, &type_name, parent_id).await?;
+            if authorise::may(principal, &self.access(&type_name)?.getting(principal, &found)) {
                 return Ok(());
             }
             Err(self.resource_missing(&type_name, parent_id).await)
@@ -187,7 +189,7 @@ impl Resources {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and the type's own errors.
     pub fn act_on<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         type_name: &'a TypeName,
         id: &'a str,
         action: &'a RestAction,
@@ -196,7 +198,7 @@ impl Resources {
         Box::pin(async move {
             let mut attempts = Attempts::new();
             loop {
-                match self.act_once(p, type_name, id, action, body.clone()).await {
+                match self.act_once(principal, type_name, id, action, body.clone()).await {
                     Err(error) if attempts.should_retry(&error).await => {}
                     Err(error) => return Err(Attempts::outcome(error, id)),
                     done => return done,
@@ -209,23 +211,23 @@ impl Resources {
     /// transaction.
     async fn act_once(
         &self,
-        p: &Principal,
+        principal: &Principal,
         type_name: &TypeName,
         id: &str,
         action: &RestAction,
         body: Json,
     ) -> Result<Json, ControlError> {
         let access = self.access(type_name)?;
-        let object = self.resource(p, type_name, id).await?;
-        let request = access.doing(p, action.operation, &object);
-        if action.reads && !authorise::may(p, &access.getting(p, &object)) {
+        let object = self.resource(principal, type_name, id).await?;
+        let request = access.doing(principal, action.operation, &object);
+        if action.reads && !authorise::may(principal, &access.getting(principal, &object)) {
             return Err(self.resource_missing(type_name, id).await);
         }
-        let caller = caller(p);
+        let caller = caller(principal);
         let within = within(&object);
         if action.method == ActionMethod::Get {
-            self.authoriser.audit_read(p, &request, id).await?;
-            if !authorise::may(p, &request) {
+            self.authoriser.audit_read(principal, &request, id).await?;
+            if !authorise::may(principal, &request) {
                 return Err(self.resource_missing(type_name, id).await);
             }
             return Ok(self
@@ -233,8 +235,8 @@ impl Resources {
                 .rest_act(&caller, type_name, within.as_deref(), id, action, body)
                 .await?);
         }
-        let permit = self.authoriser.permit(p, &request, id).await?;
-        let accompanied = self.rechecking(permit, Json::Null, p, &object);
+        let permit = self.authoriser.permit(principal, &request, id).await?;
+        let accompanied = self.rechecking(permit, Json::Null, principal, &object);
         let acted =
             accompanied.platform.rest_act(&caller, type_name, within.as_deref(), id, action, body).await;
         self.audited(acted, accompanied.record).await
@@ -247,7 +249,7 @@ impl Resources {
     /// `RESOURCE_NOT_FOUND`, also if the principal may not see the resource itself.
     pub fn list_related<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         type_name: &'a TypeName,
         id: &'a str,
         action: &'a RestAction,
@@ -256,16 +258,18 @@ impl Resources {
     ) -> BoxFuture<'a, Result<Page<Json>, ControlError>> {
         Box::pin(async move {
             let access = self.access(type_name)?;
-            let object = self.resource(p, type_name, id).await?;
-            let request = access.doing(p, action.operation, &object);
-            self.authoriser.audit_read(p, &request, id).await?;
-            if !authorise::may(p, &request) {
+            let object = self.resource(principal, type_name, id).await?;
+            let request = access.doing(principal, action.operation, &object);
+            self.authoriser.audit_read(principal, &request, id).await?;
+            if !authorise::may(principal, &request) {
                 return Err(self.resource_missing(type_name, id).await);
             }
             let items = self.access(&listed.type_name.into())?;
-            let reads_all =
-                object.project.as_ref().is_some_and(|project| authorise::may(p, &items.getting_any(project)));
-            let may_see = |item: &StoredObject| authorise::may(p, &items.getting(p, item));
+            let reads_all = object
+                .project
+                .as_ref()
+                .is_some_and(|project| authorise::may(principal, &items.getting_any(project)));
+            let may_see = |item: &StoredObject| authorise::may(principal, &items.getting(principal, item));
             let may_see: Option<MaySee<'_>> = if reads_all { None } else { Some(&may_see) };
             Ok(self.platform.rest_related(listed, &object, slice, may_see).await?)
         })
@@ -278,25 +282,25 @@ impl Resources {
     /// for admins only.
     pub fn get<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         type_name: &'a TypeName,
         id: &'a str,
     ) -> BoxFuture<'a, Result<Json, ControlError>> {
         Box::pin(async move {
             // In SOAT a message's text is a document, so its clients read it as one.
             if type_name.as_str() == "document" && id.starts_with("msg_") {
-                let mut message = self.get(p, &TypeName::from("message"), id).await?;
+                let mut message = self.get(principal, &TypeName::from("message"), id).await?;
                 let members = ["id", "project_id", "content", "created_at", "updated_at"];
                 return Ok(members.into_iter().map(|name| (name, message[name].take())).collect());
             }
             let access = self.access(type_name)?;
-            if access.admin_only() && !p.is_admin() {
-                return Err(access.only_for_admins(p, Some(id)));
+            if access.admin_only() && !principal.is_admin() {
+                return Err(access.only_for_admins(principal, Some(id)));
             }
-            let object = self.resource(p, type_name, id).await?;
-            let request = access.getting(p, &object);
-            self.authoriser.audit_read(p, &request, id).await?;
-            if !authorise::may(p, &request) {
+            let object = self.resource(principal, type_name, id).await?;
+            let request = access.getting(principal, &object);
+            self.authoriser.audit_read(principal, &request, id).await?;
+            if !authorise::may(principal, &request) {
                 return Err(self.resource_missing(type_name, id).await);
             }
             Ok(self.platform.rest_get(type_name, within(&object).as_deref(), id).await?)
@@ -310,7 +314,7 @@ impl Resources {
     /// for admins only.
     pub fn list<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         type_name: &'a TypeName,
         mut filters: BTreeMap<String, String>,
         limit: usize,
@@ -318,18 +322,20 @@ impl Resources {
     ) -> BoxFuture<'a, Result<Page<Json>, ControlError>> {
         Box::pin(async move {
             let access = self.access(type_name)?;
-            if access.admin_only() && !p.is_admin() {
-                return Err(access.only_for_admins(p, None));
+            if access.admin_only() && !principal.is_admin() {
+                return Err(access.only_for_admins(principal, None));
             }
             let named = filters.remove("project_id").map(ProjectId::from);
             let projects =
-                self.authoriser.reach(p, named.as_ref(), &access.list(), access.srn_type()).await?;
+                self.authoriser.reach(principal, named.as_ref(), &access.list(), access.srn_type()).await?;
             if !Platform::is_global(type_name) {
-                self.authoriser.audit_list(p, projects.as_deref(), &access.list(), access.srn_type()).await?;
+                self.authoriser
+                    .audit_list(principal, projects.as_deref(), &access.list(), access.srn_type())
+                    .await?;
             }
             // Skip the check of each object if the caller may read all of them.
             let reads_all = |projects: &Vec<ProjectId>| {
-                projects.iter().all(|project| authorise::may(p, &access.getting_any(project)))
+                projects.iter().all(|project| authorise::may(principal, &access.getting_any(project)))
             };
             let reads_all = match &projects {
                 None => true,
@@ -342,7 +348,8 @@ impl Resources {
             if reads_all {
                 return Ok(self.platform.rest_list(query).await?);
             }
-            let may_see = |object: &StoredObject| authorise::may(p, &access.getting(p, object));
+            let may_see =
+                |object: &StoredObject| authorise::may(principal, &access.getting(principal, object));
             Ok(self.platform.rest_list_where(query, Some(&may_see)).await?)
         })
     }
@@ -353,7 +360,7 @@ impl Resources {
     /// Those of the type, `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
     pub fn update<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         type_name: &'a TypeName,
         id: &'a str,
         body: Json,
@@ -361,7 +368,7 @@ impl Resources {
         Box::pin(async move {
             let mut attempts = Attempts::new();
             loop {
-                match self.change_once(p, type_name, id, body.clone()).await {
+                match self.change_once(principal, type_name, id, body.clone()).await {
                     Err(error) if attempts.should_retry(&error).await => {}
                     Err(error) => return Err(Attempts::outcome(error, id)),
                     done => return done,
@@ -373,19 +380,20 @@ impl Resources {
     /// One attempt at an update. It fails with a version conflict if the object changes after it was authorised.
     async fn change_once(
         &self,
-        p: &Principal,
+        principal: &Principal,
         type_name: &TypeName,
         id: &str,
         body: Json,
     ) -> Result<Json, ControlError> {
         let access = self.access(type_name)?;
-        let object = self.resource(p, type_name, id).await?;
-        let request = access.writing(p, Verb::Update, object.project.as_ref(), Target::Stored(&object))?;
-        let permit = self.authoriser.permit(p, &request, id).await?;
-        self.check_inline_tools(p, type_name, object.project.as_ref(), &body).await?;
-        self.pipeline.approvals.check_object(p, &request.action, &object).await?;
-        let accompanied = self.rechecking(permit, Json::Null, p, &object);
-        let caller = caller(p);
+        let object = self.resource(principal, type_name, id).await?;
+        let request =
+            access.writing(principal, Verb::Update, object.project.as_ref(), Target::Stored(&object))?;
+        let permit = self.authoriser.permit(principal, &request, id).await?;
+        self.check_inline_tools(principal, type_name, object.project.as_ref(), &body).await?;
+        self.pipeline.approvals.check_object(principal, &request.action, &object).await?;
+        let accompanied = self.rechecking(permit, Json::Null, principal, &object);
+        let caller = caller(principal);
         let projects = within(&object);
         let seen = Some(object.version);
         let platform = accompanied.platform;
@@ -399,7 +407,7 @@ impl Resources {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and the type's own errors.
     pub fn delete<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         type_name: &'a TypeName,
         id: &'a str,
         force: bool,
@@ -407,7 +415,7 @@ impl Resources {
         Box::pin(async move {
             let mut attempts = Attempts::new();
             loop {
-                match self.delete_once(p, type_name, id, force).await {
+                match self.delete_once(principal, type_name, id, force).await {
                     Err(error) if attempts.should_retry(&error).await => {}
                     Err(error) => return Err(Attempts::outcome(error, id)),
                     done => return done,
@@ -419,18 +427,19 @@ impl Resources {
     /// One attempt at a delete, after checking the permission and that no approval is needed.
     async fn delete_once(
         &self,
-        p: &Principal,
+        principal: &Principal,
         type_name: &TypeName,
         id: &str,
         force: bool,
     ) -> Result<(), ControlError> {
         let access = self.access(type_name)?;
-        let object = self.resource(p, type_name, id).await?;
-        let request = access.writing(p, Verb::Delete, object.project.as_ref(), Target::Stored(&object))?;
-        let permit = self.authoriser.permit(p, &request, id).await?;
-        self.check_deletion_needs_no_approval(p, &request.action, &object, force).await?;
-        let accompanied = self.rechecking(permit, serde_json::json!({ "force": force }), p, &object);
-        let caller = caller(p);
+        let object = self.resource(principal, type_name, id).await?;
+        let request =
+            access.writing(principal, Verb::Delete, object.project.as_ref(), Target::Stored(&object))?;
+        let permit = self.authoriser.permit(principal, &request, id).await?;
+        self.check_deletion_needs_no_approval(principal, &request.action, &object, force).await?;
+        let accompanied = self.rechecking(permit, serde_json::json!({ "force": force }), principal, &object);
+        let caller = caller(principal);
         let within = within(&object);
         let deleted =
             accompanied.platform.rest_delete(&caller, type_name, within.as_deref(), id, force).await;
@@ -440,14 +449,14 @@ impl Resources {
     /// The object with this type and id, if the credential can access its project.
     pub(crate) async fn resource(
         &self,
-        p: &Principal,
+        principal: &Principal,
         type_name: &TypeName,
         id: &str,
     ) -> Result<StoredObject, ControlError> {
         let found = self.reader.object(id).await?;
-        let in_reach = found
-            .filter(|object| object.type_name == type_name.as_str())
-            .filter(|object| object.project.as_ref().is_none_or(|project| authorise::sees(p, project)));
+        let in_reach = found.filter(|object| object.type_name == type_name.as_str()).filter(|object| {
+            object.project.as_ref().is_none_or(|project| authorise::sees(principal, project))
+        });
         match in_reach {
             Some(object) => Ok(object),
             None => Err(self.resource_missing(type_name, id).await),
@@ -486,12 +495,12 @@ impl Resources {
         &self,
         permit: Permit,
         detail: Json,
-        p: &Principal,
+        principal: &Principal,
         object: &StoredObject,
     ) -> AuditedPlatform {
         let record = permit.record(&object.id, detail);
         let about = CheckedObject {
-            principal: p.clone(),
+            principal: principal.clone(),
             object: object.clone(),
             catalog: Arc::clone(&self.catalog),
         };
@@ -590,7 +599,7 @@ pub(crate) fn within(object: &StoredObject) -> Option<Vec<ProjectId>> {
 }
 
 /// The principal as the platform knows it: a user, or an API key.
-pub(crate) fn caller(p: &Principal) -> Caller {
-    let kind = if p.actor == p.owner { CallerKind::User } else { CallerKind::ApiKey };
-    Caller { actor: p.actor.clone(), kind }
+pub(crate) fn caller(principal: &Principal) -> Caller {
+    let kind = if principal.actor == principal.owner { CallerKind::User } else { CallerKind::ApiKey };
+    Caller { actor: principal.actor.clone(), kind }
 }

@@ -62,12 +62,12 @@ impl Overview {
     /// does not match exactly one resource.
     pub fn graph<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         query: GraphQuery<'a>,
     ) -> BoxFuture<'a, Result<StateGraph, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, query.project_id)?;
-            let stacks = self.visible(p, &project).await?;
+            let project = authorise::project_of(principal, query.project_id)?;
+            let stacks = self.visible(principal, &project).await?;
             let stack = stacks.iter().find(|stack| stack.is_called(query.stack));
             let stack = stack.ok_or_else(|| ControlError::not_found("Stack", query.stack))?;
             let mut rows = self.listed(stack).await?;

@@ -101,15 +101,15 @@ impl Overview {
     /// `API_KEY_PROJECT_SCOPE`.
     pub fn stacks<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
     ) -> BoxFuture<'a, Result<Vec<StackSummary>, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, project)?;
+            let project = authorise::project_of(principal, project)?;
             let required = Requirements::load(&*self.reader, &project).await?;
             let named = self.stacks.policies_in(&project).await?;
             let mut summaries = Vec::new();
-            for stack in self.visible(p, &project).await? {
+            for stack in self.visible(principal, &project).await? {
                 let rows = self.live_rows(&stack).await?;
                 let known = KnownDrift::load(&*self.reader, &stack.id).await?;
                 let drifted = || rows.iter().filter_map(|row| self.drift_of(row, &known)).count();
@@ -119,7 +119,7 @@ impl Overview {
                     .filter(|record| !record.doc.policies_paused)
                     .and_then(|record| expiry::end(&named.acting_on(&record.doc), record.created_at));
                 summaries.push(StackSummary {
-                    last_operation: self.last_operation(p, &project, &stack).await?,
+                    last_operation: self.last_operation(principal, &project, &stack).await?,
                     resources: rows.len(),
                     types: rows.iter().map(|row| row.type_name.clone()).collect(),
                     drifted: stack.may_plan.then(drifted),
@@ -135,17 +135,21 @@ impl Overview {
     }
 
     /// The stacks and formations that the caller may read, by name. A stack comes before a formation of the same name.
-    async fn visible(&self, p: &Principal, project: &ProjectId) -> Result<Vec<VisibleStack>, ControlError> {
+    async fn visible(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+    ) -> Result<Vec<VisibleStack>, ControlError> {
         let mut all = Vec::new();
-        for record in self.stacks.visible_stacks(p, project, &Query::default(), "stack").await? {
+        for record in self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await? {
             let id = record.id.clone();
             let name = record.doc.label.clone();
-            let may_plan = authorise::may(p, &stack_request(PLAN, project, &name));
+            let may_plan = authorise::may(principal, &stack_request(PLAN, project, &name));
             all.push(VisibleStack { id, name, record: Some(record), may_plan });
         }
         for record in live_formations(&*self.reader, project).await? {
-            if authorise::may(p, &record.access_request("formations:GetFormation")) {
-                let may_plan = authorise::may(p, &record.access_request("formations:PlanFormation"));
+            if authorise::may(principal, &record.access_request("formations:GetFormation")) {
+                let may_plan = authorise::may(principal, &record.access_request("formations:PlanFormation"));
                 all.push(VisibleStack { id: record.id, name: record.doc.name, record: None, may_plan });
             }
         }
@@ -187,7 +191,7 @@ impl Overview {
     /// The latest operation on a stack that the caller may follow.
     async fn last_operation(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         stack: &VisibleStack,
     ) -> Result<Option<CommandView>, ControlError> {
@@ -197,7 +201,7 @@ impl Overview {
             let entries = self.reader.history(&key, None, limit).await?;
             let mut records = entries.into_iter().filter_map(|entry| entry.operation.ok());
             if let Some(record) =
-                records.find(|record| record.stacks.contains(&stack.id) && follows(p, record))
+                records.find(|record| record.stacks.contains(&stack.id) && follows(principal, record))
             {
                 return Ok(self.operations.listed(vec![record], 1).await?.commands.pop());
             }

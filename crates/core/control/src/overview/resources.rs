@@ -48,15 +48,15 @@ impl Overview {
     /// `API_KEY_PROJECT_SCOPE`.
     pub fn resources<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         filter: &'a ResourceFilter,
         limit: usize,
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<ResourceWithDrift>, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, filter.project_id.as_ref())?;
+            let project = authorise::project_of(principal, filter.project_id.as_ref())?;
             let search = filter.search.as_deref().map(str::to_lowercase);
-            let mut stacks = self.visible(p, &project).await?;
+            let mut stacks = self.visible(principal, &project).await?;
             stacks.retain(|stack| filter.stack.as_deref().is_none_or(|name| stack.is_called(name)));
             stacks.retain(|stack| stack.may_plan || !filter.drifted);
             let mut page: Page<ResourceWithDrift> = Page { items: Vec::new(), total: 0 };
@@ -102,7 +102,7 @@ impl Overview {
                 let shown = page.items[first..].iter_mut().filter_map(|(_, drift)| drift.as_mut()).collect();
                 self.pipeline
                     .observer
-                    .conceal_pasted(p, &project, &stack.id, shown, SecretSources::State)
+                    .conceal_pasted(principal, &project, &stack.id, shown, SecretSources::State)
                     .await?;
             }
             Ok(page)

@@ -83,8 +83,9 @@ impl World {
         self.caller("dev", &[&[allow("stacks:*", "stack:*-dev")], more].concat())
     }
 
-    pub(crate) async fn apply_for(&self, p: &Principal, forma: Json) -> Result<(), ControlError> {
-        if let Some(operation) = self.control.formae().apply(p, self.request(forma)).await?.operation {
+    pub(crate) async fn apply_for(&self, principal: &Principal, forma: Json) -> Result<(), ControlError> {
+        if let Some(operation) = self.control.formae().apply(principal, self.request(forma)).await?.operation
+        {
             self.succeeds(&operation).await;
         }
         Ok(())

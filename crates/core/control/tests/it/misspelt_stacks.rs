@@ -9,8 +9,8 @@ use serde_json::json;
 const HINT: &str = "did you mean the stack `production`?";
 
 /// The hint of the unknown reference for which a forma is rejected.
-async fn hint(world: &World, p: &Principal, forma: Json) -> Option<String> {
-    let error = world.apply_for(p, forma).await.unwrap_err();
+async fn hint(world: &World, principal: &Principal, forma: Json) -> Option<String> {
+    let error = world.apply_for(principal, forma).await.unwrap_err();
     assert_eq!(
         error.diagnostics.first().map(|diagnostic| diagnostic.code),
         Some(DiagnosticCode::UnknownReference),

@@ -279,27 +279,31 @@ impl Server {
 
     async fn apply(
         &self,
-        p: &Principal,
+        principal: &Principal,
         call: (&str, &str),
         decided: &[(&str, Option<&str>)],
     ) -> Result<(), ControlError> {
         let applied = self
             .control
             .formae()
-            .apply(p, ApplyForma { options: deciding(decided), ..self.request(call) })
+            .apply(principal, ApplyForma { options: deciding(decided), ..self.request(call) })
             .await?;
         self.succeeds(applied.operation).await;
         Ok(())
     }
 
-    async fn destroy(&self, p: &Principal, decided: &[(&str, Option<&str>)]) -> Result<(), ControlError> {
+    async fn destroy(
+        &self,
+        principal: &Principal,
+        decided: &[(&str, Option<&str>)],
+    ) -> Result<(), ControlError> {
         let request = DestroyForma {
             project_id: None,
             what: DestroySelector::Stack("a".to_owned()),
             simulate: false,
             options: deciding(decided),
         };
-        let destroyed = self.control.formae().destroy(p, &request).await?;
+        let destroyed = self.control.formae().destroy(principal, &request).await?;
         self.succeeds(destroyed.operation).await;
         Ok(())
     }

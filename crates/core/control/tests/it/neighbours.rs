@@ -41,14 +41,14 @@ impl World {
         self.caller("ops", &[allow("stacks:*", "stack:prod")])
     }
 
-    async fn destroy_for(&self, p: &Principal, stack: &str) -> Result<OperationId, ControlError> {
+    async fn destroy_for(&self, principal: &Principal, stack: &str) -> Result<OperationId, ControlError> {
         let request = DestroyForma {
             project_id: None,
             what: DestroySelector::Stack(stack.to_owned()),
             simulate: false,
             options: RequestOptions::default(),
         };
-        Ok(self.control.formae().destroy(p, &request).await?.operation.unwrap())
+        Ok(self.control.formae().destroy(principal, &request).await?.operation.unwrap())
     }
 
     /// All that the developer can read of an operation, once it has ended.

@@ -22,9 +22,10 @@ impl World {
     }
 
     /// Each drifted resource, with whether it is gone.
-    async fn drifted_for(&self, p: &Principal) -> Vec<(String, bool)> {
+    async fn drifted_for(&self, principal: &Principal) -> Vec<(String, bool)> {
         let filter = ResourceFilter { drifted: true, ..ResourceFilter::default() };
-        let found = self.control.overview().resources(p, &filter, 100, 0).await.unwrap().items.into_iter();
+        let found =
+            self.control.overview().resources(principal, &filter, 100, 0).await.unwrap().items.into_iter();
         found.map(|(entry, drift)| (entry.label, matches!(drift.unwrap().found, DriftFound::Gone))).collect()
     }
 }

@@ -137,8 +137,8 @@ async fn a_replay_counts_only_the_operations_whose_plans_the_caller_may_see() {
     for (stack, value) in [("a-dev", "public"), ("prod", "public"), ("prod", "other")] {
         world.apply(valued(stack, value)).await.unwrap();
     }
-    let replay = async |p: &Principal, limit| {
-        let found = world.control.rules().replay(p, None, "private", "public", limit).await?;
+    let replay = async |principal: &Principal, limit| {
+        let found = world.control.rules().replay(principal, None, "private", "public", limit).await?;
         let stacks = found.found.into_iter().flat_map(|operation| operation.stacks).collect::<Vec<_>>();
         Ok::<_, ControlError>((found.stopped, found.operations, found.more, stacks.join(" ")))
     };

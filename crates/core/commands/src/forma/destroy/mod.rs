@@ -205,10 +205,14 @@ impl DestroySet {
 }
 
 /// The error for a destroy that has dependents and may not cascade.
-fn still_referenced(p: &Clearance, what: &DestroySelector, mut dependents: Vec<Json>) -> ControlError {
+fn still_referenced(
+    clearance: &Clearance,
+    what: &DestroySelector,
+    mut dependents: Vec<Json>,
+) -> ControlError {
     // Do not name the dependents in stacks that the caller may not see.
     let is_hidden = |dependent: &&mut Json| {
-        dependent["stack"].as_str().is_some_and(|stack| stack != TARGET_STACK && !p.sees_stack(stack))
+        dependent["stack"].as_str().is_some_and(|stack| stack != TARGET_STACK && !clearance.sees_stack(stack))
     };
     for hidden in dependents.iter_mut().filter(is_hidden) {
         *hidden = serde_json::json!({ "stack": "(hidden)", "type": "(hidden)", "label": "(hidden)" });
@@ -273,29 +277,32 @@ impl Formae {
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
     pub fn destroy<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a DestroyForma,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         let intent = Intent::of_simulation(request.simulate);
-        Box::pin(retry_if_outdated(request.options.plan_hash, move || self.destroy_once(p, request, intent)))
+        Box::pin(retry_if_outdated(request.options.plan_hash, move || {
+            self.destroy_once(principal, request, intent)
+        }))
     }
 
     /// Plans a destroy, and shows or starts it. `intent` takes the place of the request's `simulate`.
     pub fn destroy_once<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a DestroyForma,
         intent: Intent,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
+            let project =
+                self.authoriser.project_to_write(principal, request.project_id.as_ref(), DESTROY).await?;
             let origin = &Origin::of(&request.options);
             let mut all = self.stacks.stack_rows(&project).await?;
             let stacks = all_stacks(&*self.reader, &project).await?;
             super::plan::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
             let DestroySet { to_delete, selected, dependents } = DestroySet::of(request, &stacks, &all)?;
             if to_delete.is_empty() {
-                check_project_known(&*self.reader, p, &project).await?;
+                check_project_known(&*self.reader, principal, &project).await?;
             }
             // A preview shows the dependents instead of failing on them.
             let may_cascade = request.options.cascade || intent == Intent::Preview;
@@ -304,19 +311,19 @@ impl Formae {
             let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
             let mut named = request.what.named();
             named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
-            let p = &self.clear_destroy(p, &project, request, named, intent).await?;
-            p.authorise(target_deletions(&all, going)).await?;
+            let clearance = &self.clear_destroy(principal, &project, request, named, intent).await?;
+            clearance.authorise(target_deletions(&all, going)).await?;
             let mut warnings = self.check_origin(&project, request, &all, &selected, &to_delete).await?;
             if let DestroySelector::Declared(forma) = &request.what {
                 warnings.extend(self.planner.check_destroyed_targets(forma, origin, &all, &selected)?);
             }
             if !dependents.is_empty() && !request.options.cascade {
                 if !may_cascade {
-                    return Err(still_referenced(p, &request.what, dependents));
+                    return Err(still_referenced(clearance, &request.what, dependents));
                 }
                 warnings.push(would_cascade(dependents.len()));
             }
-            if p.actor.as_str() == EXPIRER {
+            if clearance.actor.as_str() == EXPIRER {
                 // Objects on a reaped target may still exist, so only a user may decide to forget them.
                 let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| to_delete.contains(&row.id));
                 let targets: Vec<_> = rows.filter_map(Row::target).collect();
@@ -336,12 +343,13 @@ impl Formae {
                 }
                 DestroySelector::Found(_) | DestroySelector::Stack(_) => RecordChanges::default(),
             };
-            self.stacks.cover_policies(p, &project, PolicyEdits::deleting(&settings)).await?;
+            self.stacks.cover_policies(clearance, &project, PolicyEdits::deleting(&settings)).await?;
             // Plan the deletions, with the forma's credentials where the stored ones do not work.
             let mut known_places = Places::default();
             let credentials = match &request.what {
                 DestroySelector::Declared(forma) => {
-                    self.credentials_of(p, &project, forma, &all, &to_delete, &mut known_places).await?
+                    self.credentials_of(clearance, &project, forma, &all, &to_delete, &mut known_places)
+                        .await?
                 }
                 DestroySelector::Found(_) | DestroySelector::Stack(_) => SecretSlots::new(),
             };
@@ -351,11 +359,11 @@ impl Formae {
                 ..self.planner.plan_destroy(&project, &all, &to_delete).await?
             };
             prepared.secrets.extend(credentials);
-            Box::pin(self.pipeline.assessor.complete_hooks(p, &mut prepared, &all)).await?;
-            warnings.extend(self.stacks.lookup_readers(p, &prepared.plan).await?);
+            Box::pin(self.pipeline.assessor.complete_hooks(clearance, &mut prepared, &all)).await?;
+            warnings.extend(self.stacks.lookup_readers(clearance, &prepared.plan).await?);
             if let DestroySelector::Declared(forma) = &request.what {
                 let run = FormaRun { forma, origin, project_id: request.project_id.as_ref(), destroys: true };
-                warnings.extend(self.stacks.left_by_destroy(p, run, &all, &prepared.plan).await?);
+                warnings.extend(self.stacks.left_by_destroy(clearance, run, &all, &prepared.plan).await?);
                 prepared.notes = self.planner.notes(forma, &prepared.plan);
             }
             // The deleted policies are part of the plan, and so of its hash.
@@ -364,7 +372,7 @@ impl Formae {
                 prepared.hash = prepared.plan.hash();
             }
             let checks = DestroyChecks { what: &request.what, warnings };
-            let request = AssessRequest { clearance: p, options: &request.options, intent };
+            let request = AssessRequest { clearance, options: &request.options, intent };
             let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
             show_or_start(&self.pipeline, assessed, OperationKind::Delete).await
         })
@@ -373,7 +381,7 @@ impl Formae {
     /// The credentials in a forma that deleting the `to_delete` rows needs, because the stored ones no longer work.
     async fn credentials_of(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         forma: &Forma,
         all: &[(String, Vec<Row>)],
@@ -394,22 +402,22 @@ impl Formae {
             stored().filter(|row| referred.contains(&row.id) && !is_target_stack(&row.stack)).cloned(),
         );
         let going: Vec<&Row> = stored().filter(|row| to_delete.contains(&row.id)).collect();
-        self.pipeline.observer.declared_credentials(p, &declared, &rows, &going, places).await
+        self.pipeline.observer.declared_credentials(clearance, &declared, &rows, &going, places).await
     }
 
     /// Authorises a destroy in these stacks.
     async fn clear_destroy(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         request: &DestroyForma,
         stacks: BTreeSet<String>,
         intent: Intent,
     ) -> Result<Clearance, ControlError> {
         // The cascade of a TTL policy reaches only the stacks that the policy's authors may destroy.
-        if let (DestroySelector::Stack(expired), EXPIRER) = (&request.what, p.actor.as_str()) {
+        if let (DestroySelector::Stack(expired), EXPIRER) = (&request.what, principal.actor.as_str()) {
             let others: Vec<String> = stacks.iter().filter(|stack| *stack != expired).cloned().collect();
-            self.stacks.cover_expiry(&self.pipeline, p, project, expired, &others).await?;
+            self.stacks.cover_expiry(&self.pipeline, principal, project, expired, &others).await?;
         }
         let ids = |labels: &BTreeSet<String>| -> BTreeSet<StackId> {
             labels.iter().map(|label| stack_id(project, label)).collect()
@@ -419,12 +427,16 @@ impl Formae {
             Some(forma) => self.pipeline.versions.adopt(ids(&stack_labels(forma))).await?,
             None => self.pipeline.versions.follow(ids(&stacks)).await?,
         }
-        let purpose = Purpose::Destroy.before_review(intent, p, project, &stacks);
-        let p = self.pipeline.authoriser.authorise(p, project, purpose, Effects::on_stacks(stacks)).await?;
+        let purpose = Purpose::Destroy.before_review(intent, principal, project, &stacks);
+        let clearance = self
+            .pipeline
+            .authoriser
+            .authorise(principal, project, purpose, Effects::on_stacks(stacks))
+            .await?;
         if let DestroySelector::Stack(stack) = &request.what {
-            self.stacks.confine_policy_run(&p, project, stack).await?;
+            self.stacks.confine_policy_run(&clearance, project, stack).await?;
         }
-        Ok(p)
+        Ok(clearance)
     }
 
     /// Checks the request's origin against the stacks that it names, finds or cascades to.

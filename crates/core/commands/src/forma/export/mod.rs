@@ -53,31 +53,31 @@ impl State {
     /// refuses.
     pub fn export<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         stack: &'a str,
         exporter: Option<Exporter>,
     ) -> BoxFuture<'a, Result<Export, ControlError>> {
         Box::pin(async move {
-            let project = &authorise::project_of(p, project)?;
+            let project = &authorise::project_of(principal, project)?;
             let effects =
                 [Effect::Refer(stack.to_owned()), secret_of(stack, Effect::exported_secrets(stack))];
             // The right to plan is not enough: a plan shows no secret.
-            let p = &self
+            let clearance = &self
                 .pipeline
                 .authoriser
-                .authorise(p, project, Purpose::Apply, effects.into_iter().collect())
+                .authorise(principal, project, Purpose::Apply, effects.into_iter().collect())
                 .await?;
             self.pipeline.versions.follow([stack_id(project, stack)].into()).await?;
-            let records = self.records(p, project, stack).await?;
+            let records = self.records(clearance, project, stack).await?;
             let Some(exporter) = exporter else {
                 return Err(ControlError::validation("This server was built without an exporter."));
             };
-            let readable_targets = self.cover_export(p, &records).await?;
-            p.audit_secrets().await?;
-            let snapshot = self.snapshot(p, project, &records, &readable_targets).await?;
+            let readable_targets = self.cover_export(clearance, &records).await?;
+            clearance.audit_secrets().await?;
+            let snapshot = self.snapshot(clearance, project, &records, &readable_targets).await?;
             // An export takes no lock, so an operation may have run between two of its reads.
-            let again = self.records(p, project, stack).await?;
+            let again = self.records(clearance, project, stack).await?;
             if again.revisions() != records.revisions() || again.stack.doc() != records.stack.doc() {
                 let message = format!("The stack '{stack}' changed while it was exported. Export it again.");
                 return Err(ControlError::new(WireCode::OperationInProgress, message));
@@ -90,7 +90,7 @@ impl State {
     /// stack.
     async fn records(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         label: &str,
     ) -> Result<ExportRecords, ControlError> {
@@ -101,8 +101,8 @@ impl State {
                 format!("There is no stack '{label}'."),
             ));
         };
-        crate::selection::check_stack_environment(p, &record.doc)?;
-        self.pipeline.locks.ensure_idle(p, &stack.id).await?;
+        crate::selection::check_stack_environment(clearance, &record.doc)?;
+        self.pipeline.locks.ensure_idle(clearance, &stack.id).await?;
         let mut rows = self.reader.rows(&stack.id).await?;
         rows.retain(Row::is_live);
         let objects = rows.iter().flat_map(|row| row.current.iter().chain(&row.deposed));
@@ -124,20 +124,20 @@ impl State {
     /// read.
     async fn cover_export(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         records: &ExportRecords,
     ) -> Result<BTreeSet<RowId>, ControlError> {
         let label = &records.stack.label;
         let mut effects = Effects::default();
         let mut readable = BTreeSet::new();
-        let closed = p.closed_targets(Purpose::List).await?;
+        let closed = clearance.closed_targets(Purpose::List).await?;
         for target in &records.targets {
             let name = target.label.as_str();
             // Asking for a target that the caller may not use makes the check below fail.
             if closed.contains(name) {
                 effects.add_use(name);
-            } else if p.would_allow(Effect::UseTarget(name.to_owned())).await?
-                && p.would_allow(Effect::MoveSecrets(name.to_owned())).await?
+            } else if clearance.would_allow(Effect::UseTarget(name.to_owned())).await?
+                && clearance.would_allow(Effect::MoveSecrets(name.to_owned())).await?
             {
                 readable.insert(target.id.clone());
                 effects.add(secret_of(label, format!("target {name}")));
@@ -161,14 +161,14 @@ impl State {
                 effects.add(secret_of(&stack, format!("{stack}/{}", source.label)));
             }
         }
-        p.authorise(effects).await?;
+        clearance.authorise(effects).await?;
         Ok(readable)
     }
 
     /// Builds the exporter's input: resources, targets and outputs, with the secrets that the caller may read.
     async fn snapshot(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         records: &ExportRecords,
         readable_targets: &BTreeSet<RowId>,
@@ -186,10 +186,10 @@ impl State {
             resource.references = row.references.iter().filter_map(|id| positions.get(id).copied()).collect();
             let mut opened = OpenedRow::default();
             if self.may_keep_private(&row.type_name) {
-                opened = self.pipeline.observer.open_row(p, row).await?;
+                opened = self.pipeline.observer.open_row(clearance, row).await?;
                 let properties = self.stacks.properties_of(project, row, &mut known).await?;
                 let declared = super::state::from_rows::expression(&properties);
-                self.stacks.load_referred(p, project, &declared, &mut resolver.stacks).await?;
+                self.stacks.load_referred(clearance, project, &declared, &mut resolver.stacks).await?;
                 resource.declaration = resolver.of_row(row, &properties, &opened.secrets);
                 let lifecycle = self.stacks.lifecycle_of(project, row, &mut known).await?;
                 let dependencies = lifecycle.depends_on.into_iter();
@@ -206,11 +206,11 @@ impl State {
         for row in &records.targets {
             let properties = self.stacks.properties_of(project, row, &mut Rows::new()).await?;
             let declared = super::state::from_rows::expression(&properties);
-            self.stacks.load_referred(p, project, &declared, &mut resolver.stacks).await?;
+            self.stacks.load_referred(clearance, project, &declared, &mut resolver.stacks).await?;
             let mut secrets = SecretSlots::new();
             if readable_targets.contains(&row.id) {
-                secrets = self.pipeline.observer.open_row(p, row).await?.secrets;
-                self.fetch_referenced_secrets(p, project, &declared, &mut resolver).await?;
+                secrets = self.pipeline.observer.open_row(clearance, row).await?.secrets;
+                self.fetch_referenced_secrets(clearance, project, &declared, &mut resolver).await?;
             }
             let declaration = resolver.of_row(row, &properties, &secrets);
             let target = TargetView::of(&declaration);
@@ -234,8 +234,8 @@ impl State {
                 let message = format!("The output '{name}' cannot be read. Apply its stack again.");
                 return Err(ControlError::new(WireCode::SecretUnavailable, message));
             };
-            self.stacks.load_referred(p, project, &declared, &mut resolver.stacks).await?;
-            self.fetch_referenced_secrets(p, project, &declared, &mut resolver).await?;
+            self.stacks.load_referred(clearance, project, &declared, &mut resolver.stacks).await?;
+            self.fetch_referenced_secrets(clearance, project, &declared, &mut resolver).await?;
             snapshot.outputs.push((name, resolver.of_output(&declared, is_secret)));
         }
         snapshot.failures = resolver.failures;
@@ -246,7 +246,7 @@ impl State {
     /// read, or that its provider does not give, is left out, and the exporter names it.
     async fn fetch_referenced_secrets(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         value: &Expr,
         resolver: &mut ReferenceResolver,
@@ -261,13 +261,13 @@ impl State {
             if is_exported
                 || is_public
                 || is_target_stack(&row.stack)
-                || !p.would_allow(effect.clone()).await?
+                || !clearance.would_allow(effect.clone()).await?
             {
                 continue;
             }
-            p.authorise(effect.into()).await?;
-            p.audit_secrets().await?;
-            match self.pipeline.observer.reveal(p, project, row, &reference).await {
+            clearance.authorise(effect.into()).await?;
+            clearance.audit_secrets().await?;
+            match self.pipeline.observer.reveal(clearance, project, row, &reference).await {
                 Ok(secret) => _ = resolver.revealed.insert(reference.clone(), secret),
                 Err(error) => resolver.failures.push(error.message),
             }

@@ -47,7 +47,7 @@ impl FormaPlanner {
     /// The rows that use a generator but still hold an older value of it. They are found by planning from the state alone.
     pub(super) async fn rows_behind(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         generator: &Row,
     ) -> Result<BTreeSet<RowId>, ControlError> {
@@ -60,7 +60,8 @@ impl FormaPlanner {
         // Plan the users as they are stored, without reading or asking any provider.
         let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
         let mut input = FormaPlanInput::new(nothing);
-        self.add_following(p, &mut input, users.values().cloned().collect(), OnFailure::Continue).await?;
+        self.add_following(clearance, &mut input, users.values().cloned().collect(), OnFailure::Continue)
+            .await?;
         let (rows, known) = self.stored_rows(&input).await?;
         input.rows = rows;
         input.known = known;

@@ -68,22 +68,26 @@ impl Formae {
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
     pub fn generators<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         query: Option<&'a str>,
     ) -> BoxFuture<'a, Result<Vec<ListedGenerator>, ControlError>> {
         Box::pin(async move {
-            let project = &authorise::project_of(p, project)?;
+            let project = &authorise::project_of(principal, project)?;
             let query = Query::maybe(query, &GENERATORS)?;
-            let p =
-                &self.pipeline.authoriser.authorise(p, project, Purpose::List, Effects::default()).await?;
+            let clearance = &self
+                .pipeline
+                .authoriser
+                .authorise(principal, project, Purpose::List, Effects::default())
+                .await?;
             let mut all = Vec::new();
-            for stack in self.stacks.visible_stacks(p, project, &query, "stack").await? {
+            for stack in self.stacks.visible_stacks(clearance, project, &query, "stack").await? {
                 for row in self.reader.rows(&stack.id).await? {
                     let Some(mut listed) = ListedGenerator::of(&stack, &row) else { continue };
                     if query.passes(&listed) {
                         // Each has the providers' versions of its own stacks, as on a schedule.
-                        let completing = Box::pin(self.complete_listed(p, project, &stack, row, &mut listed));
+                        let completing =
+                            Box::pin(self.complete_listed(clearance, project, &stack, row, &mut listed));
                         VersionChoice::default().scope(completing).await?;
                         all.push(listed);
                     }
@@ -97,13 +101,13 @@ impl Formae {
     /// Adds a generator's users and obstacles.
     async fn complete_listed(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         stack: &StackRecord,
         generator: Row,
         listed: &mut ListedGenerator,
     ) -> Result<(), ControlError> {
-        let behind = match Box::pin(self.planner.rows_behind(p, project, &generator)).await {
+        let behind = match Box::pin(self.planner.rows_behind(clearance, project, &generator)).await {
             // The rotation's plan fails for the same reason, which makes it an obstacle.
             Err(error) if !error.diagnostics.is_empty() => BTreeSet::new(),
             behind => behind?,
@@ -112,7 +116,7 @@ impl Formae {
         users.remove(&generator.id);
         let lost = self.lost_users(project, &generator).await?;
         for user in users.into_values().chain(lost) {
-            if !p.sees_row(&user).await? {
+            if !clearance.sees_row(&user).await? {
                 listed.hidden_users += 1;
                 continue;
             }
@@ -124,10 +128,10 @@ impl Formae {
             });
         }
         listed.users.sort();
-        if listed.may_be_planned_by(p, project) {
+        if listed.may_be_planned_by(clearance, project) {
             let mut obstacles = Vec::from_iter(pause(stack, listed).map(str::to_owned));
             for Obstacle { message, flag } in
-                Box::pin(self.rotation_obstacles(p, project, stack, generator)).await?
+                Box::pin(self.rotation_obstacles(clearance, project, stack, generator)).await?
             {
                 obstacles.push(match flag {
                     Some(flag) => format!("{message}, so `rotate` needs `{flag}`"),
@@ -142,7 +146,7 @@ impl Formae {
     /// The obstacles to `rotate` in the generator's own environment.
     async fn rotation_obstacles(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         stack: &StackRecord,
         generator: Row,
@@ -158,12 +162,12 @@ impl Formae {
                 ..RequestOptions::default()
             },
         };
-        let p = &self
+        let clearance = &self
             .pipeline
             .authoriser
-            .authorise(p, project, Purpose::Plan, Effect::Stack(label.clone()).into())
+            .authorise(principal, project, Purpose::Plan, Effect::Stack(label.clone()).into())
             .await?;
-        let preview = self.assess_rotation(p, project, &request, generator, Intent::Preview).await;
+        let preview = self.assess_rotation(clearance, project, &request, generator, Intent::Preview).await;
         Obstacle::all(preview, &BTreeSet::new())
     }
 }
@@ -186,12 +190,12 @@ impl ListedGenerator {
     }
 
     /// Asked beforehand, so that a list leaves no denial in the audit log.
-    fn may_be_planned_by(&self, p: &Principal, project: &ProjectId) -> bool {
+    fn may_be_planned_by(&self, principal: &Principal, project: &ProjectId) -> bool {
         let may_plan = |stack: &String| {
             stack == TARGET_STACK
                 || [PLAN, APPLY]
                     .into_iter()
-                    .any(|action| authorise::may(p, &stack_request(action, project, stack)))
+                    .any(|action| authorise::may(principal, &stack_request(action, project, stack)))
         };
         self.hidden_users == 0 && may_plan(&self.stack) && self.users.iter().all(|user| may_plan(&user.stack))
     }

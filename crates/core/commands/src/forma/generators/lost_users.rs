@@ -28,13 +28,13 @@ impl Formae {
     /// A warning for each of them. A refusal could last for ever, since such a row stays if its resource leaves the source.
     pub(in crate::forma) async fn lost_user_warnings(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         generator: &Row,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let mut warnings = Vec::new();
         for user in self.lost_users(project, generator).await? {
-            let name = if p.sees_row(&user).await? {
+            let name = if clearance.sees_row(&user).await? {
                 let stack = self.stacks.name_of_stack(&user.stack).await?;
                 format!("`{stack}/{}`", user.label)
             } else {

@@ -88,11 +88,11 @@ impl FormaPlanner {
     /// Finishes the earlier rotations of the desired generators, and begins those that are due.
     pub(crate) async fn add_due_rotations(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
         now: Timestamp,
     ) -> Result<(), ControlError> {
-        for rotation in self.pending_rotations(p, input, now).await? {
+        for rotation in self.pending_rotations(clearance, input, now).await? {
             input.rotations.add(rotation);
         }
         Ok(())
@@ -101,11 +101,11 @@ impl FormaPlanner {
     /// Like [`add_due_rotations`](Self::add_due_rotations), for the accepted generators only. Notes the others in `choice`.
     pub(super) async fn add_chosen_rotations(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
         choice: &mut RotationChoice,
     ) -> Result<(), ControlError> {
-        for rotation in self.pending_rotations(p, input, self.stacks.clock.now()).await? {
+        for rotation in self.pending_rotations(clearance, input, self.stacks.clock.now()).await? {
             if choice.accepted.contains(&rotation.generator)
                 || self.is_planned_anyway(input, &rotation).await?
             {
@@ -135,7 +135,7 @@ impl FormaPlanner {
     /// failing would cause endless draws.
     async fn pending_rotations(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &FormaPlanInput,
         now: Timestamp,
     ) -> Result<Vec<PendingRotation>, ControlError> {
@@ -150,7 +150,7 @@ impl FormaPlanner {
                 let Some(object) = row.current.as_ref().filter(|_| is_generator(&resource.type_name)) else {
                     continue;
                 };
-                let behind = Box::pin(self.rows_behind(p, &input.desired.project, row)).await?;
+                let behind = Box::pin(self.rows_behind(clearance, &input.desired.project, row)).await?;
                 let work = match due_at(&resource.properties, object) {
                     _ if !behind.is_empty() => PendingWork::Finish(behind),
                     Some(due) if due <= now => PendingWork::Draw(in_words(due)),

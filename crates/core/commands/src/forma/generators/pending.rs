@@ -53,20 +53,21 @@ impl Formae {
     /// Plans a forma with those of its pending rotations that can run.
     pub(in crate::forma) async fn prepare_with_rotations<'a>(
         &'a self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         request: &'a ApplyForma,
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         let mut choice = RotationChoice::default();
-        let mut planned = Box::pin(self.planner.prepare_forma(p, project, request, &mut choice)).await?;
+        let mut planned =
+            Box::pin(self.planner.prepare_forma(clearance, project, request, &mut choice)).await?;
         let mut accepted = BTreeSet::new();
         let mut warnings = Vec::new();
         for rotation in choice.left_out {
             let mut tried = accepted.clone();
             tried.insert(rotation.generator.clone());
-            let mut added = Box::pin(self.obstacles_with(p, project, request, &tried)).await?;
+            let mut added = Box::pin(self.obstacles_with(clearance, project, request, &tried)).await?;
             if !added.is_empty() {
-                let anyway = Box::pin(self.obstacles_with(p, project, request, &accepted)).await?;
+                let anyway = Box::pin(self.obstacles_with(clearance, project, request, &accepted)).await?;
                 added.retain(|obstacle| !anyway.contains(obstacle));
             }
             if added.is_empty() {
@@ -77,7 +78,7 @@ impl Formae {
         }
         if !accepted.is_empty() {
             let mut choice = RotationChoice::of(accepted);
-            planned = Box::pin(self.planner.prepare_forma(p, project, request, &mut choice)).await?;
+            planned = Box::pin(self.planner.prepare_forma(clearance, project, request, &mut choice)).await?;
         }
         let (mut prepared, checks) = planned;
         prepared.warnings.extend(warnings);
@@ -87,7 +88,7 @@ impl Formae {
     /// The obstacles to an apply with the rotations of some generators.
     async fn obstacles_with(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         request: &ApplyForma,
         generators: &BTreeSet<RowId>,
@@ -95,7 +96,7 @@ impl Formae {
         let mut request = request.clone();
         request.options.plan_hash = None;
         // The request's own clearance must not gain the effects of a rotation that is postponed.
-        let clearance = &self.planner.authorise(p, project, Purpose::Plan, &request.forma).await?;
+        let clearance = &self.planner.authorise(principal, project, Purpose::Plan, &request.forma).await?;
         let mut choice = RotationChoice::of(generators.clone());
         let preview = match Box::pin(self.planner.prepare_forma(clearance, project, &request, &mut choice))
             .await

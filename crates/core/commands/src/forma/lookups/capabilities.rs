@@ -21,13 +21,13 @@ impl FormaPlanner {
     /// `VALIDATION_FAILED` if the request is malformed, or no plugin has the type.
     pub async fn read_capabilities(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         request: &LookUp,
     ) -> Result<Lookup, ControlError> {
         let asked = self.data_question(project, request)?.asked;
         self.check_data_source(&asked)?;
-        let values = match Box::pin(self.read_data(p, project, request)).await {
+        let values = match Box::pin(self.read_data(clearance, project, request)).await {
             Ok(answer) => answer.values,
             Err(error) => {
                 let reason = error.diagnostics.first().map_or(&error.message, |first| &first.message);

@@ -102,7 +102,7 @@ impl FormaPlanner {
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `RATE_LIMITED`.
     pub fn read_data<'a>(
         &'a self,
-        p: &'a Clearance,
+        clearance: &'a Clearance,
         project: &'a ProjectId,
         request: &'a LookUp,
     ) -> BoxFuture<'a, Result<Lookup, ControlError>> {
@@ -120,7 +120,7 @@ impl FormaPlanner {
             if is_stored {
                 desired.stacks.retain(|stack| !is_target_stack(&stack.id));
             }
-            p.authorise_lookup(&desired, &targets).await?;
+            clearance.authorise_lookup(&desired, &targets).await?;
             if stored.is_none() && forma.targets.is_empty() {
                 let hint = "if the forma declares it, pass the target itself and not its `.res`";
                 return Err(too_early(&asked, &format!("the target `{target}` is not stored"), hint));
@@ -130,15 +130,15 @@ impl FormaPlanner {
             let own = stack_id(project, STACK);
             input.rows.retain(|row| row.stack != own);
             // Authorise again, since the loaded rows show what the references lead to.
-            p.authorise_lookup(&input.desired, &input.rows).await?;
+            clearance.authorise_lookup(&input.desired, &input.rows).await?;
             // As in a plan: a caller who may only plan must not make a provider read with inputs that were never applied.
             let has_no_inputs = asked.is_of_capabilities() && asked.arguments == json!({});
             let is_outline = Lookup::names_outline(&asked.name);
-            if !(p.may_connect()
+            if !(clearance.may_connect()
                 || is_stored && (has_no_inputs || is_outline)
-                || is_stored && !is_masked && self.stacks.was_applied(p, project, &asked).await?)
+                || is_stored && !is_masked && self.stacks.was_applied(clearance, project, &asked).await?)
             {
-                return Err(p.refusal_to_look_up(&target).await?);
+                return Err(clearance.refusal_to_look_up(&target).await?);
             }
             check_references_exist(&asked, &input)?;
             self.check_valid(&forma, &input.desired, &targets)?;
@@ -149,14 +149,19 @@ impl FormaPlanner {
                 (true, true) => LookupPlace::TakenOver,
                 (true, false) => LookupPlace::Recorded,
             };
-            p.audit_lookup().await?;
-            let checked =
-                self.pipeline.observer.check_lookup_target(p, &input.desired, &input.rows, &target, place);
+            clearance.audit_lookup().await?;
+            let checked = self.pipeline.observer.check_lookup_target(
+                clearance,
+                &input.desired,
+                &input.rows,
+                &target,
+                place,
+            );
             if let Some(failure) = checked.await? {
                 let why = format!("it is not known where the target `{target}` leads: {}", failure.message);
                 return Err(failed(&asked, &why, "make the target reachable, and try again"));
             }
-            let values = self.ask(p, &asked, input).await?;
+            let values = self.ask(clearance, &asked, input).await?;
             values::complete_lookup(asked, &values)
         })
     }
@@ -164,11 +169,11 @@ impl FormaPlanner {
     /// Plans the lookup's stack, which makes the provider read the data source, and returns its values.
     async fn ask(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         asked: &Lookup,
         mut input: FormaPlanInput,
     ) -> Result<Stored, ControlError> {
-        let planned = self.consulted_plan(p, &mut input).await;
+        let planned = self.consulted_plan(clearance, &mut input).await;
         let opinion = input.consultation.opinions.answers.into_values().next().unwrap_or_default();
         let problem = |(path, text): &(Path, String)| {
             if path.is_root() { text.clone() } else { format!("`{path}`: {text}") }

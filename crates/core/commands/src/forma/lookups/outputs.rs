@@ -81,13 +81,13 @@ impl FormaStacks {
     /// `FORBIDDEN` for the stack or one that its outputs refer to; `VALIDATION_FAILED` if an output has no value.
     pub async fn read_outputs(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         request: &LookUp,
     ) -> Result<Lookup, ControlError> {
         let wanted = WantedOutputs::of(request)?;
-        p.authorise(Effect::Refer(request.name.clone()).into()).await?;
-        self.stack_outputs(Some(p), project, wanted).await
+        clearance.authorise(Effect::Refer(request.name.clone()).into()).await?;
+        self.stack_outputs(Some(clearance), project, wanted).await
     }
 
     /// Answers a lookup of a stack. `reader` is the caller who gets the answer, if anyone does.

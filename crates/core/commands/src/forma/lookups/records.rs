@@ -29,7 +29,7 @@ fn referred(lookup: &Lookup, project: &ProjectId) -> Expr {
 ///
 /// # Errors
 /// `FORBIDDEN`, `VALIDATION_FAILED`.
-pub(in crate::forma) async fn cover(p: &Clearance, forma: &Forma) -> Result<(), ControlError> {
+pub(in crate::forma) async fn cover(clearance: &Clearance, forma: &Forma) -> Result<(), ControlError> {
     if forma.lookups.is_empty() {
         return Ok(());
     }
@@ -51,7 +51,7 @@ pub(in crate::forma) async fn cover(p: &Clearance, forma: &Forma) -> Result<(), 
         }
         effects.add_use(lookup.target.as_deref().unwrap_or_default());
     }
-    p.authorise(effects).await
+    clearance.authorise(effects).await
 }
 
 /// Rejects a plan that changes a value which one of the forma's lookups was made with. `--only` is the way to change it.
@@ -113,7 +113,7 @@ impl FormaStacks {
     /// The records of a lookup in the stacks on which the caller has an action.
     async fn records_of(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         asked: &Lookup,
         action: &str,
@@ -121,7 +121,7 @@ impl FormaStacks {
         let mut found = Vec::new();
         for stack in self.stack_records(project, &Query::default(), "stack").await? {
             let label = stack.doc.label;
-            if authorise::may(p, &stack_request(action, project, &label)) {
+            if authorise::may(clearance, &stack_request(action, project, &label)) {
                 let same = stack.doc.lookups.into_iter().filter(|lookup| lookup.asks_as(asked));
                 found.extend(same.map(|lookup| (label.clone(), lookup)));
             }
@@ -132,21 +132,21 @@ impl FormaStacks {
     /// Whether a stack that the caller may plan was applied with this lookup.
     pub(super) async fn was_applied(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         asked: &Lookup,
     ) -> Result<bool, ControlError> {
-        Ok(!self.records_of(p, project, asked, PLAN).await?.is_empty())
+        Ok(!self.records_of(clearance, project, asked, PLAN).await?.is_empty())
     }
 
     /// The answers to a lookup that the stacks which the caller may destroy were last applied with.
     pub async fn recorded_answers(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         asked: &Lookup,
     ) -> Result<Vec<(String, Lookup)>, ControlError> {
-        let mut found = self.records_of(p, project, asked, DESTROY).await?;
+        let mut found = self.records_of(clearance, project, asked, DESTROY).await?;
         found.retain(|(_, lookup)| lookup.values.is_object());
         Ok(found)
     }
@@ -155,7 +155,7 @@ impl FormaStacks {
     /// Unlike a reference, a lookup copies the value, so it does not keep the destroy from running.
     pub(in crate::forma) async fn lookup_readers(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         plan: &Plan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let destroyed: BTreeSet<&str> = plan.stacks.iter().map(|stack| &*stack.key.name).collect();
@@ -166,8 +166,11 @@ impl FormaStacks {
             for lookup in
                 read.filter(|lookup| destroyed.contains(&*lookup.name) && !destroyed.contains(&**label))
             {
-                let reader =
-                    if p.sees_stack(label) { format!("`{label}`") } else { "a hidden stack".to_owned() };
+                let reader = if clearance.sees_stack(label) {
+                    format!("`{label}`")
+                } else {
+                    "a hidden stack".to_owned()
+                };
                 readers.entry(lookup.name.clone()).or_default().insert(reader);
             }
         }

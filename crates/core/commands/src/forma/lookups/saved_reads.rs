@@ -59,7 +59,7 @@ impl Formae {
     /// Those of a lookup.
     pub(in crate::forma) async fn reads_to_repeat(
         &self,
-        p: &Principal,
+        principal: &Principal,
         request: &ApplyForma,
         plan: &Plan,
         changes: &[PlanChange],
@@ -86,13 +86,13 @@ impl Formae {
             };
             read.values = read.counted(lookup.values.clone());
             // Only to check that the caller may make this read.
-            self.present_answer(p, &plan.project, &read).await?;
+            self.present_answer(principal, &plan.project, &read).await?;
             reads.push(read);
         }
         // The declared data sources count only if their values reach a step that loses data.
         let causes = ValueSources::of(plan).behind(destroying.iter().map(|step| &step.row).collect());
         for mut read in declared_reads(forma, plan, &causes, take_over) {
-            match self.present_answer(p, &plan.project, &read).await {
+            match self.present_answer(principal, &plan.project, &read).await {
                 Ok(values) => read.values = values,
                 // Only its plan can read it, for example at a target that this plan creates.
                 Err(error) if matches!(error.code, WireCode::ValidationFailed | WireCode::Forbidden) => {
@@ -111,14 +111,14 @@ impl Formae {
     /// `PLAN_OUTDATED` if an answer has changed; those of a lookup.
     pub(in crate::forma) async fn check_answers_unchanged(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         reads: &[SavedRead],
         is_preview: bool,
     ) -> Result<(), ControlError> {
         let mut differing = Vec::new();
         for read in reads {
-            match self.present_answer(p, project, read).await {
+            match self.present_answer(principal, project, read).await {
                 Ok(first) if first == read.values => {}
                 Ok(first) => differing.push((read, first)),
                 Err(error) if is_preview && error.code == WireCode::Forbidden => {}
@@ -130,7 +130,7 @@ impl Formae {
             tokio::time::sleep(PAUSE).await;
         }
         for (read, first) in differing {
-            if has_changed(&read.values, &first, &self.present_answer(p, project, read).await?) {
+            if has_changed(&read.values, &first, &self.present_answer(principal, project, read).await?) {
                 let message = format!(
                     "The plan can lose data, and was made with an answer of `{}` that has changed since. Plan again.",
                     read.type_name
@@ -144,12 +144,12 @@ impl Formae {
     /// Reads the data source again, and returns the part of its answer that is compared.
     async fn present_answer(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         read: &SavedRead,
     ) -> Result<Json, ControlError> {
         // The effects of a read are not those of the operation, so it has a clearance of its own.
-        let clearance = self.pipeline.authoriser.authorise_lookup(p, project, Purpose::Plan).await?;
+        let clearance = self.pipeline.authoriser.authorise_lookup(principal, project, Purpose::Plan).await?;
         let request = LookUp {
             project_id: Some(project.clone()),
             kind: LookupKind::Data,

@@ -28,20 +28,21 @@ impl State {
     /// `RATE_LIMITED`.
     pub(in crate::forma) async fn add_objects_of_failed_run(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         listed: &mut ListedRow,
     ) -> Result<(), ControlError> {
         let (stack, row) = &*listed;
         let applies = row.is_unready()
             && self.catalog.is_group(&row.type_name)
-            && authorise::may(p, &stack_request(PLAN, project, stack));
+            && authorise::may(principal, &stack_request(PLAN, project, stack));
         if !applies {
             return Ok(());
         }
         let Some(group) = row.current.as_ref() else { return Ok(()) };
         let effects = Effects::on_stacks([stack.clone()]);
-        let clearance = &self.pipeline.authoriser.authorise(p, project, Purpose::Plan, effects).await?;
+        let clearance =
+            &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effects).await?;
         let context = EditContext { clearance, project, targets: &[] };
         // Removing nothing makes the plugin list the objects in its state.
         let unchanged = Edit::Remove(Vec::new());

@@ -26,7 +26,7 @@ impl FormaPlanner {
     /// `RATE_LIMITED`.
     pub(in crate::forma) async fn drop_spent_imports(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
         let mut doubtful = Vec::new();
@@ -78,14 +78,15 @@ impl FormaPlanner {
                 }
             }
         }
-        let seen = self.pipeline.observer.observe(p, &input.desired.project, &probes, &input.rows).await?;
+        let seen =
+            self.pipeline.observer.observe(clearance, &input.desired.project, &probes, &input.rows).await?;
         for (probe, import) in doubtful {
             if matches!(seen.get(&probe), Some(Observation::Gone { .. })) {
                 *import = None;
             }
         }
         // Without its `importId`, a resource may be a move to another target, which loading checks.
-        if may_move { self.load(p, input).await } else { Ok(()) }
+        if may_move { self.load(clearance, input).await } else { Ok(()) }
     }
 
     /// Whether two ids both name the declared object, as those of a Kubernetes object in two API versions do.

@@ -53,7 +53,7 @@ impl FormaPlanner {
     /// A dependent that cannot be changed: it belongs to a formation, or has no object to re-apply.
     pub(super) async fn extend(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
         plan: &Plan,
         on_failure: OnFailure,
@@ -65,28 +65,28 @@ impl FormaPlanner {
             }
         }
         let known = relabelled(plan, &input.rows, &reached);
-        self.add_dependents(p, input, &reached, known, on_failure).await?;
+        self.add_dependents(clearance, input, &reached, known, on_failure).await?;
         Ok(!reached.is_empty())
     }
 
     /// Adds rows to `input` as they were last applied.
     pub(in crate::forma) async fn add_following(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
         rows: Vec<Row>,
         on_failure: OnFailure,
     ) -> Result<(), ControlError> {
         let dependents: Vec<Dependent> =
             rows.into_iter().map(|row| Dependent { row, is_deleted: false }).collect();
-        self.add_dependents(p, input, &dependents, Rows::new(), on_failure).await
+        self.add_dependents(clearance, input, &dependents, Rows::new(), on_failure).await
     }
 
     /// Adds each dependent to `input`: as a row to delete, or with a declaration rebuilt from its row. Fails for one
     /// that belongs to a formation (a deployed template), or that has no object to rebuild it from.
     async fn add_dependents<'r>(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
         reached: &'r [Dependent],
         mut known: Rows<'r>,
@@ -97,7 +97,7 @@ impl FormaPlanner {
         let mut found = Diagnostics::default();
         for Dependent { row, is_deleted } in reached {
             let Some(key) = self.stacks.key_of_stack(desired, &row.stack).await? else {
-                found.push(if p.sees_row(row).await? {
+                found.push(if clearance.sees_row(row).await? {
                     formation_dependent_error(row)
                 } else {
                     hidden_error()
@@ -116,7 +116,11 @@ impl FormaPlanner {
                 continue;
             }
             let Some(mut resource) = resource else {
-                found.push(if p.sees_row(row).await? { unknown_outcome_error(row) } else { hidden_error() });
+                found.push(if clearance.sees_row(row).await? {
+                    unknown_outcome_error(row)
+                } else {
+                    hidden_error()
+                });
                 continue;
             };
             resource.deletion_policy = stricter(resource.deletion_policy, stack.gained.policy);
@@ -194,7 +198,7 @@ impl FormaPlanner {
     /// The blocking resources, at the source location of each changed configuration key.
     pub(in crate::forma) async fn check_replacements_portable(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         forma: &Forma,
         replacements: &TargetReplacements,
         plan: &Plan,
@@ -219,7 +223,7 @@ impl FormaPlanner {
                     self.pipeline.describer.why_stuck(&row, target.label.as_str(), leaving.contains(referrer))
                 {
                     let stack = self.stacks.name_of_stack(&row.stack).await?;
-                    blockers.push(if p.sees_row(&row).await? {
+                    blockers.push(if clearance.sees_row(&row).await? {
                         format!("`{stack}/{}/{}` {why}", row.type_name, row.label)
                     } else {
                         format!("{HIDDEN_RESOURCE} {why}")

@@ -33,7 +33,7 @@ impl FormaPlanner {
     /// `VALIDATION_FAILED`; `PLAN_OUTDATED` if a row changes from which a declaration was rebuilt.
     pub fn plan_desired<'s, 'a: 's>(
         &'s self,
-        p: &'s Clearance,
+        clearance: &'s Clearance,
         mut input: FormaPlanInput,
         command: Command<'a>,
     ) -> BoxFuture<'s, Result<PlannedState<'a>, ControlError>> {
@@ -53,20 +53,20 @@ impl FormaPlanner {
                 Command::Apply(Apply { request, .. })
                     if request.forma.selection.keep_drift && !request.options.force =>
                 {
-                    Box::pin(self.keep_drift(p, &request.forma, &mut input)).await?
+                    Box::pin(self.keep_drift(clearance, &request.forma, &mut input)).await?
                 }
                 _ => KeptDrift::default(),
             };
-            let mut output = self.first_plan(p, &mut input, &command).await?;
+            let mut output = self.first_plan(clearance, &mut input, &command).await?;
             if choices.dependents != Dependents::Stay {
                 let on_failure = match &command {
                     Command::Apply(apply) => apply.request.on_failure,
                     _ => OnFailure::Continue,
                 };
-                output = self.with_cascade(p, &mut input, output, on_failure).await?;
+                output = self.with_cascade(clearance, &mut input, output, on_failure).await?;
             }
             output.warnings.extend(kept.into_warnings(&output.plan)?);
-            self.check_accepted(p, &input.desired, &output.plan).await?;
+            self.check_accepted(clearance, &input.desired, &output.plan).await?;
             let consent = forced::consent(&command, &output.plan)?;
             Ok(PlannedState { input, output, consent, command })
         })
@@ -78,7 +78,7 @@ impl FormaPlanner {
     /// `SECRET_NOT_DECRYPTABLE`; the store fails.
     pub async fn prepare<'a>(
         &'a self,
-        p: &Clearance,
+        clearance: &Clearance,
         planned: PlannedState<'a>,
         warnings: Vec<Diagnostic>,
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
@@ -90,14 +90,14 @@ impl FormaPlanner {
         if choices.stops_for_drift {
             let observer = &self.pipeline.observer;
             prepared.remains = observer
-                .remains(p, &input.desired, &input.relocations, &prepared.rows, &input.observed)
+                .remains(clearance, &input.desired, &input.relocations, &prepared.rows, &input.observed)
                 .await?;
         }
         if choices.reports_reads {
             self.pipeline.observer.report_unread(&mut input.consultation, &mut prepared).await?;
         }
         if choices.may_be_approved {
-            self.pipeline.consultant.keep_reads(p, prepared.hash, input.consultation);
+            self.pipeline.consultant.keep_reads(clearance, prepared.hash, input.consultation);
         }
         prepared.scope = match choices.dependents {
             Dependents::Stay | Dependents::Follow => None,
@@ -118,30 +118,30 @@ impl FormaPlanner {
     /// Plans the declarations without their dependents. A command may change them in view of the result.
     async fn first_plan(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
         command: &Command<'_>,
     ) -> Result<PlanOutput, ControlError> {
         match command {
-            Command::Apply(apply) => Box::pin(self.plan_declared(p, input, apply)).await,
-            Command::RollBack(_) => Box::pin(self.plan_around_excluded(p, input)).await,
-            Command::Policy => Box::pin(self.plan_restorable(p, input)).await,
-            Command::Restore(_) | Command::Rotate(_) => self.consulted_plan(p, input).await,
+            Command::Apply(apply) => Box::pin(self.plan_declared(clearance, input, apply)).await,
+            Command::RollBack(_) => Box::pin(self.plan_around_excluded(clearance, input)).await,
+            Command::Policy => Box::pin(self.plan_restorable(clearance, input)).await,
+            Command::Restore(_) | Command::Rotate(_) => self.consulted_plan(clearance, input).await,
         }
     }
 
     /// Plans again until the plan includes every cascaded update and deletion, and checks its generated values.
     async fn with_cascade(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
         mut output: PlanOutput,
         on_failure: OnFailure,
     ) -> Result<PlanOutput, ControlError> {
         input.exclusion.check_unaffected(&output.plan)?;
-        while self.extend(p, input, &output.plan, on_failure).await? {
-            self.load(p, input).await?;
-            output = self.consulted_plan(p, input).await?;
+        while self.extend(clearance, input, &output.plan, on_failure).await? {
+            self.load(clearance, input).await?;
+            output = self.consulted_plan(clearance, input).await?;
             input.exclusion.check_unaffected(&output.plan)?;
         }
         generators::check(input, &mut output, &self.catalog)?;

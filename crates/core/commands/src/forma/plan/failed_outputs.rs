@@ -33,7 +33,7 @@ impl FormaStacks {
     /// `VALIDATION_FAILED` if one fails.
     pub(in crate::forma) async fn check_computable_outputs(
         &self,
-        p: &Principal,
+        principal: &Principal,
         forma: &Forma,
         plan: &Plan,
     ) -> Result<(), ControlError> {
@@ -49,7 +49,7 @@ impl FormaStacks {
             if all.is_empty() {
                 continue;
             }
-            self.load_referred(p, &plan.project, value, &mut rows).await?;
+            self.load_referred(principal, &plan.project, value, &mut rows).await?;
             for (formula, parts) in all {
                 let operand = |part: &Part| match part {
                     Part::Ref(reference) if !may_change(plan, reference) => shown(&rows, reference),

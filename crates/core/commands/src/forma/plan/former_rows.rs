@@ -15,12 +15,12 @@ impl FormaPlanner {
     /// Like [`load`](Self::load), and gives declarations the aliases of such rows. `forma` is the whole one.
     pub(in crate::forma) async fn load_with_former_rows(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         forma: &Forma,
         stacks: &[NamedStack],
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
-        self.load(p, input).await?;
+        self.load(clearance, input).await?;
         let project = &input.desired.project;
         let is_declared = |row: &Row| declares(forma, project, row);
         let docs = stacks.iter().filter_map(|stack| stack.doc().or(stack.inherited.as_ref()));
@@ -28,12 +28,12 @@ impl FormaPlanner {
         let aliases = find_aliases(&*self.reader, &input.request(self), &recorded, &is_declared).await?;
         // An alias may move a row to another target, which loading checks.
         if aliases.add_to(&mut input.desired) {
-            self.load(p, input).await?;
+            self.load(clearance, input).await?;
         }
         if self.add_rolled_back_labels(forma, input).await? {
-            self.load(p, input).await?;
+            self.load(clearance, input).await?;
         }
-        self.check_none_moved_away(p, forma, input).await
+        self.check_none_moved_away(clearance, forma, input).await
     }
 }
 

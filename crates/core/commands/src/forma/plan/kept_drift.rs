@@ -63,17 +63,17 @@ impl FormaPlanner {
     /// Hides the drift of the resources that need no change otherwise.
     pub(super) async fn keep_drift(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         forma: &Forma,
         input: &mut FormaPlanInput,
     ) -> Result<KeptDrift, ControlError> {
         let forced = forced_by_name(forma).into_iter().map(|at| forma.resources[at].path.clone()).collect();
         let mut kept = KeptDrift { forced, ..KeptDrift::default() };
-        self.hide_new_drift(p, input, &mut kept).await?;
+        self.hide_new_drift(clearance, input, &mut kept).await?;
         while !kept.hidden.is_empty() || input.consultation.may_read_more() {
-            let planned = self.consulted_plan(p, input).await;
+            let planned = self.consulted_plan(clearance, input).await;
             // With `--refresh changed`, planning reads further objects.
-            if self.hide_new_drift(p, input, &mut kept).await? {
+            if self.hide_new_drift(clearance, input, &mut kept).await? {
                 continue;
             }
             let needed = match &planned {
@@ -97,7 +97,7 @@ impl FormaPlanner {
     /// Hides the drift in the observations that are new. Returns whether there was any.
     async fn hide_new_drift(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
         kept: &mut KeptDrift,
     ) -> Result<bool, ControlError> {
@@ -122,10 +122,12 @@ impl FormaPlanner {
         }
         let observer = &self.pipeline.observer;
         let project = &input.desired.project;
-        let found =
-            observer.drift_of_rows(p, project, &rows, &input.rows, &input.observed, Share::Whole).await?;
-        let remains =
-            observer.remains(p, &input.desired, &input.relocations, &input.rows, &input.observed).await?;
+        let found = observer
+            .drift_of_rows(clearance, project, &rows, &input.rows, &input.observed, Share::Whole)
+            .await?;
+        let remains = observer
+            .remains(clearance, &input.desired, &input.relocations, &input.rows, &input.observed)
+            .await?;
         let before = kept.hidden.len();
         let differences = found.values().collect();
         let own = self.pipeline.assessor.awaiting_repair(project, &rows, differences).await?;

@@ -75,7 +75,7 @@ impl FormaStacks {
     /// [`undeclared_stacks`](Self::undeclared_stacks) for an apply. A patch is not meant to declare everything.
     pub(in crate::forma) async fn left_by_apply(
         &self,
-        p: &Principal,
+        principal: &Principal,
         request: &ApplyForma,
         plan: &Plan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
@@ -85,14 +85,14 @@ impl FormaStacks {
         let project_id = request.project_id.as_ref();
         let origin = &request.origin();
         let run = FormaRun { forma: &request.forma, origin, project_id, destroys: false };
-        self.undeclared_stacks(p, run, plan).await
+        self.undeclared_stacks(principal, run, plan).await
     }
 
     /// A warning for each stack that a destroy names and does not empty, and for those that its file no longer names.
     /// `all` holds the rows of each stack.
     pub(in crate::forma) async fn left_by_destroy(
         &self,
-        p: &Principal,
+        principal: &Principal,
         run: FormaRun<'_>,
         all: &[(String, Vec<Row>)],
         plan: &Plan,
@@ -117,7 +117,7 @@ impl FormaStacks {
                     .hint(format!("to delete the whole stack, run `{command}`")),
             );
         }
-        warnings.extend(self.undeclared_stacks(p, run, plan).await?);
+        warnings.extend(self.undeclared_stacks(principal, run, plan).await?);
         Ok(warnings)
     }
 
@@ -127,7 +127,7 @@ impl FormaStacks {
     /// variables, or if the forma has a new stack and the variables do not explain the difference between the labels.
     async fn undeclared_stacks(
         &self,
-        p: &Principal,
+        principal: &Principal,
         run: FormaRun<'_>,
         plan: &Plan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
@@ -154,7 +154,7 @@ impl FormaStacks {
             });
             if named.contains(label)
                 || (similar.is_none() && record.doc.source_inputs != digest)
-                || !authorise::may(p, &stack_request("stacks:ListStacks", &plan.project, label))
+                || !authorise::may(principal, &stack_request("stacks:ListStacks", &plan.project, label))
             {
                 continue;
             }

@@ -27,7 +27,7 @@ impl FormaStacks {
     /// and on the stacks that the caller may list, so they reveal no other.
     pub(in crate::forma) async fn suggest_stacks(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         labels: StackLabels,
         found: &mut [Diagnostic],
@@ -39,7 +39,7 @@ impl FormaStacks {
         if referred.is_empty() {
             return Ok(());
         }
-        let visible = self.visible_stacks(p, project, &Query::default(), "stack").await?;
+        let visible = self.visible_stacks(principal, project, &Query::default(), "stack").await?;
         known.extend(visible.into_iter().map(|stack| stack.doc.label));
         let mut suggest = Suggest::default();
         for label in referred.difference(&known) {
@@ -56,7 +56,7 @@ impl FormaPlanner {
     /// Adds those hints to the error of a failed plan.
     pub async fn with_stack_hints(
         &self,
-        p: &Principal,
+        principal: &Principal,
         input: &FormaPlanInput,
         mut error: ControlError,
     ) -> ControlError {
@@ -70,7 +70,10 @@ impl FormaPlanner {
             .collect();
         let labels = StackLabels { declared, referred };
         // A hint only advises, so the plan's error is reported even if the stacks cannot be read.
-        _ = self.stacks.suggest_stacks(p, &input.desired.project, labels, &mut error.diagnostics).await;
+        _ = self
+            .stacks
+            .suggest_stacks(principal, &input.desired.project, labels, &mut error.diagnostics)
+            .await;
         error
     }
 }

@@ -245,13 +245,15 @@ impl Formae {
     /// `FORBIDDEN`, `VALIDATION_FAILED`.
     pub fn plan<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a ApplyForma,
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, request.project_id.as_ref())?;
-            let p = &self.planner.authorise(p, &project, Purpose::Plan, &request.forma).await?;
-            let shown = self.assess_forma(p, &project, request, Intent::Preview).await?.preview().shown;
+            let project = authorise::project_of(principal, request.project_id.as_ref())?;
+            let clearance =
+                &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
+            let shown =
+                self.assess_forma(clearance, &project, request, Intent::Preview).await?.preview().shown;
             Ok(PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() })
         })
     }
@@ -259,24 +261,24 @@ impl Formae {
     /// Plans a forma, and assesses its plan.
     pub(super) async fn assess_forma<'a>(
         &self,
-        p: &'a Clearance,
+        clearance: &'a Clearance,
         project: &ProjectId,
         request: &'a ApplyForma,
         intent: Intent,
     ) -> Result<AssessedPlan<'a>, ControlError> {
         self.projects.check_project_exists(project).await?;
-        let (mut prepared, checks) = self.prepare_with_rotations(p, project, request).await?;
+        let (mut prepared, checks) = self.prepare_with_rotations(clearance, project, request).await?;
         // The notes are the source lines and variables for the history. Only a run records the authors of
         // policies.
         match intent {
             Intent::Preview => prepared.notes = FormaPlanner::lines(&request.forma, &prepared.plan),
             Intent::Save | Intent::Review => {
-                prepared.notes = self.planner.notes(&request.forma, &prepared.plan).saved(p);
+                prepared.notes = self.planner.notes(&request.forma, &prepared.plan).saved(clearance);
                 prepared.takes_decisions_later = true;
             }
             Intent::Run => {
                 prepared.notes = self.planner.notes(&request.forma, &prepared.plan);
-                self.stacks.sign_policies(p, project, &mut prepared.records).await?;
+                self.stacks.sign_policies(clearance, project, &mut prepared.records).await?;
             }
         }
         if intent != Intent::Preview {
@@ -286,8 +288,8 @@ impl Formae {
             }
         }
         // If the request asks for a restore after a failure, prepare what that needs.
-        Box::pin(self.restorer.arm(p, &mut prepared, &request.options, intent)).await?;
-        let request = AssessRequest { clearance: p, options: &request.options, intent };
+        Box::pin(self.restorer.arm(clearance, &mut prepared, &request.options, intent)).await?;
+        let request = AssessRequest { clearance, options: &request.options, intent };
         self.pipeline.assessor.assess(prepared, request, &checks).await
     }
 }
@@ -297,7 +299,7 @@ impl FormaPlanner {
     /// targets which a forma only declares are not locked.
     pub(super) async fn prepare_forma<'a>(
         &'a self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         request: &'a ApplyForma,
         rotations: &mut RotationChoice,
@@ -306,14 +308,14 @@ impl FormaPlanner {
         // Taken before `--only` narrows the forma, so that changes to its other stacks are not cascades.
         let mut scope = scope_of(&request.forma, project);
         validate::check_no_repetition(&request.forma)?;
-        let renames = self.stacks.renames(p, project, request).await?;
+        let renames = self.stacks.renames(clearance, project, request).await?;
         scope.stacks.extend(renames.iter().map(|rename| rename.from.id.clone()));
         // From here on, `request` has only the resources of `--only`, and `whole` has all.
         let whole = request;
         let narrowed = selection::narrowed(&request.forma, &request.options.decisions)?;
         let targets = self.reader.rows(&target_stack(project)).await?;
         let selected = narrowed.as_ref().unwrap_or(&*request.forma);
-        let completed = self.with_stored_credentials(p, project, selected, &targets).await?;
+        let completed = self.with_stored_credentials(clearance, project, selected, &targets).await?;
         let narrowed =
             completed.or(narrowed).map(|forma| ApplyForma { forma: Arc::new(forma), ..request.clone() });
         let request = narrowed.as_ref().unwrap_or(request);
@@ -325,13 +327,13 @@ impl FormaPlanner {
         let imports = |name: &_| self.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
         let instances = adoption::prepare(&request.forma, &mut desired, imports)?;
         // Authorise and validate the declarations before any object is read.
-        p.authorise_declared(&desired, &targets).await?;
+        clearance.authorise_declared(&desired, &targets).await?;
         self.pipeline.versions.check_declared(&desired).await?;
-        self.stacks.cover_policies(p, project, PolicyEdits::of(&request.forma, request.mode)).await?;
-        warnings.extend(self.stacks.check_outputs(p, project, &request.forma).await?);
+        self.stacks.cover_policies(clearance, project, PolicyEdits::of(&request.forma, request.mode)).await?;
+        warnings.extend(self.stacks.check_outputs(clearance, project, &request.forma).await?);
         let mut stacks = self.stacks.known_stacks(&desired, &request.forma).await?;
         safeguards::add_stack_flags(&whole.forma, &mut stacks);
-        self.check_stacks_exist(p, project, request, &stacks).await?;
+        self.check_stacks_exist(clearance, project, request, &stacks).await?;
         warnings.extend(request.origin().check(
             request.mode,
             &NamedStack::docs(&stacks),
@@ -343,39 +345,39 @@ impl FormaPlanner {
         let replacements = self.prepare_targets(&request.forma, &mut desired, targets).await?;
         // Load the rows, pair them with the declarations, and read their objects.
         let mut input = FormaPlanInput { scope, ..FormaPlanInput::new(desired) };
-        input.consultation = self.consultation(p, project, whole);
+        input.consultation = self.consultation(clearance, project, whole);
         moves::add_whole_source(whole, &mut input);
-        self.allow_moves(p, request, &stacks, &mut input).await?;
+        self.allow_moves(clearance, request, &stacks, &mut input).await?;
         warnings.extend(super::stacks::stack_alias::check_origins(request, &renames)?);
         self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
         warnings.extend(self.exclude(&request.forma.selection, &mut input).await?);
-        self.load_with_former_rows(p, &whole.forma, &stacks, &mut input).await?;
+        self.load_with_former_rows(clearance, &whole.forma, &stacks, &mut input).await?;
         delete_first::apply(&request.forma.selection.delete_first, &input.rows, &mut input.desired)?;
         // Complete `protect` and `retain`, and the properties that a patch omits, from the state.
         safeguards::extend_gained(request, &stacks, &mut input)?;
         let replacements = still_replaced(replacements, &input.desired);
         warnings.extend(safeguards::inherit(request, &stacks, &mut input));
         if request.mode == Mode::Patch {
-            self.read_partly_declared(p, &mut input).await?;
+            self.read_partly_declared(clearance, &mut input).await?;
             warnings.extend(self.complete_patch(&mut input).await?);
-            self.load(p, &mut input).await?;
+            self.load(clearance, &mut input).await?;
         }
         self.drop_spent_create_options(&mut input);
         if instances.is_empty() {
-            self.drop_spent_imports(p, &mut input).await?;
+            self.drop_spent_imports(clearance, &mut input).await?;
         }
         // A patch that adopts an object takes its omitted properties from that object.
-        if self.read_imports(p, &mut input, &instances).await? {
+        if self.read_imports(clearance, &mut input, &instances).await? {
             self.complete_patch(&mut input).await?;
         }
         // A partial apply or an import starts no rotation of generated secrets.
         let is_whole = whole.forma.selection.only.is_empty() && whole.forma.selection.exclude.is_empty();
         if is_whole && instances.is_empty() {
-            Box::pin(self.add_chosen_rotations(p, &mut input, rotations)).await?;
+            Box::pin(self.add_chosen_rotations(clearance, &mut input, rotations)).await?;
         }
         // Plan, and check the complete plan against the forma.
         let apply = Apply { request: whole, selected: Arc::clone(&request.forma), replacements };
-        let mut planned = self.plan_desired(p, input, Command::Apply(apply)).await?;
+        let mut planned = self.plan_desired(clearance, input, Command::Apply(apply)).await?;
         let input = &planned.input;
         let plan = &mut planned.output.plan;
         if !instances.is_empty() {
@@ -384,12 +386,12 @@ impl FormaPlanner {
         super::lookups::check_undisturbed(&request.forma, plan)?;
         super::lookups::check_no_loss_by_guess(&request.forma, plan, &input.rows)?;
         super::lookups::check_no_loss_by_sight(&request.forma, plan, &input.rows)?;
-        self.stacks.check_computable_outputs(p, &whole.forma, plan).await?;
+        self.stacks.check_computable_outputs(clearance, &whole.forma, plan).await?;
         requests::hand_over(&input.desired, plan, &mut planned.output.handover)?;
         let adopt_unchanged = forced::adopt_unchanged(&whole.forma, &planned.consent, &input.desired);
         // Add the changes to the records of stacks and policies, which have no steps.
         let mut changes = self.stacks.records_for(project, request, &stacks, plan).await?;
-        warnings.extend(self.stacks.follow_renames(p, &renames, &stacks, plan, &mut changes).await?);
+        warnings.extend(self.stacks.follow_renames(clearance, &renames, &stacks, plan, &mut changes).await?);
         let RecordChanges { writes: records, mut settings } = changes;
         warnings.extend(self.stacks.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
         warnings.extend(self.stacks.earlier_versions(project, &stacks).await?);
@@ -400,9 +402,9 @@ impl FormaPlanner {
         }
         settings::attach(plan, settings);
         warnings.extend(self.stacks.emptied_stacks(request, &stacks, &doubtful, plan).await?);
-        warnings.extend(self.stacks.left_by_apply(p, whole, plan).await?);
+        warnings.extend(self.stacks.left_by_apply(clearance, whole, plan).await?);
         plan.restore = request.options.restores.then_some(RestoreRole::Apply);
-        let (prepared, checks) = self.prepare(p, planned, warnings).await?;
+        let (prepared, checks) = self.prepare(clearance, planned, warnings).await?;
         let target_consent = target_consent(whole);
         Ok((PreparedPlan { records, adopt_unchanged, target_consent, ..prepared }, checks))
     }
@@ -410,25 +412,31 @@ impl FormaPlanner {
     /// The first plan of an apply. It adopts discovered objects, and has the targets' stack only if a target changes.
     async fn plan_declared(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
         apply: &Apply<'_>,
     ) -> Result<PlanOutput, ControlError> {
-        let output = self.plan_adopting_found(p, input).await?;
-        self.check_replacements_portable(p, &apply.selected, &apply.replacements, &output.plan, &input.rows)
-            .await?;
+        let output = self.plan_adopting_found(clearance, input).await?;
+        self.check_replacements_portable(
+            clearance,
+            &apply.selected,
+            &apply.replacements,
+            &output.plan,
+            &input.rows,
+        )
+        .await?;
         let has_targets = input.desired.stacks.iter().any(|stack| is_target_stack(&stack.id));
         if !has_targets || changes_targets(&output.plan) {
             return Ok(output);
         }
         input.desired.stacks.retain(|stack| !is_target_stack(&stack.id));
-        self.load(p, input).await?;
-        self.consulted_plan(p, input).await
+        self.load(clearance, input).await?;
+        self.consulted_plan(clearance, input).await
     }
 
     /// Starts the consultation for a plan, with the reads that its request asks for.
-    fn consultation(&self, p: &Clearance, project: &ProjectId, request: &ApplyForma) -> Consultation {
-        let mut consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
+    fn consultation(&self, clearance: &Clearance, project: &ProjectId, request: &ApplyForma) -> Consultation {
+        let mut consultation = self.pipeline.consultant.consultation(clearance, request.options.plan_hash);
         consultation.deferred.mode = request.options.refresh;
         consultation.deferred.forced = selection::forced(&request.forma, &request.options.decisions, project);
         consultation.deferred.forces_all = request.options.force;
@@ -471,7 +479,7 @@ impl FormaPlanner {
     /// Plans with the opinions of providers. Their responses are cached for the next plan of the same input.
     pub(in crate::forma) async fn consulted_plan(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
         Box::pin(self.prepare_generated(input)).await?;
@@ -479,11 +487,13 @@ impl FormaPlanner {
         let planned = loop {
             let mut consultation = std::mem::take(&mut input.consultation);
             let consulted =
-                self.pipeline.consultant.consult(p, &input.request(self), &mut consultation).await;
+                self.pipeline.consultant.consult(clearance, &input.request(self), &mut consultation).await;
             input.consultation = consultation;
             match consulted? {
                 Consulted::Done(planned) => break *planned,
-                Consulted::NeedsReads(wanted) => Box::pin(self.read_deferred(p, input, &wanted)).await?,
+                Consulted::NeedsReads(wanted) => {
+                    Box::pin(self.read_deferred(clearance, input, &wanted)).await?
+                }
             }
         };
         let error = match planned {
@@ -493,13 +503,13 @@ impl FormaPlanner {
             }
             Err(found) => safeguards::unplannable(&found),
         };
-        Err(self.with_stack_hints(p, input, error).await)
+        Err(self.with_stack_hints(clearance, input, error).await)
     }
 
     /// Reads the objects of some rows, if their reads were deferred.
     pub(super) async fn read_deferred(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
         wanted: &BTreeSet<RowId>,
     ) -> Result<(), ControlError> {
@@ -507,7 +517,7 @@ impl FormaPlanner {
         let to_see = consultation.take_deferred(wanted, rows);
         let observer = &self.pipeline.observer;
         let reading =
-            observer.observe_as_declared(p, desired, relocations, to_see, rows, &consultation.fresh);
+            observer.observe_as_declared(clearance, desired, relocations, to_see, rows, &consultation.fresh);
         observed.extend(reading.await?);
         Ok(())
     }
@@ -544,20 +554,20 @@ impl FormaPlanner {
     /// change, unless it was already read or its read is deferred.
     pub fn load<'a>(
         &'a self,
-        p: &'a Clearance,
+        clearance: &'a Clearance,
         input: &'a mut FormaPlanInput,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             let (rows, known) = self.stored_rows(input).await?;
-            p.authorise_declared(&input.desired, &rows).await?;
-            p.audit_secrets().await?;
-            input.relocations.may_connect &= p.may_connect();
-            input.consultation.opinions.restricted = !p.may_connect();
+            clearance.authorise_declared(&input.desired, &rows).await?;
+            clearance.audit_secrets().await?;
+            input.relocations.may_connect &= clearance.may_connect();
+            input.consultation.opinions.restricted = !clearance.may_connect();
             // Find the rows that move to another stack, label or target.
             let reads = RelocationReads { observed: &mut input.observed, fresh: &input.consultation.fresh };
             self.pipeline
                 .observer
-                .relocate(p, &mut input.desired, &rows, &known, &mut input.relocations, reads)
+                .relocate(clearance, &mut input.desired, &rows, &known, &mut input.relocations, reads)
                 .await?;
             let desired = &input.desired;
             let moved: BTreeSet<&RowId> =
@@ -594,7 +604,7 @@ impl FormaPlanner {
             let seen = self
                 .pipeline
                 .observer
-                .observe_as_declared(p, desired, &input.relocations, to_see, &rows, fresh)
+                .observe_as_declared(clearance, desired, &input.relocations, to_see, &rows, fresh)
                 .await?;
             input.observed.extend(seen);
             input.rows = rows;
@@ -606,7 +616,7 @@ impl FormaPlanner {
     /// Rejects a forma that refers to, or patches, a stack that does not exist.
     async fn check_stacks_exist(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         request: &ApplyForma,
         stacks: &[NamedStack],
@@ -642,7 +652,7 @@ impl FormaPlanner {
         let mut error = ControlError::invalid_template(&found);
         let referred = request.forma.known_stacks.iter().map(|stack| stack.label.to_string()).collect();
         let labels = StackLabels { declared: BTreeSet::new(), referred };
-        self.stacks.suggest_stacks(p, project, labels, &mut error.diagnostics).await?;
+        self.stacks.suggest_stacks(principal, project, labels, &mut error.diagnostics).await?;
         Err(error)
     }
 }

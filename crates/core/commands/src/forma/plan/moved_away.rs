@@ -39,7 +39,7 @@ impl FormaPlanner {
     /// `VALIDATION_FAILED` for a declaration without a row or an alias that has such an object's former label.
     pub(in crate::forma) async fn check_none_moved_away(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         forma: &Forma,
         input: &FormaPlanInput,
     ) -> Result<(), ControlError> {
@@ -55,7 +55,7 @@ impl FormaPlanner {
                 // A damaged record of the history must not stop an apply.
                 let Ok(operation) = entry.operation else { continue };
                 for away in self.moved_away(input, &stack.id, &operation).await? {
-                    if p.sees_stack(&away.stack) && !declares(forma, &desired.project, &away.row) {
+                    if clearance.sees_stack(&away.stack) && !declares(forma, &desired.project, &away.row) {
                         let address = (&stack.id, away.row.type_name.clone(), away.former_label.clone());
                         moved.entry(address).or_insert(away);
                     }

@@ -23,7 +23,7 @@ impl FormaPlanner {
     /// `FORBIDDEN` for a stack that an alias names; `VALIDATION_FAILED` for a target to readdress that is not declared.
     pub(in crate::forma) async fn allow_moves(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         request: &ApplyForma,
         stacks: &[NamedStack],
         input: &mut FormaPlanInput,
@@ -39,7 +39,7 @@ impl FormaPlanner {
         }
         relocations.readdress = forma.selection.readdress.iter().cloned().collect();
         relocations.take_over = request.options.take_over;
-        relocations.may_connect = p.may_connect();
+        relocations.may_connect = clearance.may_connect();
 
         let is_empty = |stack: &&NamedStack| desired.stacks.iter().all(|declared| declared.id != stack.id);
         if request.mode == Mode::Reconcile {
@@ -55,7 +55,7 @@ impl FormaPlanner {
         for label in named {
             let stack = self.stacks.known_stack(project, label).await?;
             if stack.record.is_some() {
-                p.authorise(Effect::Inspect(label.to_owned()).into()).await?;
+                clearance.authorise(Effect::Inspect(label.to_owned()).into()).await?;
                 relocations.names_stacks = true;
                 cascade.known.insert(StackKey::new(project.clone(), label), stack.id);
             }
@@ -66,7 +66,7 @@ impl FormaPlanner {
     /// Warns of creates whose object a stack outside the plan manages: most likely the resource was moved from there.
     pub(in crate::forma) async fn managed_elsewhere(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         plan: &Plan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let creates = plan.steps.iter().filter(|step| step.action == Action::Create);
@@ -83,7 +83,7 @@ impl FormaPlanner {
                     continue;
                 };
                 let stack = record.doc.label;
-                if stack_id(&plan.project, &stack) != owner.stack || !p.sees_stack(&stack) {
+                if stack_id(&plan.project, &stack) != owner.stack || !clearance.sees_stack(&stack) {
                     continue;
                 }
                 let message = format!(

@@ -20,7 +20,7 @@ impl FormaPlanner {
     /// Makes the deferred reads of the resources that omit a property, since they are completed before they are planned.
     pub(in crate::forma) async fn read_partly_declared(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
         if !input.consultation.may_read_more() {
@@ -35,7 +35,7 @@ impl FormaPlanner {
                 wanted.insert(row.id.clone());
             }
         }
-        Box::pin(self.read_deferred(p, input, &wanted)).await
+        Box::pin(self.read_deferred(clearance, input, &wanted)).await
     }
 
     /// Fills in the omitted properties of patched resources that have an object or, once imports have been read, of

@@ -12,19 +12,22 @@ impl FormaPlanner {
     /// Plans without the resources that lack a secret, and then without those whose update may lose data.
     pub(super) async fn plan_restorable(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
-        let output = match self.consulted_plan(p, input).await {
-            Err(error) if leave_out_lost(&mut input.desired, &error) => self.consulted_plan(p, input).await,
+        let output = match self.consulted_plan(clearance, input).await {
+            Err(error) if leave_out_lost(&mut input.desired, &error) => {
+                self.consulted_plan(clearance, input).await
+            }
             planned => planned,
         }?;
-        let lossy = self.pipeline.assessor.lossy_updates(p, &output, &input.rows, &input.observed).await?;
+        let lossy =
+            self.pipeline.assessor.lossy_updates(clearance, &output, &input.rows, &input.observed).await?;
         if lossy.is_empty() {
             return Ok(output);
         }
         leave_out_lossy(&mut input.desired, &lossy);
-        self.consulted_plan(p, input).await
+        self.consulted_plan(clearance, input).await
     }
 }
 

@@ -199,7 +199,7 @@ impl FormaPlanner {
     /// Reads the objects that `importId` names. Returns whether there are any.
     pub(in crate::forma) async fn read_imports(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
         instances: &Instances,
     ) -> Result<bool, ControlError> {
@@ -224,7 +224,14 @@ impl FormaPlanner {
         let imports = self
             .pipeline
             .importer
-            .imports(p, &mut input.desired, &rows, instances, Imports::new(), &input.consultation.fresh)
+            .imports(
+                clearance,
+                &mut input.desired,
+                &rows,
+                instances,
+                Imports::new(),
+                &input.consultation.fresh,
+            )
             .await;
         input.imports = imports?;
         // Neither the values that were read nor the error messages may reveal a secret.

@@ -17,7 +17,7 @@ impl FormaStacks {
     /// A finding for each target that a plan changes although another environment has resources there.
     pub(in crate::forma) async fn shared_targets(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         origin: &Origin,
         plan: &Plan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
@@ -29,7 +29,7 @@ impl FormaStacks {
         let mut stacks = all_stacks(&*self.reader, &plan.project).await?;
         stacks.retain(|stack| origin.is_of_other_environment(&stack.doc));
         // A message names a stack that the caller may see, if there is one.
-        stacks.sort_by_cached_key(|stack| (!p.sees_stack(&stack.doc.label), stack.doc.label.clone()));
+        stacks.sort_by_cached_key(|stack| (!clearance.sees_stack(&stack.doc.label), stack.doc.label.clone()));
         let has_object = |row: &Row| self.catalog.kind_of(&row.type_name) != ResourceKind::DataSource;
         let mut found = Vec::new();
         for stack in &stacks {
@@ -40,7 +40,7 @@ impl FormaStacks {
                     |row: &&Row| row.target().is_some_and(|target| target.as_str() == step.label.as_str());
                 let is_used = rows.iter().filter(is_there).any(has_object);
                 if is_used {
-                    found.push(finding(p, origin, step, stack));
+                    found.push(finding(clearance, origin, step, stack));
                 }
                 !is_used
             });
@@ -79,10 +79,10 @@ fn affects_users(step: &Step) -> bool {
 }
 
 /// Reports that a step changes a target which `stack` uses: a warning with `--take-over`, otherwise an error.
-fn finding(p: &Clearance, origin: &Origin, step: &Step, stack: &StackRecord) -> Diagnostic {
+fn finding(clearance: &Clearance, origin: &Origin, step: &Step, stack: &StackRecord) -> Diagnostic {
     let target = &step.label;
     let user = match &stack.doc.source_environment {
-        Some(environment) if p.sees_stack(&stack.doc.label) => {
+        Some(environment) if clearance.sees_stack(&stack.doc.label) => {
             format!("the stack `{}` of the environment `{environment}`", stack.doc.label)
         }
         _ => "a stack that you may not list".to_owned(),

@@ -26,14 +26,14 @@ impl Formae {
     /// `FORBIDDEN`, `VALIDATION_FAILED`.
     pub fn check<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         forma: &'a Arc<Forma>,
         with_providers: bool,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, project)?;
-            let p = self.planner.authorise(p, &project, Purpose::Plan, forma).await?;
+            let project = authorise::project_of(principal, project)?;
+            let clearance = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
             check_no_repetition(forma)?;
             let targets = self.reader.rows(&target_stack(&project)).await?;
             let request = DesireRequest {
@@ -43,13 +43,13 @@ impl Formae {
                 catalog: &*self.catalog,
             };
             let desired = desired(forma, &request);
-            p.authorise_declared(&desired, &targets).await?;
+            clearance.authorise_declared(&desired, &targets).await?;
             self.planner.check_api_versions(forma, &targets).await?;
             self.planner.check_valid(forma, &desired, &targets)?;
             if !with_providers {
                 return Ok(());
             }
-            let found = self.pipeline.consultant.ask_providers(&p, &desired).await?;
+            let found = self.pipeline.consultant.ask_providers(&clearance, &desired).await?;
             if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
         })
     }
@@ -94,7 +94,7 @@ impl FormaPlanner {
     /// Every rejection, with its source location; or a plugin's failure to validate.
     pub(in crate::forma) async fn check_accepted(
         &self,
-        p: &Principal,
+        principal: &Principal,
         desired: &Desired,
         plan: &Plan,
     ) -> Result<(), ControlError> {
@@ -109,7 +109,7 @@ impl FormaPlanner {
             stack.resources.iter().filter(|resource| resource.handling.follows.is_none()).filter(is_sent)
         });
         let asked: Vec<&ResourceDesired> = asked.collect();
-        let found = self.pipeline.consultant.ask_handlers_of(p, desired, asked.into_iter()).await?;
+        let found = self.pipeline.consultant.ask_handlers_of(principal, desired, asked.into_iter()).await?;
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
 }

@@ -93,7 +93,7 @@ impl Restorer {
     /// [`RestoreInputs`]. Any other plan stays as it is.
     pub(in crate::forma) async fn arm(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         prepared: &mut PreparedPlan,
         options: &RequestOptions,
         intent: Intent,
@@ -101,7 +101,7 @@ impl Restorer {
         if prepared.plan.restore != Some(RestoreRole::Apply) {
             return Ok(());
         }
-        let secrets = self.earlier_secrets(p, prepared).await?;
+        let secrets = self.earlier_secrets(clearance, prepared).await?;
         let warnings = limits::warnings(prepared, &self.catalog, &secrets.lost);
         prepared.warnings.extend(warnings);
         if intent == Intent::Run {

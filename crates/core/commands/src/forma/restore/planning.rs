@@ -56,7 +56,7 @@ impl Restorer {
     /// A refusal, after which a narrower restore may pass; any other error of starting an operation.
     pub(super) async fn start(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         survey: &Survey,
         inputs: &RestoreInputs,
     ) -> Result<(), ControlError> {
@@ -66,7 +66,7 @@ impl Restorer {
             declarations.iter().map(|declaration| declaration.stack.clone()).collect();
         let mut records = inputs.records.writes(&self.stacks, project, &refilled).await?;
         let prepared = if survey.has_work() {
-            Some(Box::pin(self.prepare(p, survey, inputs, &mut declarations)).await?)
+            Some(Box::pin(self.prepare(clearance, survey, inputs, &mut declarations)).await?)
         } else {
             None
         };
@@ -88,7 +88,7 @@ impl Restorer {
         records.push(note_removal(&survey.apply));
         prepared.records = records;
         let stack = prepared.plan.stacks.first().map_or_else(|| "".into(), |stack| stack.id.clone());
-        let request = AssessRequest { clearance: p, options: &inputs.options, intent: Intent::Run };
+        let request = AssessRequest { clearance, options: &inputs.options, intent: Intent::Run };
         let mut assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
         assessed.add_report(&survey.apply, report);
         let operation = NewOperation {
@@ -228,16 +228,16 @@ impl Restorer {
     /// Plans the restore from the earlier declarations, and checks that plan.
     async fn prepare<'a>(
         &'a self,
-        p: &Clearance,
+        clearance: &Clearance,
         survey: &'a Survey,
         inputs: &RestoreInputs,
         declarations: &mut [Declaration],
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         let mut input = FormaPlanInput::new(desired(survey, declarations));
-        input.consultation = self.pipeline.consultant.consultation(p, None);
+        input.consultation = self.pipeline.consultant.consultation(clearance, None);
         input.consultation.is_approved = true;
         input.consultation.opinions.ignores_dry_runs = true;
-        input.relocations.may_connect = p.may_connect();
+        input.relocations.may_connect = clearance.may_connect();
         // The planner gets adjusted rows, so that it plans nothing but the restore.
         let mut view = RowView { masked: vacating(survey), ..RowView::default() };
         for (id, change) in survey.changes.iter().filter(|(_, change)| !change.is_staying()) {
@@ -259,13 +259,13 @@ impl Restorer {
         input.exclusion.unread =
             rows.into_iter().map(|row| row.id).filter(|id| !view.changed.contains_key(id)).collect();
         input.view = Some(view);
-        self.planner.load(p, &mut input).await?;
+        self.planner.load(clearance, &mut input).await?;
         survey.check_all_read(&input)?;
         let matched = matched_rows(&input.request(&self.planner));
         check_rows_matched(&input, declarations, &matched)?;
         let mut adjustments = self.keep_later_changes(survey, inputs, declarations, &mut input);
-        Box::pin(self.planner.pin_references(p, &mut input, &mut adjustments, Pinning::All)).await;
-        let mut planned = self.planner.plan_desired(p, input, Command::Restore(survey)).await?;
+        Box::pin(self.planner.pin_references(clearance, &mut input, &mut adjustments, Pinning::All)).await;
+        let mut planned = self.planner.plan_desired(clearance, input, Command::Restore(survey)).await?;
         let plan = &mut planned.output.plan;
         let view = planned.input.view.take().unwrap_or_default();
         record_unadjusted(plan, &planned.input.desired, &adjustments);
@@ -281,7 +281,7 @@ impl Restorer {
         keep_unchanged_outputs(&survey.plan, plan);
         name_hooks_again(plan, &*self.catalog, &rows, &BTreeMap::new());
         planned.input.rows = rows;
-        self.planner.prepare(p, planned, Vec::new()).await
+        self.planner.prepare(clearance, planned, Vec::new()).await
     }
 
     /// Makes a loaded input keep the values that were changed outside since the apply. Returns all of its adjustments.

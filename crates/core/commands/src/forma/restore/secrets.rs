@@ -30,7 +30,7 @@ impl Restorer {
     /// Collects the secrets that a plan's updates and early deletes replace: from the request, the state or a read.
     pub(super) async fn earlier_secrets(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         prepared: &PreparedPlan,
     ) -> Result<EarlierSecrets, ControlError> {
         let plan = &*prepared.plan;
@@ -61,7 +61,7 @@ impl Restorer {
                     .iter()
                     .filter_map(|(path, _)| drifted_secret(&object.echo, properties, path))
                     .collect();
-                secrets.add_all(self.read_secrets(p, &plan.project, row, drifted).await);
+                secrets.add_all(self.read_secrets(clearance, &plan.project, row, drifted).await);
             }
             if row.declared_metadata().texts_slot().is_some() {
                 let with_texts = self.planner.with_texts(&plan.project, row, &resource.properties).await?;
@@ -86,7 +86,7 @@ impl Restorer {
             });
             // Look for the other changed secrets in the state, or read them from the provider.
             let wanted: Vec<Digest> = replaced.iter().map(|(_, digest)| *digest).collect();
-            secrets.add_all(self.read_secrets(p, &plan.project, row, wanted).await);
+            secrets.add_all(self.read_secrets(clearance, &plan.project, row, wanted).await);
             replaced.retain(|(_, digest)| !secrets.found.contains_key(&digest.hex()));
             let mut lost: Vec<Path> = replaced.into_iter().map(|(path, _)| path).collect();
             lost.extend(self.added_write_only(step, &object.sent));
@@ -97,7 +97,7 @@ impl Restorer {
 
     async fn read_secrets(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         row: &Row,
         wanted: Vec<Digest>,
@@ -105,7 +105,7 @@ impl Restorer {
         if wanted.is_empty() {
             return Vec::new();
         }
-        self.pipeline.observer.sent_secrets(p, project, row, wanted).await
+        self.pipeline.observer.sent_secrets(clearance, project, row, wanted).await
     }
 
     /// The write-only secrets that an update adds. No declaration from the past takes one away.

@@ -74,33 +74,34 @@ impl Formae {
     /// As [`apply`](Self::apply); `RESOURCE_NOT_FOUND` for an operation that is not of the stack.
     pub fn roll_back<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a RollBack,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         let intent = Intent::of_simulation(request.simulate);
         Box::pin(retry_if_outdated(request.options.plan_hash, move || {
-            self.roll_back_once(p, request, intent)
+            self.roll_back_once(principal, request, intent)
         }))
     }
 
     /// Plans a rollback, and shows or starts it. `intent` takes the place of the request's `simulate`.
     pub fn roll_back_once<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a RollBack,
         intent: Intent,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
+            let project =
+                self.authoriser.project_to_write(principal, request.project_id.as_ref(), APPLY).await?;
             let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
-            let p = &self
+            let clearance = &self
                 .pipeline
                 .authoriser
-                .authorise(p, &project, purpose, Effect::Stack(request.stack.clone()).into())
+                .authorise(principal, &project, purpose, Effect::Stack(request.stack.clone()).into())
                 .await?;
             self.projects.check_project_exists(&project).await?;
-            let (prepared, checks) = self.prepare_rollback(p, &project, request).await?;
-            let request = AssessRequest { clearance: p, options: &request.options, intent };
+            let (prepared, checks) = self.prepare_rollback(clearance, &project, request).await?;
+            let request = AssessRequest { clearance, options: &request.options, intent };
             let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
             show_or_start(&self.pipeline, assessed, OperationKind::Update).await
         })
@@ -109,7 +110,7 @@ impl Formae {
     /// Rebuilds the earlier declarations and plans them. Returns the plan, and the checks that it has yet to pass.
     async fn prepare_rollback<'a>(
         &'a self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         request: &'a RollBack,
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
@@ -150,19 +151,20 @@ impl Formae {
         let stacks = vec![StackDesired { resources, ..empty }];
         let mut input =
             FormaPlanInput::new(Desired { project: project.clone(), stacks, source_map: Arc::default() });
-        input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
+        input.consultation = self.pipeline.consultant.consultation(clearance, request.options.plan_hash);
         input.consultation.is_approved = request.options.review_id.is_some();
         input.exclusion.unread = excluded;
         input.relocations.facts.is_from_history = true;
         input.scope.stacks.insert(stack.id.clone());
         input.sources.add_whole_stack(&stack.id, &now);
-        self.planner.load(p, &mut input).await?;
+        self.planner.load(clearance, &mut input).await?;
         references::check_references(&input)?;
         let changed =
-            Box::pin(self.planner.pin_references(p, &mut input, &mut adjustments, Pinning::Outside)).await;
+            Box::pin(self.planner.pin_references(clearance, &mut input, &mut adjustments, Pinning::Outside))
+                .await;
         warnings.extend(changed.pinned.iter().map(|(label, path)| reference_differs(label, path)));
         warnings.extend(changed.followed.iter().map(|(label, path)| reference_followed(label, path)));
-        let mut planned = self.planner.plan_desired(p, input, Command::RollBack(request)).await?;
+        let mut planned = self.planner.plan_desired(clearance, input, Command::RollBack(request)).await?;
         record_unadjusted(&mut planned.output.plan, &planned.input.desired, &adjustments);
         warnings.extend(overridden.iter().filter_map(|default| default.remainder(&planned.output.plan)));
         let groups = undone.iter().filter(|resource| self.catalog.is_group(&resource.row().type_name));
@@ -171,7 +173,7 @@ impl Formae {
         if !planned.output.plan.is_no_op() {
             warnings.push(source_differs(request));
         }
-        let (mut prepared, checks) = self.planner.prepare(p, planned, warnings).await?;
+        let (mut prepared, checks) = self.planner.prepare(clearance, planned, warnings).await?;
         prepared.records = records;
         prepared.notes.rollback_to = Some(request.to.clone());
         Ok((prepared, checks))
@@ -228,12 +230,12 @@ impl FormaPlanner {
     /// its drift is not overwritten unseen.
     pub(in crate::forma) async fn plan_around_excluded(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
         let excluded = input.exclusion.unread.clone();
         loop {
-            let planning = self.consulted_plan(p, input).await?;
+            let planning = self.consulted_plan(clearance, input).await?;
             check_not_replaced(&planning.plan, &excluded)?;
             let mut must_read = false;
             for step in planning.plan.steps.iter().filter(|step| step.action == Action::Update) {
@@ -242,7 +244,7 @@ impl FormaPlanner {
             if !must_read {
                 return Ok(planning);
             }
-            self.load(p, input).await?;
+            self.load(clearance, input).await?;
         }
     }
 }

@@ -46,31 +46,34 @@ impl Formae {
     /// As [`apply`](Self::apply); `VALIDATION_FAILED` for a name that does not match exactly one generator.
     pub fn rotate<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a Rotate,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         let intent = Intent::of_simulation(request.simulate);
-        Box::pin(retry_if_outdated(request.options.plan_hash, move || self.rotate_once(p, request, intent)))
+        Box::pin(retry_if_outdated(request.options.plan_hash, move || {
+            self.rotate_once(principal, request, intent)
+        }))
     }
 
     /// Plans a rotation, and shows or starts it. `intent` takes the place of the request's `simulate`.
     pub fn rotate_once<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a Rotate,
         intent: Intent,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
+            let project =
+                self.authoriser.project_to_write(principal, request.project_id.as_ref(), APPLY).await?;
             self.projects.check_project_exists(&project).await?;
-            let (stack, row) = self.find_generator(p, &project, request).await?;
+            let (stack, row) = self.find_generator(principal, &project, request).await?;
             let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
-            let p = &self
+            let clearance = &self
                 .pipeline
                 .authoriser
-                .authorise(p, &project, purpose, Effect::Stack(stack).into())
+                .authorise(principal, &project, purpose, Effect::Stack(stack).into())
                 .await?;
-            let assessed = self.assess_rotation(p, &project, request, row, intent).await?;
+            let assessed = self.assess_rotation(clearance, &project, request, row, intent).await?;
             show_or_start(&self.pipeline, assessed, OperationKind::Update).await
         })
     }
@@ -78,32 +81,34 @@ impl Formae {
     /// Plans the rotation of a generator, and assesses its plan.
     pub(in crate::forma) async fn assess_rotation<'a>(
         &self,
-        p: &'a Clearance,
+        clearance: &'a Clearance,
         project: &ProjectId,
         request: &'a Rotate,
         generator: Row,
         intent: Intent,
     ) -> Result<AssessedPlan<'a>, ControlError> {
         let address = format!("{}/{}", self.stacks.name_of_stack(&generator.stack).await?, generator.label);
-        let (mut prepared, checks) = Box::pin(self.prepare_rotation(p, project, request, generator)).await?;
+        let (mut prepared, checks) =
+            Box::pin(self.prepare_rotation(clearance, project, request, generator)).await?;
         prepared.notes.rotates = Some(address);
-        let request = AssessRequest { clearance: p, options: &request.options, intent };
+        let request = AssessRequest { clearance, options: &request.options, intent };
         self.pipeline.assessor.assess(prepared, request, &checks).await
     }
 
     /// Whether a generator's schedule has work: a rotation is due, or an earlier one has left a resource behind.
     pub fn has_rotation_work<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: &'a ProjectId,
         stack: &'a str,
         generator: Row,
     ) -> BoxFuture<'a, Result<bool, ControlError>> {
         Box::pin(async move {
             let effect = Effect::Stack(stack.to_owned());
-            let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Plan, effect.into()).await?;
-            let mut input = self.input_of(p, project, generator).await?;
-            self.planner.add_due_rotations(p, &mut input, self.clock.now()).await?;
+            let clearance =
+                &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effect.into()).await?;
+            let mut input = self.input_of(clearance, project, generator).await?;
+            self.planner.add_due_rotations(clearance, &mut input, self.clock.now()).await?;
             Ok(!input.rotations.draws.is_empty() || !input.rotations.behind.is_empty())
         })
     }
@@ -111,13 +116,13 @@ impl Formae {
     /// The generator that a request names among those that the caller may list, with the label of its stack.
     async fn find_generator(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         request: &Rotate,
     ) -> Result<(String, Row), ControlError> {
         let name = &request.generator;
         let mut generators = Vec::new();
-        for stack in self.stacks.visible_stacks(p, project, &Query::default(), "stack").await? {
+        for stack in self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await? {
             // A schedule names its stack, so a damaged row of another one need not stop it.
             if request.is_scheduled && !name.starts_with(&format!("{}/", stack.doc.label)) {
                 continue;
@@ -143,13 +148,13 @@ impl Formae {
     /// The inputs of a plan that has only a generator, as it was last applied.
     async fn input_of(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         generator: Row,
     ) -> Result<FormaPlanInput, ControlError> {
         let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
         let mut input = FormaPlanInput::new(nothing);
-        self.planner.add_following(p, &mut input, vec![generator], OnFailure::Continue).await?;
+        self.planner.add_following(clearance, &mut input, vec![generator], OnFailure::Continue).await?;
         let (rows, known) = self.planner.stored_rows(&input).await?;
         input.rows = rows;
         input.known = known;
@@ -159,24 +164,24 @@ impl Formae {
     /// Plans the generator's new value, and as its cascade the updates of all resources that use it.
     async fn prepare_rotation<'a>(
         &'a self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         request: &'a Rotate,
         generator: Row,
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         self.pipeline.versions.follow([generator.stack.clone()].into()).await?;
-        let warnings = Box::pin(self.lost_user_warnings(p, project, &generator)).await?;
+        let warnings = Box::pin(self.lost_user_warnings(clearance, project, &generator)).await?;
         let id = generator.id.clone();
-        let mut input = self.input_of(p, project, generator).await?;
-        input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
-        self.planner.load(p, &mut input).await?;
+        let mut input = self.input_of(clearance, project, generator).await?;
+        input.consultation = self.pipeline.consultant.consultation(clearance, request.options.plan_hash);
+        self.planner.load(clearance, &mut input).await?;
         if request.is_scheduled {
-            self.planner.add_due_rotations(p, &mut input, self.clock.now()).await?;
+            self.planner.add_due_rotations(clearance, &mut input, self.clock.now()).await?;
         } else {
             input.rotations.draws.insert(id, "is rotated on request".to_owned());
         }
-        let planned = self.planner.plan_desired(p, input, Command::Rotate(request)).await?;
-        self.planner.prepare(p, planned, warnings).await
+        let planned = self.planner.plan_desired(clearance, input, Command::Rotate(request)).await?;
+        self.planner.prepare(clearance, planned, warnings).await
     }
 }
 

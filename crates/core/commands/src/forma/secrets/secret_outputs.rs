@@ -145,17 +145,21 @@ impl State {
     /// `FORBIDDEN`, `NOT_FOUND`, `SECRET_UNAVAILABLE`.
     pub fn secret_output<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         stack: &'a str,
         name: &'a str,
     ) -> BoxFuture<'a, Result<Secret<Json>, ControlError>> {
         Box::pin(async move {
-            let project = &authorise::project_of(p, project)?;
+            let project = &authorise::project_of(principal, project)?;
             let reading =
                 Effect::Secret { stack: stack.to_owned(), reference: format!("{stack}/outputs.{name}") };
             // The right to plan is not enough: a plan shows no secret.
-            let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Apply, reading.into()).await?;
+            let clearance = &self
+                .pipeline
+                .authoriser
+                .authorise(principal, project, Purpose::Apply, reading.into())
+                .await?;
             let named = self.stacks.known_stack(project, stack).await?;
             let doc = named.doc().cloned().unwrap_or_default();
             let not_found = || {
@@ -178,7 +182,7 @@ impl State {
             let mut effects = Effects::default();
             // The caller must be allowed to refer to every stack that the output shows a value of.
             effects.add_shown(stack, &declared);
-            p.authorise(effects).await?;
+            clearance.authorise(effects).await?;
             let mut rows = StackRows::new();
             // Find the references to secrets, each of which needs a permission. The `hidden` ones must be fetched.
             let mut hidden = Vec::new();
@@ -205,14 +209,17 @@ impl State {
             if !is_sealed(stored) && !refers_to_secret(&rows, &declared) {
                 return Err(not_found());
             }
-            p.authorise(effects).await?;
-            p.audit_secrets().await?;
+            clearance.authorise(effects).await?;
+            clearance.audit_secrets().await?;
 
             let mut fetched = Vec::new();
             for reference in hidden {
                 let row = row_of(&rows, &reference)
                     .ok_or_else(|| unavailable(&format!("`{reference}` does not exist")))?;
-                fetched.push((self.pipeline.observer.reveal(p, project, row, &reference).await?, reference));
+                fetched.push((
+                    self.pipeline.observer.reveal(clearance, project, row, &reference).await?,
+                    reference,
+                ));
             }
             let operand = |reference: &Ref| match fetched.iter().find(|(_, source)| source == reference) {
                 Some((value, _)) => Operand::Known(value.expose().clone()),

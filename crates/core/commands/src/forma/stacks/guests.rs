@@ -82,7 +82,7 @@ impl FormaStacks {
     /// The version with which a caller's stack becomes a guest of a policy; `None` if the caller may change that policy.
     pub(in crate::forma) async fn version_as_guest(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         label: &str,
         named: &NamedPolicies,
         stacks: &[StackRecord],
@@ -90,8 +90,8 @@ impl FormaStacks {
         let policy = named.get(label).map(|doc| doc.policy.clone());
         // A reference to a policy that does not exist must not reserve its label.
         let is_owner = match policy {
-            Some(_) => p.would_allow(self.policy_change(label, named, stacks, false).await?).await?,
-            None => p.may_destroy_all(),
+            Some(_) => clearance.would_allow(self.policy_change(label, named, stacks, false).await?).await?,
+            None => clearance.may_destroy_all(),
         };
         Ok((!is_owner).then(|| GuestVersion { generation: named.generation(label), policy }))
     }
@@ -130,7 +130,7 @@ impl FormaStacks {
 
 /// The latest version of a policy that acts on all guests, once a caller has changed the policy to `changed`.
 pub(in crate::forma) async fn version_for_guests(
-    p: &Clearance,
+    clearance: &Clearance,
     changed: &PolicyDoc,
     named: &NamedPolicies,
     stacks: &[StackRecord],
@@ -138,7 +138,10 @@ pub(in crate::forma) async fn version_for_guests(
     let label = changed.label.as_str();
     let users = users_of(label, stacks).map(str::to_owned).collect();
     let destroys = changed.policy["Type"] == "ttl";
-    if p.would_allow(Effect::Policy { label: label.to_owned(), users, keeper: None, destroys }).await? {
+    if clearance
+        .would_allow(Effect::Policy { label: label.to_owned(), users, keeper: None, destroys })
+        .await?
+    {
         let generation = named.generation(label) + 1;
         return Ok(Some(GuestVersion { generation, policy: Some(changed.policy.clone()) }));
     }

@@ -432,17 +432,18 @@ impl FormaStacks {
     /// The [records](Self::stack_records) that the caller may list, in the environment that it has selected.
     pub async fn visible_stacks(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         query: &Query,
         field: &str,
     ) -> Result<Vec<StackRecord>, ControlError> {
         let stacks = self.stack_records(project, query, field).await?;
-        let may = |label: &str| authorise::may(p, &stack_request("stacks:ListStacks", project, label));
+        let may =
+            |label: &str| authorise::may(principal, &stack_request("stacks:ListStacks", project, label));
         let in_query = query.only(field).unwrap_or_default();
         let mut visible = Vec::new();
         for stack in stacks {
-            if may(&stack.doc.label) && covers_stack(p, &stack.doc, &in_query)? {
+            if may(&stack.doc.label) && covers_stack(principal, &stack.doc, &in_query)? {
                 visible.push(stack);
             }
         }

@@ -233,7 +233,7 @@ impl FormaStacks {
     /// Loads the rows of the stacks that a value refers to, skipping those that the caller may not read.
     pub(in crate::forma) async fn load_referred(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         value: &Expr,
         rows: &mut StackRows,
@@ -241,7 +241,7 @@ impl FormaStacks {
         for reference in references(value) {
             if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to
                 && !rows.contains_key(&*stack.name)
-                && authorise::may(p, &stack_request(LIST, project, &stack.name))
+                && authorise::may(principal, &stack_request(LIST, project, &stack.name))
             {
                 rows.insert(stack.name.to_string(), self.reader.rows(&stack_id(project, &stack.name)).await?);
             }
@@ -256,7 +256,7 @@ impl FormaStacks {
     /// output that is a warning.
     pub(in crate::forma) async fn check_outputs(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         forma: &Forma,
     ) -> Result<Vec<Diagnostic>, ControlError> {
@@ -287,7 +287,7 @@ impl FormaStacks {
             let elsewhere: Vec<Ref> =
                 references(value).into_iter().filter(|reference| !is_declared(reference)).collect();
             if !elsewhere.is_empty() {
-                self.load_referred(p, project, value, &mut rows).await?;
+                self.load_referred(principal, project, value, &mut rows).await?;
             }
             if let Some(missing) = elsewhere.iter().find(|reference| row_of(&rows, reference).is_none()) {
                 let message = format!("The output `{name}` refers to `{missing}`, which does not exist");
@@ -319,7 +319,7 @@ impl FormaStacks {
                 Err(error) => &mut error.diagnostics,
             };
             let labels = StackLabels { declared: stack_labels(forma), referred };
-            self.suggest_stacks(p, project, labels, reported).await?;
+            self.suggest_stacks(principal, project, labels, reported).await?;
         }
         outcome
     }
@@ -327,7 +327,7 @@ impl FormaStacks {
     /// The stored outputs that a forma of the caller could declare again, and the names of the others.
     pub async fn declarable_outputs(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         stored: OutputDeclarations,
     ) -> Result<(Vec<(Arc<str>, Expr)>, Vec<String>), ControlError> {
@@ -337,7 +337,7 @@ impl FormaStacks {
         for (name, value) in stored {
             let value = if is_sealed(&value) { None } else { wire::read_value(value, project).ok() };
             if let Some(value) = &value {
-                self.load_referred(p, project, value, &mut rows).await?;
+                self.load_referred(principal, project, value, &mut rows).await?;
             }
             match value
                 .filter(|value| references(value).iter().all(|reference| row_of(&rows, reference).is_some()))
@@ -357,14 +357,14 @@ impl State {
     /// `API_KEY_PROJECT_SCOPE`.
     pub fn outputs<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
     ) -> BoxFuture<'a, Result<Vec<StackOutputs>, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, project)?;
+            let project = authorise::project_of(principal, project)?;
             let mut all = Vec::new();
             let mut rows = StackRows::new();
-            for record in self.stacks.visible_stacks(p, &project, &Query::default(), "stack").await? {
+            for record in self.stacks.visible_stacks(principal, &project, &Query::default(), "stack").await? {
                 let mut outputs = StackOutputs {
                     stack: record.doc.label,
                     values: IndexMap::new(),
@@ -381,7 +381,7 @@ impl State {
                     }
                     let mut value = None;
                     if let Ok(declared) = wire::read_value(stored, &project) {
-                        self.stacks.load_referred(p, &project, &declared, &mut rows).await?;
+                        self.stacks.load_referred(principal, &project, &declared, &mut rows).await?;
                         if refers_to_secret(&rows, &declared) {
                             outputs.secret.push(name);
                             continue;

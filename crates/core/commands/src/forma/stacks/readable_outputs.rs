@@ -25,14 +25,14 @@ impl State {
     /// `FORBIDDEN` unless the caller may list the stack; `RESOURCE_NOT_FOUND`, `SECRET_UNAVAILABLE`.
     pub fn readable_outputs<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         stack: &'a str,
     ) -> BoxFuture<'a, Result<ReadableOutputs, ControlError>> {
         Box::pin(async move {
-            let project = &authorise::project_of(p, project)?;
-            authorise::check_allowed(p, &stack_request(LIST, project, stack))?;
-            let all = self.outputs(p, Some(project)).await?;
+            let project = &authorise::project_of(principal, project)?;
+            authorise::check_allowed(principal, &stack_request(LIST, project, stack))?;
+            let all = self.outputs(principal, Some(project)).await?;
             let found = all
                 .into_iter()
                 .find(|outputs| outputs.stack == stack)
@@ -41,12 +41,12 @@ impl State {
             // Such a caller has asked for no secret, so the audit log gets no denial.
             if ![APPLY, READ_SECRETS]
                 .iter()
-                .any(|action| authorise::may(p, &stack_request(action, project, stack)))
+                .any(|action| authorise::may(principal, &stack_request(action, project, stack)))
             {
                 return Ok(outputs);
             }
             for name in found.secret {
-                let value = match self.secret_output(p, Some(project), stack, &name).await {
+                let value = match self.secret_output(principal, Some(project), stack, &name).await {
                     Err(error) if error.code == WireCode::Forbidden => continue,
                     value => value?,
                 };

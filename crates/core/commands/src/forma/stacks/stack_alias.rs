@@ -38,7 +38,7 @@ impl FormaStacks {
     /// only part of the stack.
     pub(in crate::forma) async fn renames(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         request: &ApplyForma,
     ) -> Result<Vec<StackRename>, ControlError> {
@@ -60,7 +60,7 @@ impl FormaStacks {
                 Some(Some(former)) if former.label == alias => continue,
                 Some(_) => true,
             };
-            p.authorise(Effect::Inspect(alias.to_owned()).into()).await?;
+            clearance.authorise(Effect::Inspect(alias.to_owned()).into()).await?;
             if would_merge {
                 return Err(both_exist(forma, stack, alias));
             }
@@ -123,7 +123,7 @@ impl FormaStacks {
     /// Those outputs keep their values, so the stacks do not join the plan, and it needs no permission on them.
     pub(in crate::forma) async fn follow_renames(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         renames: &[StackRename],
         named: &[NamedStack],
         plan: &Plan,
@@ -152,7 +152,7 @@ impl FormaStacks {
                 continue;
             }
             if self.follow_outputs(&plan.project, &id, &mut doc.outputs, &moves) {
-                if p.sees_stack(&label) {
+                if clearance.sees_stack(&label) {
                     warnings.push(outputs_follow(&label));
                 }
                 changes.writes.push(ObjectWrite::Update(doc.change(&original)));

@@ -54,14 +54,14 @@ impl Formae {
     /// `FORBIDDEN`; `VALIDATION_FAILED` if the forma cannot be planned.
     pub fn divergences<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         forma: &'a Forma,
         basis: DivergenceBasis,
     ) -> BoxFuture<'a, Result<Vec<Divergence>, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, project)?;
-            let p = self.planner.authorise(p, &project, Purpose::Plan, forma).await?;
+            let project = authorise::project_of(principal, project)?;
+            let clearance = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
             let request = DesireRequest {
                 project: &project,
                 mode: Mode::Reconcile,
@@ -70,17 +70,17 @@ impl Formae {
             };
             let mut input = FormaPlanInput::new(desired(forma, &request));
             let targets = self.reader.rows(&target_stack(&project)).await?;
-            p.authorise_declared(&input.desired, &targets).await?;
+            clearance.authorise_declared(&input.desired, &targets).await?;
             crate::forma::secrets::secret_settings::seal(&mut input.desired, forma, &targets);
             (input.rows, input.known) = self.planner.stored_rows(&input).await?;
             // Authorise again, since the loaded rows show what the references lead to.
-            p.authorise_declared(&input.desired, &input.rows).await?;
+            clearance.authorise_declared(&input.desired, &input.rows).await?;
             match basis {
                 DivergenceBasis::LastSync => self.add_last_sync(&mut input).await?,
-                DivergenceBasis::Live => self.add_reads(&p, &mut input).await?,
+                DivergenceBasis::Live => self.add_reads(&clearance, &mut input).await?,
             }
             let imports = new_imports(forma, &input.rows);
-            let mut found = self.compare(&p, input, basis).await?;
+            let mut found = self.compare(&clearance, input, basis).await?;
             // An import takes the place of an object that is gone, so its declaration must stay.
             found.retain(|divergence| {
                 let key =
@@ -101,11 +101,11 @@ impl Formae {
         Ok(())
     }
 
-    async fn add_reads(&self, p: &Clearance, input: &mut FormaPlanInput) -> Result<(), ControlError> {
+    async fn add_reads(&self, clearance: &Clearance, input: &mut FormaPlanInput) -> Result<(), ControlError> {
         input.desired.stacks.retain(|stack| !is_target_stack(&stack.id));
         self.pipeline.versions.check_declared(&input.desired).await?;
-        input.consultation = self.pipeline.consultant.consultation(p, None);
-        self.planner.load(p, input).await?;
+        input.consultation = self.pipeline.consultant.consultation(clearance, None);
+        self.planner.load(clearance, input).await?;
         for seen in input.observed.values() {
             if let Observation::Failed { message, .. } = seen {
                 return Err(ControlError::validation(format!("An object could not be read: {message}")));
@@ -117,14 +117,15 @@ impl Formae {
     /// Finds the divergences of a loaded input.
     async fn compare(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         mut input: FormaPlanInput,
         basis: DivergenceBasis,
     ) -> Result<Vec<Divergence>, ControlError> {
         let is_live = basis == DivergenceBasis::Live;
         let protected = lift_safeguards(&mut input);
         // A provider may refuse to undo the drift. The schemas then decide.
-        let consulted = if is_live { self.planner.consulted_plan(p, &mut input).await.ok() } else { None };
+        let consulted =
+            if is_live { self.planner.consulted_plan(clearance, &mut input).await.ok() } else { None };
         let Round { result, questions } = match consulted {
             Some(output) => Round { result: Ok(output), questions: Vec::new() },
             None => plan_with(&input.request(&self.planner), &Opinions::default()),
@@ -134,8 +135,9 @@ impl Formae {
         let mut prepared = self.pipeline.assessor.prepare(output, input.rows.clone()).await?;
         prepared.observed.clone_from(&input.observed);
         if is_live {
-            prepared.remains =
-                observer.remains(p, &input.desired, &input.relocations, &input.rows, &input.observed).await?;
+            prepared.remains = observer
+                .remains(clearance, &input.desired, &input.relocations, &input.rows, &input.observed)
+                .await?;
         }
         let changes = self.pipeline.assessor.changes(&prepared).await?;
         let plan = &*prepared.plan;
@@ -143,9 +145,13 @@ impl Formae {
             |step: &&Step| matches!(&step.row, RowRef::Existing(id) if input.observed.contains_key(id));
         let drifted: Vec<&Step> = plan.steps.iter().filter(is_observed).collect();
         let stacks = drifted.iter().map(|step| step.stack.clone()).collect();
-        let sources =
-            if is_live { SecretSources::StateAndProviders(p, &input.observed) } else { SecretSources::State };
-        let mut secrets = observer.stack_secrets(p, &plan.project, &input.rows, &stacks, sources).await;
+        let sources = if is_live {
+            SecretSources::StateAndProviders(clearance, &input.observed)
+        } else {
+            SecretSources::State
+        };
+        let mut secrets =
+            observer.stack_secrets(clearance, &plan.project, &input.rows, &stacks, sources).await;
         secrets.add_remains(&input.rows, &prepared.remains, &input.observed);
         let comparison = Comparison { formae: self, plan, input: &input, questions, drifted, protected };
         let mut found: Vec<_> =

@@ -182,11 +182,11 @@ impl State {
     /// The live rows of the stacks that the caller may list, by stack, label and type.
     pub(super) async fn listed_rows(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
     ) -> Result<Vec<ListedRow>, ControlError> {
         let mut all = Vec::new();
-        for record in self.stacks.visible_stacks(p, project, &Query::default(), "stack").await? {
+        for record in self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await? {
             let mut rows = self.reader.rows(&record.id).await?;
             rows.sort_by(|left, right| (&left.label, &left.type_name).cmp(&(&right.label, &right.type_name)));
             all.extend(rows.into_iter().filter(Row::is_live).map(|row| (record.doc.label.clone(), row)));
@@ -197,14 +197,14 @@ impl State {
     /// The row that an address matches, for a command that edits the state.
     pub(super) async fn row_to_edit<'r>(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         name: &str,
         rows: &'r [ListedRow],
     ) -> Result<&'r ListedRow, ControlError> {
         let found = find_row(name, rows);
         if found.is_err() && !rows.iter().any(|(stack, _)| is_within(name, stack)) {
-            self.check_no_formation(p, project, name).await?;
+            self.check_no_formation(principal, project, name).await?;
         }
         found
     }
@@ -212,12 +212,12 @@ impl State {
     /// Rejects an address that begins with the name or the id of a formation that the caller may read.
     pub(super) async fn check_no_formation(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         address: &str,
     ) -> Result<(), ControlError> {
         let is_named = |name: &str| is_within(address, name);
-        let Some(name) = self.formation_names.formation_named(p, project, &is_named).await? else {
+        let Some(name) = self.formation_names.formation_named(principal, project, &is_named).await? else {
             return Ok(());
         };
         Err(ControlError::validation(format!(
@@ -231,21 +231,21 @@ impl State {
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an address that does not match exactly one resource.
     pub fn entries<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         address: Option<&'a str>,
     ) -> BoxFuture<'a, Result<Vec<StateEntry>, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, project)?;
-            let mut rows = self.listed_rows(p, &project).await?;
-            let may_plan = |stack: &str| authorise::may(p, &stack_request(PLAN, &project, stack));
+            let project = authorise::project_of(principal, project)?;
+            let mut rows = self.listed_rows(principal, &project).await?;
+            let may_plan = |stack: &str| authorise::may(principal, &stack_request(PLAN, &project, stack));
             let Some(name) = address else {
                 let mut entries = Vec::with_capacity(rows.len());
                 for listed in &mut rows {
                     let mut shown = entry(listed);
                     if self.catalog.is_group(&shown.type_name) && may_plan(&shown.stack) {
                         // A list must not fail for one call, whose status then shows that its objects may be out of date.
-                        let _ = self.add_objects_of_failed_run(p, &project, listed).await;
+                        let _ = self.add_objects_of_failed_run(principal, &project, listed).await;
                         shown.objects = objects_of(&listed.1, &self.catalog);
                     }
                     entries.push(shown);
@@ -257,7 +257,7 @@ impl State {
                 None => find_row(name, &rows)?.1.id.clone(),
             };
             if let Some(at) = rows.iter().position(|(_, row)| row.id == id) {
-                self.add_objects_of_failed_run(p, &project, &mut rows[at]).await?;
+                self.add_objects_of_failed_run(principal, &project, &mut rows[at]).await?;
             }
             if let Some(named) = find_shown_objects(name, &rows, &self.catalog, &may_plan)? {
                 return Ok(vec![entry_of(&named, may_plan(&named.group.0), &self.catalog)?]);
@@ -274,7 +274,7 @@ impl State {
                 ..entry(listed)
             };
             let values = shown.properties.iter_mut().chain(&mut shown.attributes).collect();
-            self.pipeline.observer.conceal_recorded(p, &project, row, values).await?;
+            self.pipeline.observer.conceal_recorded(principal, &project, row, values).await?;
             Ok(vec![shown])
         })
     }
@@ -285,36 +285,38 @@ impl State {
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
     pub fn forget_resources<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a ForgetResources,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
-        Box::pin(self.forget_for(p, request, Intent::of_simulation(request.simulate)))
+        Box::pin(self.forget_for(principal, request, Intent::of_simulation(request.simulate)))
     }
 
     /// [`forget_resources`](Self::forget_resources), with `intent` in place of the request's `simulate`.
     pub fn forget_for<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a ForgetResources,
         intent: Intent,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
-            let listed = self.listed_rows(p, &project).await?;
+            let project =
+                self.authoriser.project_to_write(principal, request.project_id.as_ref(), DESTROY).await?;
+            let listed = self.listed_rows(principal, &project).await?;
             // A name means a whole resource, or single objects inside a group such as a module call.
             let mut chosen = Vec::new();
             let mut objects = Vec::new();
             for name in &request.resources {
                 match find_objects(name, &listed, &self.catalog)? {
                     Some(named) => objects.push(named),
-                    None => chosen.push(self.row_to_edit(p, &project, name, &listed).await?),
+                    None => chosen.push(self.row_to_edit(principal, &project, name, &listed).await?),
                 }
             }
             let edited = chosen.iter().copied().chain(objects.iter().map(|named| named.group));
             let stacks: BTreeSet<String> = edited.map(|(stack, _)| stack.clone()).collect();
             let effects = Effects::on_stacks(stacks.clone());
-            let purpose = Purpose::Destroy.before_review(intent, p, &project, &stacks);
-            let p = &self.pipeline.authoriser.authorise(p, &project, purpose, effects).await?;
+            let purpose = Purpose::Destroy.before_review(intent, principal, &project, &stacks);
+            let clearance =
+                &self.pipeline.authoriser.authorise(principal, &project, purpose, effects).await?;
             let known = self.stacks.stacks_labelled(&project, &stacks).await?;
             // Use the plugin versions that these stacks were last applied with.
             self.pipeline.versions.follow(known.iter().map(|stack| stack.id.clone()).collect()).await?;
@@ -324,7 +326,7 @@ impl State {
                 Origin::of(&request.options).check(Mode::Reconcile, &NamedStack::docs(&known), None)?;
             let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
             let all = self.stacks.stack_rows(&project).await?;
-            let dependents = self.dependents(p, &project, &all, &going).await?;
+            let dependents = self.dependents(clearance, &project, &all, &going).await?;
 
             // Plan a destroy in which every object is retained, so that only the rows go.
             let to_plan = |(stack, rows): &(String, Vec<Row>)| {
@@ -355,11 +357,11 @@ impl State {
                 .extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
             // Add the removals of single objects, except from groups that are removed as a whole.
             objects.retain(|named| !going.contains(&named.group.1.id));
-            Box::pin(self.add_removals(p, &objects, &mut prepared)).await?;
+            Box::pin(self.add_removals(clearance, &objects, &mut prepared)).await?;
             prepared.hash = prepared.plan.hash();
 
             prepared.state_edit = Some(StateEdit::Remove);
-            let request = AssessRequest { clearance: p, options: &request.options, intent };
+            let request = AssessRequest { clearance, options: &request.options, intent };
             let assessed =
                 self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(warnings)).await?;
             show_or_start(&self.pipeline, assessed, OperationKind::Delete).await
@@ -372,7 +374,7 @@ impl State {
     /// `STILL_REFERENCED` if a resource that stays takes a value from one, or is of a stack that the caller may not see.
     async fn dependents<'r>(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         all: &'r [(String, Vec<Row>)],
         going: &BTreeSet<RowId>,
@@ -385,7 +387,7 @@ impl State {
                     continue;
                 }
                 let ordering = self.stacks.ordering_references(project, row).await?;
-                if stack != TARGET_STACK && !p.sees_stack(stack) {
+                if stack != TARGET_STACK && !clearance.sees_stack(stack) {
                     referrers.push(HIDDEN_RESOURCE.to_owned());
                 } else if row.references.iter().any(|id| going.contains(id) && !ordering.contains(id)) {
                     let address =

@@ -52,50 +52,53 @@ impl State {
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `NAME_CONFLICT`, `OUTCOME_UNKNOWN`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
     pub fn move_resource<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a MoveResource,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
-        Box::pin(self.move_for(p, request, Intent::of_simulation(request.simulate)))
+        Box::pin(self.move_for(principal, request, Intent::of_simulation(request.simulate)))
     }
 
     /// [`move_resource`](Self::move_resource), with `intent` in place of the request's `simulate`.
     pub fn move_for<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: &'a MoveResource,
         intent: Intent,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
-            let listed = self.listed_rows(p, &project).await?;
+            let project =
+                self.authoriser.project_to_write(principal, request.project_id.as_ref(), APPLY).await?;
+            let listed = self.listed_rows(principal, &project).await?;
             // A move into or out of a group, such as a module call, is planned with that group's plugin.
-            if let Some(applied) = Box::pin(self.move_objects(p, &project, request, &listed, intent)).await? {
+            if let Some(applied) =
+                Box::pin(self.move_objects(principal, &project, request, &listed, intent)).await?
+            {
                 return Ok(applied);
             }
-            let source = self.row_to_edit(p, &project, &request.source, &listed).await?;
+            let source = self.row_to_edit(principal, &project, &request.source, &listed).await?;
             let stacks: Vec<&str> = listed.iter().map(|(stack, _)| stack.as_str()).collect();
             let is_type = |name: &str| name.contains("::") || self.catalog.get(&name.into()).is_some();
             let to = destination(&request.destination, address(source), &stacks, is_type)?;
             let labels = BTreeSet::from([source.0.clone(), to.stack.to_owned()]);
-            let purpose = Purpose::Apply.before_review(intent, p, &project, &labels);
-            let p = &self
+            let purpose = Purpose::Apply.before_review(intent, principal, &project, &labels);
+            let clearance = &self
                 .pipeline
                 .authoriser
-                .authorise(p, &project, purpose, Effects::on_stacks(labels.clone()))
+                .authorise(principal, &project, purpose, Effects::on_stacks(labels.clone()))
                 .await?;
 
             let known = self.stacks.stacks_labelled(&project, &labels).await?;
             self.pipeline.versions.follow(known.iter().map(|stack| stack.id.clone()).collect()).await?;
             for stack in &known {
                 if stack.record.is_none() {
-                    self.check_no_formation(p, &project, &format!("{}/", stack.label)).await?;
+                    self.check_no_formation(clearance, &project, &format!("{}/", stack.label)).await?;
                 }
-                self.pipeline.locks.ensure_idle(p, &stack.id).await?;
+                self.pipeline.locks.ensure_idle(clearance, &stack.id).await?;
             }
             let origin = Origin::of(&request.options);
             let warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&known), None)?;
-            let prepared = self.planned_move(p, &project, source, to, &origin).await?;
-            let request = AssessRequest { clearance: p, options: &request.options, intent };
+            let prepared = self.planned_move(clearance, &project, source, to, &origin).await?;
+            let request = AssessRequest { clearance, options: &request.options, intent };
             let assessed =
                 self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(warnings)).await?;
             show_or_start(&self.pipeline, assessed, OperationKind::Update).await
@@ -105,7 +108,7 @@ impl State {
     /// The plan of a move, with its writes to the records of stacks.
     async fn planned_move(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         source: &ListedRow,
         to: Address<'_>,
@@ -130,7 +133,7 @@ impl State {
         }
         rows.extend(self.reader.rows(&target_stack(project)).await?);
         let RecordChanges { writes, settings } =
-            self.records_after_move(p, project, [from, to], is_last, origin).await?;
+            self.records_after_move(clearance, project, [from, to], is_last, origin).await?;
         settings::attach(&mut plan, settings);
         let hash = plan.hash();
         Ok(PreparedPlan {
@@ -144,7 +147,7 @@ impl State {
     /// resource is removed when the operation ends, so its outputs move with the resource.
     pub(in crate::forma) async fn records_after_move(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         [from, to]: [Address<'_>; 2],
         is_last: bool,
@@ -184,8 +187,8 @@ impl State {
                 changes.writes.push(stack.write(project, after));
             }
             // A stack joins the plan with its settings. An output that only follows must not make the move need more rights.
-            let is_reviewed = !p.is_for_change() && may_apply_own_review(p, project, label);
-            if !is_reviewed && !authorise::may(p, &stack_request(APPLY, project, label)) {
+            let is_reviewed = !clearance.is_for_change() && may_apply_own_review(clearance, project, label);
+            if !is_reviewed && !authorise::may(clearance, &stack_request(APPLY, project, label)) {
                 continue;
             }
             changes.settings.extend(SettingChange::of_stack(

@@ -44,16 +44,16 @@ impl FormaPlanner {
     /// The errors of the last plan, and store errors.
     pub(in crate::forma) async fn plan_adopting_found(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
-        let first = self.consulted_plan(p, input).await;
+        let first = self.consulted_plan(clearance, input).await;
         let created = first.as_ref().map_or_else(|_| without_rows(input), |planning| created(&planning.plan));
-        if !self.adopt_discovered(p, input, &created).await? {
+        if !self.adopt_discovered(clearance, input, &created).await? {
             return first;
         }
         self.complete_patch(input).await?;
-        self.consulted_plan(p, input).await
+        self.consulted_plan(clearance, input).await
     }
 
     /// Turns creates into imports where discovery found an object of that type on that target, under the
@@ -63,7 +63,7 @@ impl FormaPlanner {
     /// Store errors.
     async fn adopt_discovered(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
         created: &BTreeSet<(StackId, TypeName, Label)>,
     ) -> Result<bool, ControlError> {
@@ -72,7 +72,7 @@ impl FormaPlanner {
         if created.is_empty() || !self.stacks.has_discoveries(&project).await? {
             return Ok(false);
         }
-        let mut scopes = Scopes::of_request(&self.pipeline.locator, p);
+        let mut scopes = Scopes::of_request(&self.pipeline.locator, clearance);
         for stack in &mut desired.stacks {
             for resource in &mut stack.resources {
                 if created.contains(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone())) {
@@ -85,7 +85,7 @@ impl FormaPlanner {
         input.imports = self
             .pipeline
             .importer
-            .imports(p, desired, &input.rows, &Instances::new(), known, &input.consultation.fresh)
+            .imports(clearance, desired, &input.rows, &Instances::new(), known, &input.consultation.fresh)
             .await?;
         // An object that was deleted since discovery cannot be adopted, so it is created.
         for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {

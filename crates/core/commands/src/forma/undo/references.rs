@@ -35,7 +35,7 @@ impl FormaPlanner {
     /// Pins the references of a loaded input. A trial plan shows their present values.
     pub(in crate::forma) async fn pin_references(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         input: &mut FormaPlanInput,
         adjustments: &mut Adjustments,
         pinning: Pinning,
@@ -45,7 +45,7 @@ impl FormaPlanner {
             return ChangedReferences::default();
         }
         let declared = input.desired.clone();
-        let trial = self.consulted_plan(p, input).await;
+        let trial = self.consulted_plan(clearance, input).await;
         input.desired = declared;
         // The real plan reports the error.
         trial.map(|trial| pin(&trial.plan, input, adjustments, pinning)).unwrap_or_default()

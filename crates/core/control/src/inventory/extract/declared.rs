@@ -20,7 +20,7 @@ impl Extractor {
     /// that is gone or cannot be read is reported and left out.
     pub(super) async fn declare_found(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         input: &mut ExtractInput,
     ) -> Result<(), ControlError> {
@@ -52,11 +52,12 @@ impl Extractor {
         for target in requests.iter().filter_map(|(row, _)| row.target()) {
             effects.add_use(target.as_str());
         }
-        let p = &self.pipeline.authoriser.authorise(p, project, Purpose::List, effects).await?;
+        let clearance =
+            &self.pipeline.authoriser.authorise(principal, project, Purpose::List, effects).await?;
         let mut answers = self
             .pipeline
             .importer
-            .import_in_place(p, project, requests, &self.reader.rows(&stack).await?)
+            .import_in_place(clearance, project, requests, &self.reader.rows(&stack).await?)
             .await?;
         let rows = self.pipeline.locator.rows_of(project).await?;
         let mut former = former_secrets::load(&*self.reader, project).await?;

@@ -17,7 +17,7 @@ impl Extractor {
     /// extracted code applies.
     pub(super) async fn read_withheld_files(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         input: &mut ExtractInput,
     ) -> Result<(), ControlError> {
@@ -25,8 +25,12 @@ impl Extractor {
         if !input.resources.iter().any(lacks_content) {
             return Ok(());
         }
-        let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Apply, Effects::default()).await?;
-        let closed = p.closed_targets(Purpose::Apply).await?;
+        let clearance = &self
+            .pipeline
+            .authoriser
+            .authorise(principal, project, Purpose::Apply, Effects::default())
+            .await?;
+        let closed = clearance.closed_targets(Purpose::Apply).await?;
         let stack = target_stack(project);
         let id = |position: usize| RowId::from(position.to_string());
         let mut effects = Effects::default();
@@ -45,9 +49,12 @@ impl Extractor {
                 ));
             }
         }
-        p.authorise(effects).await?;
-        let mut seen =
-            self.pipeline.observer.observe(p, project, &probes, &self.reader.rows(&stack).await?).await?;
+        clearance.authorise(effects).await?;
+        let mut seen = self
+            .pipeline
+            .observer
+            .observe(clearance, project, &probes, &self.reader.rows(&stack).await?)
+            .await?;
 
         for (position, mut file) in std::mem::take(&mut input.resources).into_iter().enumerate() {
             // The reason is reported only if the content is still missing after the read.

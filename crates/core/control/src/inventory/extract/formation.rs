@@ -21,18 +21,18 @@ impl Extractor {
     /// name.
     pub(super) async fn extract_formation(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         query: &Query,
         request: &ExtractForma,
     ) -> Result<ExtractedForma, ControlError> {
-        let why_not = match &self.first_formations(p, project, query).await?[..] {
+        let why_not = match &self.first_formations(principal, project, query).await?[..] {
             [] => return Err(ControlError::not_found("Resource", request.query.as_deref().unwrap_or("*"))),
             [one, ..] if request.format != ExtractFormat::Formation => {
                 format!("`{}` is a formation: extract it with the output schema `formation`", one.doc.name)
             }
             [one] => {
-                let view = self.formation_views.get(p, &one.id).await?;
+                let view = self.formation_views.get(principal, &one.id).await?;
                 let declared = one.template(&self.key)?;
                 if let Some((template, reports)) =
                     standalone(&view.template, &declared, view.resolved_parameters.as_ref())
@@ -53,7 +53,7 @@ impl Extractor {
     /// Up to two formations that the principal may read and that have a resource matching the query.
     async fn first_formations(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         query: &Query,
     ) -> Result<Vec<FormationRecord>, ControlError> {
@@ -63,7 +63,7 @@ impl Extractor {
             let record = FormationRecord::decode(object)?;
             let passes =
                 |row: &Row| row.is_live() && query.passes(&SearchableRow { stack: &record.doc.name, row });
-            if authorise::may(p, &record.access_request("formations:GetFormation"))
+            if authorise::may(principal, &record.access_request("formations:GetFormation"))
                 && self.reader.rows(&record.id).await?.iter().any(passes)
             {
                 found.push(record);

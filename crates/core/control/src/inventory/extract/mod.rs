@@ -162,33 +162,34 @@ impl Extractor {
     /// one namespace that use different API versions, and for schemas that can't be read.
     pub fn extract<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: ExtractForma,
     ) -> BoxFuture<'a, Result<ExtractedForma, ControlError>> {
         Box::pin(async move {
-            let project = authorise::project_of(p, request.project_id.as_ref())?;
+            let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
             request.validate()?;
             let mut input = ExtractInput::default();
-            self.add_managed(p, &project, &query, &mut input).await?;
+            self.add_managed(principal, &project, &query, &mut input).await?;
             // Unmanaged resources and targets belong to no stack, so they need the right to list all stacks.
-            let sees_all = authorise::may(p, &stack_request("stacks:ListStacks", &project, "*"));
+            let sees_all = authorise::may(principal, &stack_request("stacks:ListStacks", &project, "*"));
             let mut closed = BTreeSet::new();
             if sees_all {
-                closed = self.pipeline.authoriser.unlisted_targets(p, &project).await?;
+                closed = self.pipeline.authoriser.unlisted_targets(principal, &project).await?;
                 let mut skipped =
-                    formwork_commands::selection::targets_of_others(&*self.reader, p, &project).await?;
+                    formwork_commands::selection::targets_of_others(&*self.reader, principal, &project)
+                        .await?;
                 skipped.extend(closed.iter().cloned());
                 self.add_unmanaged(&project, &query, &skipped, &mut input).await?;
             }
             if input.resources.is_empty() {
-                return self.extract_formation(p, &project, &query, &request).await;
+                return self.extract_formation(principal, &project, &query, &request).await;
             }
             // The code is for the project that asks, if it has a lock file.
             let stacks = input.stacks.iter().map(|stack| stack_id(&project, &stack.label)).collect();
             self.pipeline.versions.adopt(stacks).await?;
-            self.declare_found(p, &project, &mut input).await?;
-            self.read_withheld_files(p, &project, &mut input).await?;
+            self.declare_found(principal, &project, &mut input).await?;
+            self.read_withheld_files(principal, &project, &mut input).await?;
             self.add_targets(&project, &mut input).await?;
             // The caller may not see the targets, but `configs` still selects their API versions.
             input.targets.retain(|target| sees_all && !closed.contains(target.label.as_str()));
@@ -241,13 +242,13 @@ impl Extractor {
     /// Adds the managed resources that match a query, and their stacks.
     async fn add_managed(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         query: &Query,
         input: &mut ExtractInput,
     ) -> Result<(), ControlError> {
         let reaped = self.stacks.reaped(project).await?;
-        for stack in self.stacks.visible_stacks(p, project, query, "stack").await? {
+        for stack in self.stacks.visible_stacks(principal, project, query, "stack").await? {
             let label: Arc<str> = stack.doc.label.as_str().into();
             let before = input.resources.len();
             let rows = self.reader.rows(&stack.id).await?;
@@ -274,7 +275,7 @@ impl Extractor {
             // A stack is extracted only if one of its resources is.
             if input.resources.len() > before {
                 let (outputs, unavailable) =
-                    self.stacks.declarable_outputs(p, project, stack.doc.outputs).await?;
+                    self.stacks.declarable_outputs(principal, project, stack.doc.outputs).await?;
                 input.reports.extend(unavailable.iter().map(|name| output_left_out(&label, name)));
                 input.stacks.push(FoundStack {
                     safeguards: stack.doc.safeguards,

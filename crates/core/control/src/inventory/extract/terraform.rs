@@ -70,13 +70,18 @@ impl Extractor {
     /// objects, or if the stack has other resources.
     pub fn extract_terraform<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         request: ExtractTerraform,
     ) -> BoxFuture<'a, Result<ExtractedForma, ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
+            let project =
+                self.authoriser.project_to_write(principal, request.project_id.as_ref(), APPLY).await?;
             let effect = Effect::Stack(request.stack.clone());
-            let p = &self.pipeline.authoriser.authorise(p, &project, Purpose::Apply, effect.into()).await?;
+            let clearance = &self
+                .pipeline
+                .authoriser
+                .authorise(principal, &project, Purpose::Apply, effect.into())
+                .await?;
             self.projects.check_project_exists(&project).await?;
             let options = ExtractForma {
                 project_id: None,
@@ -91,8 +96,8 @@ impl Extractor {
             self.pipeline.versions.adopt_to_apply([stack_id(&project, &request.stack)].into()).await?;
             self.pipeline.versions.check_installed(request.objects.iter().map(|object| &object.type_name))?;
             self.check_importable(&project, &request).await?;
-            let imported = self.import_all(p, &project, &request).await?;
-            self.check_unmanaged(p, &project, &request, &imported).await?;
+            let imported = self.import_all(clearance, &project, &request).await?;
+            self.check_unmanaged(clearance, &project, &request, &imported).await?;
             let input = extract_input(&project, request, imported);
             self.write_extract(options, project, input).await
         })
@@ -143,7 +148,7 @@ impl Extractor {
     /// Each object with its declaration; `None` if it no longer exists.
     async fn import_all(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         request: &ExtractTerraform,
     ) -> Result<Vec<Option<ImportedObject>>, ControlError> {
@@ -153,7 +158,7 @@ impl Extractor {
         for object in &request.objects {
             used.add_use(object.target.as_str());
         }
-        p.authorise(used).await?;
+        clearance.authorise(used).await?;
         // Add placeholders for the targets that the forma will declare, and authorise those too.
         let stored = targets.len();
         for target in &request.targets {
@@ -163,9 +168,9 @@ impl Extractor {
             }
             targets.push(new_target(project, target));
         }
-        p.authorise(self.pipeline.authoriser.new_target_effects(&targets[stored..])).await?;
+        clearance.authorise(self.pipeline.authoriser.new_target_effects(&targets[stored..])).await?;
         let uses: Vec<_> = request.objects.iter().map(|object| (&object.target, &object.type_name)).collect();
-        self.pipeline.host.check_host_to_import(p, project, &targets, &uses).await?;
+        self.pipeline.host.check_host_to_import(clearance, project, &targets, &uses).await?;
         let stack = stack_id(project, &request.stack);
         let id = |position: usize| RowId::from(position.to_string());
         let asked = request.objects.iter().enumerate().map(|(position, object)| {
@@ -175,7 +180,7 @@ impl Extractor {
             (row, ImportQuestion { source, wants_declaration: true, secret_paths: Vec::new() })
         });
         let mut answers =
-            self.pipeline.importer.import_in_place(p, project, asked.collect(), &targets).await?;
+            self.pipeline.importer.import_in_place(clearance, project, asked.collect(), &targets).await?;
         let mut imported = Vec::new();
         let mut problems = BTreeMap::<_, Vec<_>>::new();
         // A target on which every object is gone is probably misconfigured, which is an error.
@@ -205,14 +210,14 @@ impl Extractor {
     /// Rejects objects that a resource of another stack or label manages.
     async fn check_unmanaged(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         request: &ExtractTerraform,
         imported: &[Option<ImportedObject>],
     ) -> Result<(), ControlError> {
         let stack = stack_id(project, &request.stack);
         let new_targets = request.targets.iter().map(|target| new_target(project, target).into());
-        let mut scopes = Scopes::of_request(&self.pipeline.locator, p).with_new_targets(new_targets);
+        let mut scopes = Scopes::of_request(&self.pipeline.locator, clearance).with_new_targets(new_targets);
         let mut problems = Vec::new();
         for (object, found) in request.objects.iter().zip(imported) {
             let Some(found) = found else { continue };

@@ -78,7 +78,7 @@ impl Observer {
     /// The store fails.
     pub fn conceal_pasted<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: &'a ProjectId,
         stack: &'a StackId,
         mut drift: Vec<&'a mut ResourceDrift>,
@@ -89,7 +89,7 @@ impl Observer {
             if drift.is_empty() {
                 return Ok(());
             }
-            let secrets = self.load_secrets(p, project, stack, sources).await?;
+            let secrets = self.load_secrets(principal, project, stack, sources).await?;
             for found in drift {
                 secrets.conceal_drift(found);
             }
@@ -104,7 +104,7 @@ impl Observer {
     /// The store fails; `RATE_LIMITED`.
     pub fn conceal_synced<'a>(
         &'a self,
-        p: &'a Clearance,
+        clearance: &'a Clearance,
         project: &'a ProjectId,
         rows: &'a [Row],
         reads: &'a mut Reads,
@@ -113,13 +113,13 @@ impl Observer {
         Box::pin(async move {
             let Some(first) = rows.first() else { return Ok(()) };
             let sources = if drift.values().any(ResourceDrift::may_have_secret) {
-                SecretSources::StateAndProviders(p, reads)
+                SecretSources::StateAndProviders(clearance, reads)
             } else if rows.iter().any(|row| has_new_text(row, reads)) {
                 SecretSources::StateAndReads(reads)
             } else {
                 return Ok(());
             };
-            let mut secrets = self.load_secrets(p, project, &first.stack, sources).await?;
+            let mut secrets = self.load_secrets(clearance, project, &first.stack, sources).await?;
             secrets.suspect_only(drift);
             for row in rows {
                 if let Some(found) = drift.get_mut(&row.id) {
@@ -141,14 +141,14 @@ impl Observer {
     /// The store fails.
     pub fn conceal_recorded<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: &'a ProjectId,
         row: &'a Row,
         values: Vec<&'a mut Json>,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             if has_ignored_text(row) {
-                let secrets = self.load_secrets(p, project, &row.stack, SecretSources::State).await?;
+                let secrets = self.load_secrets(principal, project, &row.stack, SecretSources::State).await?;
                 for value in values {
                     secrets.conceal(value);
                 }
@@ -161,7 +161,7 @@ impl Observer {
     /// have changed.
     async fn load_secrets(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         stack: &StackId,
         sources: SecretSources<'_>,
@@ -170,7 +170,7 @@ impl Observer {
         rows.extend(self.reader.rows(&target_stack(project)).await?);
         let selected = BTreeSet::from([stack.clone()]);
         let SecretSources::StateAndProviders(clearance, reads) = sources else {
-            return Ok(self.stack_secrets(p, project, &rows, &selected, sources).await);
+            return Ok(self.stack_secrets(principal, project, &rows, &selected, sources).await);
         };
         let unread = unread_with_secrets(&rows, stack, reads);
         let mut reads = reads.clone();
@@ -178,7 +178,7 @@ impl Observer {
             reads.extend(self.observe_with(clearance, project, unread, &rows, Share::Spare).await?);
         }
         let sources = SecretSources::StateAndProviders(clearance, &reads);
-        let mut secrets = self.stack_secrets(p, project, &rows, &selected, sources).await;
+        let mut secrets = self.stack_secrets(principal, project, &rows, &selected, sources).await;
         // Only a plan asks for the remains that tell an edited secret file from a deleted one.
         if rows.iter().any(|row| may_be_edited_secret(row, &reads)) {
             secrets.with_unknown.insert(stack.clone());
@@ -212,7 +212,7 @@ impl Observer {
     /// Collects the secrets of `stacks`, with the generated values among the other `rows`, to which they may refer.
     pub fn stack_secrets<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: &'a ProjectId,
         rows: &'a [Row],
         stacks: &'a BTreeSet<StackId>,
@@ -243,7 +243,7 @@ impl Observer {
                 let mut fetches = Vec::new();
                 for row in batch {
                     let sources = if stacks.contains(&row.stack) { sources } else { SecretSources::State };
-                    fetches.push(self.plaintexts(p, project, row, sources));
+                    fetches.push(self.plaintexts(principal, project, row, sources));
                 }
                 for secret in join_all(fetches).await.iter().flatten() {
                     secrets.add(secret);
@@ -256,7 +256,7 @@ impl Observer {
     /// The secrets that a row stores, and those that its object has generated.
     async fn plaintexts(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         row: &Row,
         sources: SecretSources<'_>,
@@ -287,7 +287,7 @@ impl Observer {
                 continue;
             }
             let reference = Ref { path: RefPath::Output(name.clone()), ..Ref::native_id(row.label.clone()) };
-            found.extend(self.engine.secret(project, &p.actor, &row.id, &reference).await);
+            found.extend(self.engine.secret(project, &principal.actor, &row.id, &reference).await);
         }
         // A group has a mark for each of its secret outputs.
         let marks = object.echo.at(&Path::of([secret_marks_property(&object.type_name)]));
@@ -295,7 +295,7 @@ impl Observer {
             for name in marks.keys() {
                 let path = RefPath::Property(Path::of([OUTPUTS, name.as_str()]));
                 let reference = Ref { path, ..Ref::native_id(row.label.clone()) };
-                found.extend(self.engine.secret(project, &p.actor, &row.id, &reference).await);
+                found.extend(self.engine.secret(project, &principal.actor, &row.id, &reference).await);
             }
         }
         found

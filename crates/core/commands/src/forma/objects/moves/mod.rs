@@ -74,7 +74,7 @@ impl State {
     /// As [`move_resource`](Self::move_resource), and `STILL_REFERENCED`.
     pub(in crate::forma) async fn move_objects(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         request: &MoveResource,
         listed: &[ListedRow],
@@ -99,7 +99,8 @@ impl State {
         // Authorise the source first. The destination can be parsed only once the plugin has described the
         // objects.
         let effects = Effects::on_stacks([source.0.clone()]);
-        let clearance = &self.pipeline.authoriser.authorise(p, project, Purpose::Apply, effects).await?;
+        let clearance =
+            &self.pipeline.authoriser.authorise(principal, project, Purpose::Apply, effects).await?;
         self.pipeline.locks.ensure_idle(clearance, &source.1.stack).await?;
         self.pipeline.versions.follow([source.1.stack.clone()].into()).await?;
         let moving = ObjectMove {
