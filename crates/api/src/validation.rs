@@ -1,6 +1,6 @@
 //! The errors and warnings about a template or a Pkl source, with their source locations, as they are sent to clients.
 
-use formwork_model::{Diagnostic, Place};
+use formwork_model::{Diagnostic, SourceRange};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -194,8 +194,8 @@ pub struct SourcePlace {
     pub end_column: u32,
 }
 
-impl From<&Place> for SourcePlace {
-    fn from(place: &Place) -> Self {
+impl From<&SourceRange> for SourcePlace {
+    fn from(place: &SourceRange) -> Self {
         Self {
             file: named_file(place),
             line: place.line,
@@ -207,7 +207,7 @@ impl From<&Place> for SourcePlace {
 }
 
 /// The file of a source location. `None` for a template that was sent in the request, whose name is only a placeholder.
-fn named_file(place: &Place) -> Option<String> {
+fn named_file(place: &SourceRange) -> Option<String> {
     (&*place.file != TEMPLATE).then(|| place.file.to_string())
 }
 

@@ -1,6 +1,6 @@
 //! Errors and warnings with their source location and a suggested fix.
 
-use crate::{DiagnosticCode, ErrorCode, Path, Place};
+use crate::{DiagnosticCode, ErrorCode, Path, SourceRange};
 use serde::{Deserialize, Serialize};
 
 /// The severity of a diagnostic.
@@ -26,7 +26,7 @@ pub struct Diagnostic {
     pub path: Path,
     /// Where in the source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
     /// The likely fix ("did you mean `name`?"), shown under the source line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
@@ -44,7 +44,7 @@ pub struct Related {
     /// The text to show at that location.
     pub message: String,
     /// The location.
-    pub place: Place,
+    pub place: SourceRange,
 }
 
 impl Diagnostic {
@@ -77,7 +77,7 @@ impl Diagnostic {
 
     /// Sets the source location.
     #[must_use]
-    pub fn at(mut self, place: Option<Place>) -> Self {
+    pub fn at(mut self, place: Option<SourceRange>) -> Self {
         self.place = place;
         self
     }
@@ -120,7 +120,7 @@ impl Diagnostic {
 
     /// Adds a related location. Does nothing if `place` is `None`.
     #[must_use]
-    pub fn related(mut self, message: impl Into<String>, place: Option<Place>) -> Self {
+    pub fn related(mut self, message: impl Into<String>, place: Option<SourceRange>) -> Self {
         self.related.extend(place.map(|place| Related { message: message.into(), place }));
         self
     }
@@ -196,7 +196,7 @@ impl Diagnostics {
     }
 
     /// Gives each diagnostic that has no source location the one that `locate` returns.
-    pub fn locate(&mut self, mut locate: impl FnMut(&Diagnostic) -> Option<Place>) {
+    pub fn locate(&mut self, mut locate: impl FnMut(&Diagnostic) -> Option<SourceRange>) {
         for diagnostic in &mut self.list {
             if diagnostic.place.is_none() {
                 diagnostic.place = locate(diagnostic);

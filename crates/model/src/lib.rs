@@ -94,7 +94,10 @@ pub use reference::{Ref, RefPath, RefTarget, Visibility};
 pub use registry::{ErrorCode, ReleasedCode};
 pub use row::{Certainty, Lookup, Object, OpenIntent, Row, RowStatus, TargetRev, UniqueValue};
 pub use schema::{FieldHint, IndexBy, Kind, NestedHints, NestedKey, PropertySchema, Schema, UpdateMethod};
-pub use source::{Children, Place, SourceFile, SourceMap, SourceNode, Span};
+pub use source::{Children, SourceFile, SourceMap, SourceNode, SourceRange, Span};
+// The earlier name.
+#[doc(no_inline)]
+pub use source::SourceRange as Place;
 pub use suggest::Suggest;
 pub use tier::{TextAt, Tier};
 pub use tree::{Leaf, Tree};

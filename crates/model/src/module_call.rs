@@ -91,9 +91,9 @@ pub struct Declaration {
 
 impl Declaration {
     /// The place of an attribute if the block sets it, and otherwise that of the block.
-    pub fn place(&self, attribute: Option<&str>) -> crate::Place {
+    pub fn place(&self, attribute: Option<&str>) -> crate::SourceRange {
         let line = attribute.and_then(|name| self.attributes.get(name)).copied().unwrap_or(self.line);
-        crate::Place { file: self.file.as_str().into(), line, column: 1, end_line: line, end_column: 1 }
+        crate::SourceRange { file: self.file.as_str().into(), line, column: 1, end_line: line, end_column: 1 }
     }
 }
 

@@ -6,7 +6,7 @@
 
 use crate::{
     DeletionPolicy, Generation, Inputs, Json, Label, NativeId, OnFailure, OperationKind, Ownership, Path,
-    Place, PlanHash, Planned, ProjectId, RefPath, RowId, Schema, StackId, StackKey, StepId, Stored,
+    PlanHash, Planned, ProjectId, RefPath, RowId, Schema, SourceRange, StackId, StackKey, StepId, Stored,
     TargetRev, TypeCapabilities, TypeName, TypeRules, canonical_bytes, sha256_hex,
 };
 use indexmap::IndexMap;
@@ -182,7 +182,7 @@ pub struct Step {
     pub cause: Cause,
     /// Where it was declared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
 }
 
 /// The action of a step.
@@ -337,7 +337,7 @@ pub struct PatchOp {
     pub immutable: bool,
     /// Where it was declared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
 }
 
 /// The action of a rollback after a step succeeded. It runs only after a failure under [`OnFailure::RollBack`].
@@ -367,12 +367,12 @@ pub struct CauseLink {
     pub text: String,
     /// Its source location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
 }
 
 impl Cause {
     /// A cause of one link.
-    pub fn of(text: impl Into<String>, place: Option<Place>) -> Self {
+    pub fn of(text: impl Into<String>, place: Option<SourceRange>) -> Self {
         Self(vec![CauseLink { text: text.into(), place }])
     }
 }

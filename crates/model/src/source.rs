@@ -125,12 +125,12 @@ pub struct SourceMap {
 
 impl SourceMap {
     /// The place of the value at a path, or of its nearest ancestor that has one.
-    pub fn place(&self, path: &Path) -> Option<Place> {
+    pub fn place(&self, path: &Path) -> Option<SourceRange> {
         self.resolve(self.nearest(path).span)
     }
 
     /// The place of the member name at a path; of its value where the name has no place.
-    pub fn key_place(&self, path: &Path) -> Option<Place> {
+    pub fn key_place(&self, path: &Path) -> Option<SourceRange> {
         let node = self.nearest(path);
         self.resolve(node.key.unwrap_or(node.span))
     }
@@ -159,22 +159,22 @@ impl SourceMap {
     }
 
     /// Converts a span of bytes to a file name, line and column.
-    pub fn resolve(&self, span: Span) -> Option<Place> {
+    pub fn resolve(&self, span: Span) -> Option<SourceRange> {
         let file = self.files.get(usize::from(span.file))?;
         let (line, column) = file.line_column(span.start);
         let (end_line, end_column) = file.line_column(span.end.max(span.start));
-        Some(Place { file: file.name.clone(), line, column, end_line, end_column })
+        Some(SourceRange { file: file.name.clone(), line, column, end_line, end_column })
     }
 
     /// The file of a place.
-    pub fn file(&self, place: &Place) -> Option<&SourceFile> {
+    pub fn file(&self, place: &SourceRange) -> Option<&SourceFile> {
         self.files.iter().find(|file| file.name == place.file)
     }
 }
 
-/// A place in a file, self-contained: a plan keeps it after the source is gone.
+/// A range of text in a file, self-contained: a plan keeps it after the source is gone.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Place {
+pub struct SourceRange {
     /// The file's name as the user wrote it.
     pub file: Arc<str>,
     /// The line, from 1.
@@ -187,7 +187,7 @@ pub struct Place {
     pub end_column: u32,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for SourceRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}:{}", self.file, self.line, self.column)
     }

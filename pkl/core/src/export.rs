@@ -7,7 +7,7 @@ mod refusal;
 pub(crate) use refusal::Refusal;
 
 use pkl_data::error::RenderError;
-use pkl_data::tree::{ClassName, ErrorNode, IntSeq, MAX_DEPTH, Member, Place, Tree, Typed};
+use pkl_data::tree::{ClassName, ErrorNode, IntSeq, MAX_DEPTH, Member, SourcePosition, Tree, Typed};
 use pkl_parser::Symbol;
 use std::sync::Arc;
 
@@ -453,6 +453,6 @@ fn error_node(vm: &Vm<'_>, failure: Failure) -> Tree {
     Tree::Error(Box::new(ErrorNode {
         code: error.code.as_str().into(),
         message: error.message.into(),
-        place: place.map(|place| Place { uri: place.uri, line: place.line, column: place.column }),
+        place: place.map(|place| SourcePosition { uri: place.uri, line: place.line, column: place.column }),
     }))
 }

@@ -199,12 +199,16 @@ pub struct ErrorNode {
     /// The error's message.
     pub message: Arc<str>,
     /// Where the failing member is defined.
-    pub place: Option<Place>,
+    pub place: Option<SourcePosition>,
 }
 
-/// A place in a source: line and column count from one, the column in code points.
+// The earlier name.
+#[doc(no_inline)]
+pub use self::SourcePosition as Place;
+
+/// A position in a source: line and column count from one, the column in code points.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct SourcePosition {
     /// The URI of the module.
     pub uri: Arc<str>,
     /// The line.

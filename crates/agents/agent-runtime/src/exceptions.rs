@@ -51,7 +51,7 @@ enum Severity {
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 #[expect(clippy::struct_field_names, reason = "the names that the API shows")]
-pub(crate) struct Place {
+pub(crate) struct FailureOrigin {
     #[serde(alias = "orchestrationRunId")]
     orchestration_run_id: Option<String>,
     #[serde(alias = "nodeId")]
@@ -69,7 +69,7 @@ pub(crate) struct Occurrence {
     /// The guardrail of a tripwire and its version, as `ID@N`.
     pub(crate) guardrail_version: Option<String>,
     #[serde(flatten)]
-    pub(crate) place: Place,
+    pub(crate) place: FailureOrigin,
 }
 
 /// The stored document of an exception.
@@ -90,10 +90,11 @@ struct Exception {
 impl Occurrence {
     /// The occurrence that an event about the object `id` causes, if the event reports a failure.
     pub(crate) fn of_event(name: &str, id: &str, data: &Json) -> Option<Self> {
-        let place = |data: &Json| Place::deserialize(data).unwrap_or_default();
+        let place = |data: &Json| FailureOrigin::deserialize(data).unwrap_or_default();
         let (kind, title, detail, place) = match name {
             "orchestration_runs.failed" => {
-                let place = Place { orchestration_run_id: Some(id.to_owned()), ..Place::default() };
+                let place =
+                    FailureOrigin { orchestration_run_id: Some(id.to_owned()), ..FailureOrigin::default() };
                 let detail = json!({ "code": data.pointer("/error/code") });
                 (Kind::RunFailed, format!("Orchestration run '{id}' failed"), detail, place)
             }

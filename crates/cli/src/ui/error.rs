@@ -6,7 +6,7 @@ use crate::ui::{json, say, text};
 use formwork_api::{ApiError, Detail, ErrorDetail, RelatedPlace, SourcePlace};
 use formwork_client::error::EvalError;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Path, Place, Segment, Severity, SourceFile, SourceMap,
+    Diagnostic, DiagnosticCode, Diagnostics, Path, Segment, Severity, SourceFile, SourceMap, SourceRange,
 };
 use formwork_diagnostics::{Color, render_human};
 use formwork_forma::without_encoding;
@@ -261,8 +261,8 @@ fn location(detail: &Detail) -> Option<SourcePlace> {
 }
 
 /// A location in the file that it names, or else in the template that was sent.
-fn place(location: &SourcePlace, source: Option<&SourceText>) -> Option<Place> {
+fn place(location: &SourcePlace, source: Option<&SourceText>) -> Option<SourceRange> {
     let SourcePlace { ref file, line, column, end_line, end_column } = *location;
     let file = file.as_deref().or(source.map(|source| source.name.as_str()))?;
-    Some(Place { file: file.into(), line, column, end_line, end_column })
+    Some(SourceRange { file: file.into(), line, column, end_line, end_column })
 }

@@ -50,7 +50,7 @@ pub(crate) async fn record(
         let event = Event { project, name: "stacks.drift.detected", resource_type, resource_id, data };
         let audience = notifier.audience(event, now).await?;
         // Only subscribers who may plan the stack are told of its drift.
-        deliveries = audience.writes(|p| authorise::may(p, &request).then(|| data.clone()));
+        deliveries = audience.writes(|principal| authorise::may(principal, &request).then(|| data.clone()));
     }
     let stack = stack.id.clone();
     let job = Box::new(move |tx: &mut dyn DomainTx| {

@@ -2,7 +2,9 @@
 //!
 //! The *released* form is `formwork_model::Diagnostic`, which is public API and cannot gain fields.
 
-use crate::{DiagnosticCode, DiagnosticDetail, ErrorCode, Path, Place, Related, Severity, Step, Subject};
+use crate::{
+    DiagnosticCode, DiagnosticDetail, ErrorCode, Path, Related, Severity, SourceRange, Step, Subject,
+};
 use serde::{Deserialize, Serialize};
 
 /// The beginning of the note in which the released form holds a precise code.
@@ -23,7 +25,7 @@ pub struct Diagnostic {
     /// Where in the value (`resources.Bot.properties.nmae`).
     pub path: Path,
     /// Where in the source.
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
     /// The likely fix ("did you mean `name`?"), shown under the place.
     pub hint: Option<String>,
     /// Further facts (`allowed: a, b, c`), one line each.
@@ -65,7 +67,7 @@ impl Diagnostic {
 
     /// Sets the source location.
     #[must_use]
-    pub fn at(mut self, place: Option<Place>) -> Self {
+    pub fn at(mut self, place: Option<SourceRange>) -> Self {
         self.place = place;
         self
     }
@@ -143,7 +145,7 @@ impl Diagnostic {
 
     /// Adds a related location. Does nothing if `place` is `None`.
     #[must_use]
-    pub fn related(mut self, message: impl Into<String>, place: Option<Place>) -> Self {
+    pub fn related(mut self, message: impl Into<String>, place: Option<SourceRange>) -> Self {
         self.related.extend(place.map(|place| Related { message: message.into(), place }));
         self
     }
@@ -250,7 +252,7 @@ impl Diagnostics {
     }
 
     /// Gives each diagnostic that has no source location the one that `locate` returns.
-    pub fn locate(&mut self, mut locate: impl FnMut(&Diagnostic) -> Option<Place>) {
+    pub fn locate(&mut self, mut locate: impl FnMut(&Diagnostic) -> Option<SourceRange>) {
         for diagnostic in &mut self.list {
             if diagnostic.place.is_none() {
                 diagnostic.place = locate(diagnostic);

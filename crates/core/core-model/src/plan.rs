@@ -6,8 +6,8 @@
 
 use crate::{
     BoundRef, DeletionPolicy, Generation, InputLeaf, InputPart, Inputs, Label, Metadata, NativeId, OnFailure,
-    OperationKind, Ownership, Path, PinnedType, Place, PlanHash, Planned, ProjectId, RefPath, RowId, StackId,
-    StackKey, StepId, Stored, TargetRev, TypeName, canonical_bytes, sha256_hex,
+    OperationKind, Ownership, Path, PinnedType, PlanHash, Planned, ProjectId, RefPath, RowId, SourceRange,
+    StackId, StackKey, StepId, Stored, TargetRev, TypeName, canonical_bytes, sha256_hex,
 };
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
@@ -180,7 +180,7 @@ pub struct Step {
     pub cause: Cause,
     /// Where it was declared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
     /// The hooks that it runs, if its resource exists to run them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hooks: Option<Box<crate::StepHooks>>,
@@ -413,7 +413,7 @@ pub struct PatchOp {
     pub immutable: bool,
     /// Where it was declared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
 }
 
 /// The action of a rollback after a step succeeded. It runs only after a failure under
@@ -444,7 +444,7 @@ pub struct CauseLink {
     pub text: String,
     /// Its source location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
     /// The kind of reason. It is neither hashed nor stored, so a plan that was read back has none.
     #[serde(skip)]
     pub kind: Option<CauseKind>,
@@ -473,7 +473,7 @@ pub enum CauseKind {
 
 impl CauseLink {
     /// A link of the kind [`CauseKind::Other`].
-    pub fn new(text: impl Into<String>, place: Option<Place>) -> Self {
+    pub fn new(text: impl Into<String>, place: Option<SourceRange>) -> Self {
         Self { text: text.into(), place, kind: Some(CauseKind::Other) }
     }
 
@@ -493,7 +493,7 @@ impl PartialEq for CauseLink {
 
 impl Cause {
     /// A cause of one link, of the kind [`CauseKind::Other`].
-    pub fn of(text: impl Into<String>, place: Option<Place>) -> Self {
+    pub fn of(text: impl Into<String>, place: Option<SourceRange>) -> Self {
         Self(vec![CauseLink::new(text, place)])
     }
 

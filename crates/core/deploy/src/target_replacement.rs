@@ -4,8 +4,8 @@
 
 use crate::stages::Describer;
 use formwork_core_model::{
-    Action, Catalog as _, Diagnostic, DiagnosticCode, Expr, ExprLeaf, InstanceKey, Json, Path, Place, Plan,
-    Row, RowId, Segment, Step, Stored, StoredLeaf, TargetRev, digest_of, same,
+    Action, Catalog as _, Diagnostic, DiagnosticCode, Expr, ExprLeaf, InstanceKey, Json, Path, Plan, Row,
+    RowId, Segment, SourceRange, Step, Stored, StoredLeaf, TargetRev, digest_of, same,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -47,7 +47,12 @@ pub fn last_key(path: &Path) -> Option<&Arc<str>> {
 
 /// The error for a key of a target's configuration that cannot change. `at` is where the key is declared, and
 /// `standing` lists the resources that prevent the replacement.
-pub fn cannot_move(label: &str, key: &str, at: (Path, Option<Place>), standing: &[String]) -> Diagnostic {
+pub fn cannot_move(
+    label: &str,
+    key: &str,
+    at: (Path, Option<SourceRange>),
+    standing: &[String],
+) -> Diagnostic {
     let (path, place) = at;
     let message = format!(
         "`{key}` of the target `{label}` cannot change in place, and not all of its resources can be \

@@ -3,7 +3,7 @@
 
 use crate::edit::edited;
 use crate::{Change, Drifted, Edit, Obstacle};
-use formwork_core_model::{Place, SourceFile};
+use formwork_core_model::{SourceFile, SourceRange};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ pub trait Source {
     fn concealed(&self, drifted: &[Drifted]) -> Vec<SourceFile>;
 
     /// The location of the property or resource that a change concerns.
-    fn place(&self, change: Change<'_>) -> Option<Place>;
+    fn place(&self, change: Change<'_>) -> Option<SourceRange>;
 
     /// The edits that should make a change.
     ///
@@ -71,7 +71,7 @@ pub struct ChangeOutcome<'d> {
     /// The change.
     pub change: Change<'d>,
     /// Where it is declared, before any edit.
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
     /// Why it is not absorbed; `None`: it is.
     pub refusal: Option<Refusal>,
 }

@@ -7,8 +7,8 @@ use crate::conceal::{blank, blank_secret_defaults, blank_source};
 use crate::extract::{ConfigSchema, FieldHint, Schema, TerraformInstance};
 use crate::{Safeguards, SourceInputs};
 use formwork_core_model::{
-    Children, Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Label, NativeId, Path, Place,
-    ReplaceOrder, SourceFile, SourceMap, Span, TargetName, TypeName,
+    Children, Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Label, NativeId, Path,
+    ReplaceOrder, SourceFile, SourceMap, SourceRange, Span, TargetName, TypeName,
 };
 use indexmap::IndexMap;
 use std::borrow::Cow;
@@ -184,7 +184,7 @@ impl Forma {
     }
 
     /// Returns the source location of a resource, or of one of its properties.
-    pub fn declared_at(&self, resource: &Resource, property: Option<&str>) -> Option<Place> {
+    pub fn declared_at(&self, resource: &Resource, property: Option<&str>) -> Option<SourceRange> {
         let property = property.map(|name| resource.path.key("Properties").key(name));
         self.source_map.key_place(property.as_ref().unwrap_or(&resource.path))
     }

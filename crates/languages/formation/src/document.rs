@@ -3,8 +3,8 @@
 use crate::report::Report;
 use crate::{Limits, json, yaml};
 use formwork_core_model::{
-    Children, Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Place, SourceFile, SourceMap, SourceNode,
-    Span,
+    Children, Diagnostic, DiagnosticCode, Diagnostics, Json, Path, SourceFile, SourceMap, SourceNode,
+    SourceRange, Span,
 };
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -101,7 +101,7 @@ fn other_encoding(bytes: &[u8]) -> Option<&'static str> {
 
 /// An error at the start of the file.
 fn at_start(name: &str, code: DiagnosticCode, message: String) -> Diagnostics {
-    let place = Place { file: name.into(), line: 1, column: 1, end_line: 1, end_column: 1 };
+    let place = SourceRange { file: name.into(), line: 1, column: 1, end_line: 1, end_column: 1 };
     one(Diagnostic::error(code, Path::root(), message).at(Some(place)))
 }
 

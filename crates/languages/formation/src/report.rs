@@ -1,6 +1,6 @@
 //! Collects diagnostics and gives each its place.
 
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Path, Place, SourceMap, Span};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Path, SourceMap, SourceRange, Span};
 
 /// The diagnostics found so far in one text.
 pub(crate) struct Report<'a> {
@@ -29,7 +29,7 @@ impl<'a> Report<'a> {
 
     /// Converts a span to a line and column. Returns `None` once the report is full, since counting columns is costly
     /// and further diagnostics are not kept.
-    pub(crate) fn place(&self, span: Span) -> Option<Place> {
+    pub(crate) fn place(&self, span: Span) -> Option<SourceRange> {
         if self.is_full() { None } else { self.source.resolve(span) }
     }
 

@@ -1,7 +1,7 @@
 //! The part of a source line that a diagnostic shows.
 
 use crate::terminal::push_visible;
-use formwork_core_model::Place;
+use formwork_core_model::SourceRange;
 
 /// The maximum number of characters shown from one line.
 const WINDOW: usize = 120;
@@ -21,7 +21,7 @@ pub(crate) struct Excerpt {
 impl Excerpt {
     /// Cuts the excerpt for a source location out of its first line. A location of several lines is underlined to the
     /// end of that line.
-    pub(crate) fn of(line: &str, place: &Place) -> Self {
+    pub(crate) fn of(line: &str, place: &SourceRange) -> Self {
         let length = line.chars().count();
         let start = (place.column.max(1) as usize - 1).min(length);
         let end = if place.end_line > place.line {
@@ -59,8 +59,8 @@ impl Excerpt {
 mod tests {
     use super::*;
 
-    fn place(column: u32, end_column: u32) -> Place {
-        Place { file: "t".into(), line: 1, column, end_line: 1, end_column }
+    fn place(column: u32, end_column: u32) -> SourceRange {
+        SourceRange { file: "t".into(), line: 1, column, end_line: 1, end_column }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::clean;
 use crate::excerpt::Excerpt;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Place, Severity, SourceMap};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Severity, SourceMap, SourceRange};
 use std::fmt::Write as _;
 
 /// Whether to use colour. The text has the same meaning without it.
@@ -135,7 +135,7 @@ impl Renderer {
     fn place(
         &mut self,
         arrow: &str,
-        place: &Place,
+        place: &SourceRange,
         source: &SourceMap,
         style: Style,
         mark: char,

@@ -52,12 +52,12 @@ struct Entry {
 #[derive(Debug, Default)]
 pub(crate) struct Trees {
     text: Arc<Vec<u8>>,
-    places: FxHashMap<SourceHash, Place>,
+    places: FxHashMap<SourceHash, TreeLocation>,
     generation: u32,
 }
 
 #[derive(Debug)]
-struct Place {
+struct TreeLocation {
     range: Range<usize>,
     sum: u32,
 }
@@ -78,7 +78,7 @@ impl Trees {
     }
 
     /// Validates the head, interns its names, and returns the entries' byte ranges and the generation.
-    fn parse(text: &[u8], interner: &Interner) -> Option<(FxHashMap<SourceHash, Place>, u32)> {
+    fn parse(text: &[u8], interner: &Interner) -> Option<(FxHashMap<SourceHash, TreeLocation>, u32)> {
         let (sum, rest) = text.split_first_chunk()?;
         let (written, trees) = split(rest)?;
         if u32::from_le_bytes(*sum) != crc32fast::hash(written) {
@@ -94,7 +94,7 @@ impl Trees {
         for entry in &head.entries {
             let range = start..start + entry.length as usize;
             start = range.end;
-            places.insert(entry.source, Place { range, sum: entry.sum });
+            places.insert(entry.source, TreeLocation { range, sum: entry.sum });
         }
         for name in head.names {
             interner.intern(name);

@@ -12,8 +12,8 @@ use crate::ir::{Code, ExprIx, Lambda, LambdaCode, Method, MethodKind, Parameter,
 use crate::mutants::mutant;
 use crate::value::{EnvId, FunctionId, ObjectId, Value};
 
-/// An expression in a program.
-pub(crate) type Place<'ir> = (&'ir Code, ExprIx);
+/// The expression that makes a call, and its program.
+pub(crate) type CallSite<'ir> = (&'ir Code, ExprIx);
 
 /// Arguments that were taken from the stack.
 type Arguments = SmallVec<[Value; 5]>;
@@ -35,7 +35,7 @@ impl<'ir> Vm<'ir> {
         receiver: Value,
         name: Symbol,
         base: usize,
-        place: Option<Place<'ir>>,
+        place: Option<CallSite<'ir>>,
     ) -> Result<Value> {
         let found = self.method_of(receiver, name)?;
         self.call_found(found, receiver, base, place)
@@ -59,7 +59,7 @@ impl<'ir> Vm<'ir> {
         found: ClassMethod<'ir>,
         receiver: Value,
         base: usize,
-        place: Option<Place<'ir>>,
+        place: Option<CallSite<'ir>>,
     ) -> Result<Value> {
         self.warn_of_deprecated(found.method, place)?;
         let owner = self.class_definer(found.class);
@@ -122,7 +122,7 @@ impl<'ir> Vm<'ir> {
     pub(crate) fn warn_of_deprecated(
         &mut self,
         method: &'ir Method,
-        place: Option<Place<'ir>>,
+        place: Option<CallSite<'ir>>,
     ) -> Result<()> {
         match place {
             Some((code, ix)) if method.annotated => self.warn_of_annotated(method, code, ix),

@@ -8,7 +8,7 @@ mod modifiers;
 mod scope;
 mod words;
 
-use modifiers::Place;
+use modifiers::DeclarationKind;
 pub use scope::import_name;
 
 use crate::ast::{
@@ -121,7 +121,10 @@ impl<'a> Checker<'a> {
     fn check_module(&mut self, module: &Module) {
         if let Some(decl) = module.decl {
             let amends = decl.base.is_some_and(|base| base.kind == ModuleBaseKind::Amends);
-            self.check_modifiers(decl.modifiers, if amends { Place::AmendingModule } else { Place::Module });
+            self.check_modifiers(
+                decl.modifiers,
+                if amends { DeclarationKind::AmendingModule } else { DeclarationKind::Module },
+            );
         }
         self.check_module_names(module);
         for member in &self.ast[module.members] {
@@ -131,7 +134,7 @@ impl<'a> Checker<'a> {
                 ModuleMember::Class(class) => self.check_class(class),
                 ModuleMember::TypeAlias(alias) => {
                     let alias = self.ast[alias];
-                    self.check_modifiers(alias.modifiers, Place::TypeAlias);
+                    self.check_modifiers(alias.modifiers, DeclarationKind::TypeAlias);
                     self.check_type_parameter_names(alias.type_params);
                 }
             }
@@ -141,7 +144,7 @@ impl<'a> Checker<'a> {
     /// Checks a class's modifiers, type parameters, superclass and members.
     fn check_class(&mut self, class: crate::ast::ClassId) {
         let class = self.ast[class];
-        self.check_modifiers(class.modifiers, Place::Class);
+        self.check_modifiers(class.modifiers, DeclarationKind::Class);
         self.reject_type_parameters(class.type_params);
         self.check_type_parameter_names(class.type_params);
         if let Some(superclass) = class.superclass {
@@ -172,7 +175,7 @@ impl<'a> Checker<'a> {
     /// Checks a property of a module or class: its modifiers, and that they agree with having or lacking a value.
     fn check_property(&mut self, property: PropertyId) {
         let property = self.ast[property];
-        let set = self.check_modifiers(property.modifiers, Place::Property);
+        let set = self.check_modifiers(property.modifiers, DeclarationKind::Property);
         match property.value {
             PropertyValue::Expr(_) if set.is_abstract() => self.report_abstract_with_body(property.name.span),
             PropertyValue::None if set.is_local() && property.ty.is_some() => {
@@ -186,7 +189,7 @@ impl<'a> Checker<'a> {
     /// it needs one.
     fn check_method(&mut self, method: MethodId) {
         let method = self.ast[method];
-        let set = self.check_modifiers(method.modifiers, Place::Method);
+        let set = self.check_modifiers(method.modifiers, DeclarationKind::Method);
         self.check_type_parameter_names(method.type_params);
         if self.reject_type_parameters(method.type_params) {
             return;
@@ -266,7 +269,7 @@ impl<'a> Checker<'a> {
     /// Checks the modifiers of a property in an object body, and that only a local one has a type annotation.
     fn check_object_property(&mut self, property: PropertyId) {
         let property = self.ast[property];
-        let set = self.check_modifiers(property.modifiers, Place::ObjectMember);
+        let set = self.check_modifiers(property.modifiers, DeclarationKind::ObjectMember);
         if let Some(ty) = property.ty
             && property.modifiers.is_empty()
             && !set.is_local()
@@ -280,7 +283,7 @@ impl<'a> Checker<'a> {
     /// Checks that a method in an object body is local, and has no type parameters.
     fn check_object_method(&mut self, method: MethodId) {
         let method = self.ast[method];
-        let set = self.check_modifiers(method.modifiers, Place::ObjectMethod);
+        let set = self.check_modifiers(method.modifiers, DeclarationKind::ObjectMethod);
         if !set.is_local() {
             // Any other modifier has just been reported as invalid, which is enough.
             if set.without_local_and_const().is_empty() {

@@ -6,7 +6,7 @@ use crate::ast::{List, Modifier, ModifierKind, ModifierSet};
 
 /// The kind of declaration that modifiers are applied to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum DeclarationKind {
     Module,
     AmendingModule,
     Class,
@@ -17,7 +17,7 @@ pub(super) enum Place {
     ObjectMethod,
 }
 
-impl Place {
+impl DeclarationKind {
     fn allows(self, kind: ModifierKind) -> bool {
         use ModifierKind as M;
         match self {
@@ -60,42 +60,56 @@ impl ModifierSet {
 
     /// The modifiers that no object member can have.
     pub(super) fn without_local_and_const(self) -> Self {
-        self.iter().filter(|kind| !Place::ObjectMember.allows(*kind)).collect()
+        self.iter().filter(|kind| !DeclarationKind::ObjectMember.allows(*kind)).collect()
     }
 }
 
 impl Checker<'_> {
-    /// Reports modifiers that are not allowed at a place, alone or together, and returns all of them as a set.
-    pub(super) fn check_modifiers(&mut self, modifiers: List<Modifier>, place: Place) -> ModifierSet {
+    /// Reports modifiers that are not allowed on a declaration, alone or together, and returns all of them as a set.
+    pub(super) fn check_modifiers(
+        &mut self,
+        modifiers: List<Modifier>,
+        declaration: DeclarationKind,
+    ) -> ModifierSet {
         let ast = self.ast;
         let set = ast.modifier_set(modifiers);
         for modifier in &ast[modifiers] {
-            if let Some(text) = self.modifier_error(modifier.kind, set, place) {
+            if let Some(text) = self.modifier_error(modifier.kind, set, declaration) {
                 self.report(DiagnosticCode::InvalidModifier, modifier.span, &text);
             }
         }
         set
     }
 
-    /// The error message for the modifier `kind`, if it is wrong at a place or beside the others in `set`.
-    fn modifier_error(&self, kind: ModifierKind, set: ModifierSet, place: Place) -> Option<String> {
+    /// The error message for the modifier `kind`, if it is wrong on a declaration or beside the others in `set`.
+    fn modifier_error(
+        &self,
+        kind: ModifierKind,
+        set: ModifierSet,
+        declaration: DeclarationKind,
+    ) -> Option<String> {
         use ModifierKind as M;
         let name = kind.as_str();
-        if !place.allows(kind) {
+        if !declaration.allows(kind) {
             // The message mentions amending only if the modifier would be allowed on another module.
-            let amends = place == Place::AmendingModule && Place::Module.allows(kind);
-            let place = if place == Place::AmendingModule && !amends { Place::Module } else { place };
-            return Some(format!("Modifier `{name}` is not applicable to {}.", place.plural()));
+            let amends =
+                declaration == DeclarationKind::AmendingModule && DeclarationKind::Module.allows(kind);
+            let declaration = if declaration == DeclarationKind::AmendingModule && !amends {
+                DeclarationKind::Module
+            } else {
+                declaration
+            };
+            return Some(format!("Modifier `{name}` is not applicable to {}.", declaration.plural()));
         }
         match kind {
             M::External if self.origin == Origin::User => {
                 Some("External members can only be defined by standard library modules.".to_owned())
             }
             // If another modifier is not allowed here at all, report that one and no combinations.
-            _ if set.iter().any(|other| !place.allows(other)) => None,
+            _ if set.iter().any(|other| !declaration.allows(other)) => None,
             M::Open if set.is_abstract() => Some(redundant(name, "abstract")),
             M::Hidden | M::Fixed if set.is_local() => Some(redundant(name, "local")),
-            M::Const if place == Place::ObjectMember && !set.is_local() => Some(
+            M::Const if declaration == DeclarationKind::ObjectMember && !set.is_local() => Some(
                 "Modifier `const` can only be applied to object members that are also `local`.".to_owned(),
             ),
             _ => None,

@@ -2,7 +2,7 @@
 
 use super::inspections::Inspection;
 use super::metadata;
-use crate::manifests::{self, Manifest, Place};
+use crate::manifests::{self, FileLine, Manifest};
 use crate::sources::program::{self, Failure};
 use std::collections::HashMap;
 use std::ffi::OsString;
@@ -137,7 +137,7 @@ impl OutputReader {
             }
             let (template, text) = part.split_once('\n').unwrap_or((part, ""));
             let mut read = manifests::read_rendered(template, &format!("{text}\n")).map_err(|problem| {
-                let Place { file, line } = &problem.place;
+                let FileLine { file, line } = &problem.place;
                 format!("line {line} of the output of {file}: {}", problem.message)
             })?;
             // Hooks are sent without the check that does this for other objects.

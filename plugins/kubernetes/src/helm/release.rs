@@ -14,7 +14,7 @@ use super::generated_values::{
 use super::inspections::Inspection;
 use super::phase::{self, Spec, Stage, described};
 use super::situation::{Address, Digests, Outcome, Situation};
-use crate::manifests::{Manifest, Place};
+use crate::manifests::{FileLine, Manifest};
 use crate::object::{SECRET_FIELDS, text};
 use crate::schema::DECODED_DATA;
 use crate::sources::leaves::Leaves;
@@ -244,7 +244,7 @@ fn secret_paths(hooks: &[&Json]) -> Vec<Path> {
 
 /// A document for an object that Formwork adds to the release.
 fn added_document(release: &Release, object: Expr) -> Document {
-    let place = Place { file: format!("the release {}", release.name), line: 1 };
+    let place = FileLine { file: format!("the release {}", release.name), line: 1 };
     Document { place, is_file: false, object, options: ObjectOptions::default() }
 }
 

@@ -2,7 +2,7 @@
 
 use super::fields::{Checker, lacking, respell_whole_numbers};
 use super::repeats::merge_repeats;
-use super::{Manifest, Place, Problem};
+use super::{FileLine, Manifest, Problem};
 use crate::helm::annotations;
 use crate::kinds::{self, CUSTOM_RESOURCE, EXTRA_FIELDS, Kind};
 use crate::marks::{Mark, Unfollowed, is_hook_outside_sync};
@@ -54,7 +54,7 @@ pub fn convert(manifests: Vec<Manifest>, options: &Options) -> Result<Converted,
         manifests.iter().filter_map(|manifest| defined_scope(&manifest.object)).collect();
     let mut converted = Converted::default();
     let mut mistakes = Vec::new();
-    let mut places: HashMap<(String, String), Place> = HashMap::new();
+    let mut places: HashMap<(String, String), FileLine> = HashMap::new();
     let mut unfollowed = Unfollowed::new();
     for manifest in manifests {
         let place = manifest.place.clone();

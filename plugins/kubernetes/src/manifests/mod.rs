@@ -18,7 +18,7 @@ use std::fmt;
 
 /// A file, and a line in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct FileLine {
     /// The file's name, as messages show it.
     pub file: String,
     /// The line, counted from one.
@@ -30,7 +30,7 @@ pub struct Place {
 #[error("{place}: {message}")]
 pub struct Problem {
     /// The mistake's place, or the start of its document.
-    pub place: Place,
+    pub place: FileLine,
     /// The description of the problem.
     pub message: String,
     /// The kind, for a caller that has advice of its own.
@@ -51,14 +51,14 @@ pub enum ProblemKind {
 /// The message of [`ProblemKind::KustomizeInput`], without advice.
 pub(crate) const KUSTOMIZE_INPUT: &str = "this is an input of Kustomize";
 
-impl Place {
+impl FileLine {
     /// A problem at this place.
     pub fn problem(&self, message: impl Into<String>) -> Problem {
         Problem { place: self.clone(), message: message.into(), kind: ProblemKind::Other }
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for FileLine {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}:{}", self.file, self.line)
     }

@@ -1,14 +1,14 @@
 //! Reads the objects of a file as `kubectl` does: YAML 1.1 documents or JSON values, with lists flattened.
 
 use super::yaml::{self, Document, YamlError};
-use super::{KUSTOMIZE_INPUT, Lines, Place, Problem, ProblemKind};
+use super::{FileLine, KUSTOMIZE_INPUT, Lines, Problem, ProblemKind};
 use formwork_core_model::Json;
 
 /// One object.
 #[derive(Clone, Debug)]
 pub struct Manifest {
     /// The start of its document.
-    pub place: Place,
+    pub place: FileLine,
     /// Its `apiVersion`.
     pub api_version: String,
     /// Its `kind`.
@@ -41,7 +41,7 @@ enum Origin {
 
 /// Reads the objects of a text, as a stream of JSON values if it is one, and otherwise as YAML documents.
 fn read_as(origin: Origin, file: &str, text: &str) -> Result<Vec<Manifest>, Problem> {
-    let place = |line| Place { file: file.to_owned(), line };
+    let place = |line| FileLine { file: file.to_owned(), line };
     let mut manifests = Vec::new();
     if text.trim_start().starts_with('{')
         && let Ok(values) =
@@ -70,7 +70,7 @@ fn read_as(origin: Origin, file: &str, text: &str) -> Result<Vec<Manifest>, Prob
             }
             // The items of a list each get a line of their own.
             let lines = if value["items"].is_array() { Lines::of(document) } else { Lines::default() };
-            let items: Vec<Place> = lines.items().map(|item| place(lines_before + item.line)).collect();
+            let items: Vec<FileLine> = lines.items().map(|item| place(lines_before + item.line)).collect();
             add_objects(&mut manifests, &start, value, &items)?;
         }
     }
@@ -94,7 +94,7 @@ fn values_of(origin: Origin, text: &str, lines_before: usize) -> Result<Vec<Json
 }
 
 /// The problem with a document that is not a Kubernetes object. `reason` is the end of its message.
-fn not_an_object(place: &Place, reason: &str) -> Problem {
+fn not_an_object(place: &FileLine, reason: &str) -> Problem {
     Problem {
         kind: ProblemKind::NotAnObject,
         ..place.problem(format!("this is not a Kubernetes object{reason}"))
@@ -128,9 +128,9 @@ pub(super) fn documents(text: &str) -> Vec<(usize, &str)> {
 /// Adds an object, or the items of a list, which begin at `item_places`.
 fn add_objects(
     manifests: &mut Vec<Manifest>,
-    place: &Place,
+    place: &FileLine,
     mut object: Json,
-    item_places: &[Place],
+    item_places: &[FileLine],
 ) -> Result<(), Problem> {
     if object.is_null() {
         return Ok(());

@@ -1,7 +1,7 @@
 //! Reads files and folders of manifests.
 
 use super::{Document, Rendered, Renderer, Request, error, located, no_objects_error, problem, warning};
-use crate::manifests::{self, Place};
+use crate::manifests::{self, FileLine};
 use formwork_core_model::{Diagnostic, Json};
 use formwork_diagnostics::text;
 use formwork_rules::Wildcards;
@@ -123,7 +123,7 @@ fn read(path: &Path, into: &mut Rendered) -> Result<(), Diagnostic> {
     let text = text::read(path).map_err(|cause| unreadable(path, &cause))?;
     if text.trim().is_empty() {
         let empty = warning("", "This file is empty").hint("restore it, delete it or add it to `exclude`");
-        into.warnings.push(located(empty, &Place { file: name.clone(), line: 1 }, true));
+        into.warnings.push(located(empty, &FileLine { file: name.clone(), line: 1 }, true));
     }
     let objects = manifests::read(&name, &text).map_err(|mut mistake| {
         let hint = match mistake.kind {

@@ -25,7 +25,7 @@ mod versions;
 use crate::capabilities::Capabilities;
 use crate::helm::{Outcome, Situation};
 use crate::kinds::MINORS;
-use crate::manifests::{Manifest, Place, Problem};
+use crate::manifests::{FileLine, Manifest, Problem};
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Expr, Json, Path, PathPattern, ReplaceOrder, sha256_hex,
 };
@@ -143,7 +143,7 @@ pub struct Rendered {
 #[derive(Clone)]
 pub struct Document {
     /// Where it begins.
-    pub place: Place,
+    pub place: FileLine,
     /// Whether that is in a file of the user's, and not in a program's output.
     pub is_file: bool,
     /// The manifest. Secrets and references may be anywhere but in its version, kind, name and namespace.
@@ -207,13 +207,19 @@ pub fn problem(problem: &Problem, is_file: bool) -> Diagnostic {
 }
 
 /// Points a diagnostic at a line of the user's file. A place in a program's output becomes a note instead.
-fn located(diagnostic: Diagnostic, place: &Place, is_file: bool) -> Diagnostic {
+fn located(diagnostic: Diagnostic, place: &FileLine, is_file: bool) -> Diagnostic {
     if !is_file {
         return diagnostic.note(format!("in: {place}"));
     }
     let file = place.file.as_str().into();
     let line = u32::try_from(place.line).unwrap_or(u32::MAX);
-    diagnostic.at(Some(formwork_core_model::Place { file, line, column: 1, end_line: line, end_column: 2 }))
+    diagnostic.at(Some(formwork_core_model::SourceRange {
+        file,
+        line,
+        column: 1,
+        end_line: line,
+        end_column: 2,
+    }))
 }
 
 /// Expands the sources of one forma.

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::helm::annotations;
 use crate::kinds::{self, EXTRA_FIELDS, Kind, MINORS, WAIT_FOR_READY};
-use crate::manifests::{self, DEFAULT_NAMESPACE, Lines, Manifest, Options, Place};
+use crate::manifests::{self, DEFAULT_NAMESPACE, FileLine, Lines, Manifest, Options};
 use crate::object::namespace_use::{CREATE_ANNOTATION, IF_MISSING, NAMESPACE_TYPE, is_created_if_missing};
 use crate::object::unknown_fields::removal_rule;
 use crate::object::{SECRET_FIELDS, group_of, text};
@@ -30,7 +30,7 @@ const OWN_FIELDS: [&str; 4] = ["apiVersion", "kind", "metadata", "spec"];
 
 /// A document while it is worked on.
 pub(super) struct Object {
-    place: Place,
+    place: FileLine,
     is_file: bool,
     /// The minor version of the target.
     minor: u32,
@@ -298,7 +298,7 @@ fn add_namespace(objects: &mut Vec<Object>, request: &Request<'_>) -> Result<(),
         request.namespace.ok_or_else(|| error("createNamespace", "`createNamespace` needs a `namespace`"))?;
     if !objects.iter().any(|object| object.is_namespace(name)) {
         objects.push(Object {
-            place: Place { file: "`createNamespace`".to_owned(), line: 1 },
+            place: FileLine { file: "`createNamespace`".to_owned(), line: 1 },
             is_file: false,
             minor: request.minor,
             manifest: json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } }),

@@ -6,7 +6,7 @@ use super::Attribution;
 use super::totals::{self, Total};
 use super::window::{Metric, Window};
 use crate::events::{self, Event};
-use crate::exceptions::{Kind, Occurrence, Place};
+use crate::exceptions::{FailureOrigin, Kind, Occurrence};
 use crate::{Code, Error, Record, Result, Runtime, Tx};
 use formwork_control::Principal;
 use formwork_model::{ActorId, Json, ProjectId, Timestamp};
@@ -181,7 +181,7 @@ impl Budget {
             title: format!("Quota '{}' misses usage that has no price", self.record.id),
             detail: self.facts(now),
             guardrail_version: None,
-            place: Place::default(),
+            place: FailureOrigin::default(),
         };
         runtime.write(move |tx| events::raise(tx, &self.record.project, occurrence)).await?;
         Ok(blocks.then_some(error))

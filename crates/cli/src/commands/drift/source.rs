@@ -20,7 +20,7 @@ use formwork_client::forma::{
     Absorber, Evaluated, FormaHost, FormaInput, Neighbours, conceal_parameters, conceal_secrets, evaluate,
     evaluate_edited,
 };
-use formwork_core_model::Place;
+use formwork_core_model::SourceRange;
 use formwork_forma::Forma;
 use formwork_formation::{Document, Limits};
 use std::path::{Path, PathBuf};
@@ -75,7 +75,7 @@ impl Source {
         type_name: &str,
         label: &str,
         property: Option<&str>,
-    ) -> Option<Place> {
+    ) -> Option<SourceRange> {
         match &self.parsed {
             ParsedSource::Template(_, document) => document.declared_at(label, property),
             ParsedSource::Forma(_, evaluated) => {

@@ -14,7 +14,7 @@ use formwork_module_install::{
     Bundle, Fetcher, ModuleError as Cause, Origin, Source, Store, relative_source,
 };
 use formwork_plugin_terraform::module::manifest::RequiredProvider;
-use formwork_provider_install::{DEFAULT_HOST, Netrc, Source as Place};
+use formwork_provider_install::{DEFAULT_HOST, Netrc, Source as ProviderSource};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -91,7 +91,7 @@ impl ModuleRequest {
         let host = if let Origin::Registry { host, .. } = &origin { host.as_str() } else { DEFAULT_HOST };
         let first = registry.clone().or_else(|| parse_url(&format!("https://{host}")));
         let environment = Environment::from_process();
-        let mut web = provider::web(first.map(Place::Registry).as_slice(), &environment);
+        let mut web = provider::web(first.map(ProviderSource::Registry).as_slice(), &environment);
         web.netrc = netrc(&environment);
         let LockedModule { resolved: pins, packages: checksums, .. } =
             self.locked.clone().unwrap_or_default();

@@ -7,7 +7,7 @@ use crate::pkl::Host;
 use crate::project::modules;
 use crate::session::plugins;
 use crate::types::{ProjectPackages, packages_of};
-use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, Place, SourceMap, Suggest};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, SourceMap, SourceRange, Suggest};
 use formwork_type_catalog::{Catalog, PackageFiles, key, module_addresses, nearest_module};
 use pkl_parser::import_name;
 use std::path::{Path, PathBuf};
@@ -61,7 +61,7 @@ pub(super) fn with_suggestions(host: &Host, found: Diagnostics, map: &SourceMap)
 
 /// Finds the import statement behind an error that names only a package, such as `@random/`, and is located where the
 /// import is used. Returns the statement's position, and a detail with its whole address.
-fn import_of_package(diagnostic: &Diagnostic, map: &SourceMap) -> Option<(Place, DiagnosticDetail)> {
+fn import_of_package(diagnostic: &Diagnostic, map: &SourceMap) -> Option<(SourceRange, DiagnosticDetail)> {
     let Some(DiagnosticDetail::UnknownModule { address: package, .. }) = &diagnostic.detail else {
         return None;
     };
@@ -85,7 +85,8 @@ fn import_of_package(diagnostic: &Diagnostic, map: &SourceMap) -> Option<(Place,
             || used_code.starts_with(&format!("{}.", alias.unwrap_or(import_name(address))));
         let column = u32::try_from(line[..start].chars().count() + 1).ok()?;
         let end_column = column + u32::try_from(address.chars().count() + 2).ok()?;
-        let place = Place { file: used.file.clone(), line: number, column, end_line: number, end_column };
+        let place =
+            SourceRange { file: used.file.clone(), line: number, column, end_line: number, end_column };
         let is_named_by_address = alias.is_none() && line.trim_start().starts_with("import ");
         imports.push((
             is_used_here,

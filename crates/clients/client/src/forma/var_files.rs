@@ -10,7 +10,7 @@ use super::var_formats::{self, Lines, NUMBER, SPELLING};
 use crate::context::{Context, Notice};
 use crate::error::{FileError, LoadError, UsageError};
 use crate::settings::{Assignment, environment};
-use formwork_core_model::{Path as ValuePath, Place, SourceFile, Suggest};
+use formwork_core_model::{Path as ValuePath, SourceFile, SourceRange, Suggest};
 use indexmap::IndexMap;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -41,7 +41,7 @@ pub(super) struct GivenValue<'a> {
 
 impl GivenValue<'_> {
     /// The position of a part of the value in its file.
-    pub(super) fn place(&self, within: &ValuePath) -> Option<Place> {
+    pub(super) fn place(&self, within: &ValuePath) -> Option<SourceRange> {
         self.lines.place(self.file?, &self.key, within)
     }
 

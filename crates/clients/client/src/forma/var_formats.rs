@@ -10,8 +10,8 @@ use crate::error::{EvalError, FileError, LoadError, UsageError};
 use crate::files;
 use formwork_api::json::REQUEST_DEPTH;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, DiagnosticDetail, Path as ValuePath, Place, Segment, SourceFile, SourceMap,
-    SourceNode,
+    Diagnostic, DiagnosticCode, DiagnosticDetail, Path as ValuePath, Segment, SourceFile, SourceMap,
+    SourceNode, SourceRange,
 };
 use formwork_diagnostics::pasted_text_hint;
 use formwork_formation::Limits;
@@ -45,7 +45,7 @@ pub(super) enum Lines {
 
 impl Lines {
     /// The position of a part of the value of `key`, or else of the nearest part around it.
-    pub(super) fn place(&self, file: &Path, key: &str, within: &ValuePath) -> Option<Place> {
+    pub(super) fn place(&self, file: &Path, key: &str, within: &ValuePath) -> Option<SourceRange> {
         let (line, column) = match self {
             Self::Unknown => return None,
             Self::Parsed(source) => source
@@ -59,7 +59,7 @@ impl Lines {
                 ((1..).zip(text.lines()).filter(|(_, line)| sets(line)).last()?.0, 1)
             }
         };
-        Some(Place {
+        Some(SourceRange {
             file: file.display().to_string().into(),
             line,
             column,

@@ -4,7 +4,7 @@
 
 use crate::documents::range;
 use formwork_client::files::{self, normal};
-use formwork_core_model::{Diagnostic, DiagnosticDetail, Place, Severity};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, Severity, SourceRange};
 use gen_lsp_types::{DiagnosticSeverity, Range};
 use pkl_analysis::{Module, Span, Text};
 use std::cell::RefCell;
@@ -77,7 +77,7 @@ impl<'a> Places<'a> {
     }
 
     /// Converts a place to a path and the editor's range. `None` for a module of a package.
-    fn locate(&self, place: &Place) -> Option<(PathBuf, Range)> {
+    fn locate(&self, place: &SourceRange) -> Option<(PathBuf, Range)> {
         let path = path_named(&place.file)?;
         let text = self.text(&path);
         Some((path, range(&text, span_of(&text, place))))
@@ -85,7 +85,12 @@ impl<'a> Places<'a> {
 
     /// A finding at a place. Without one, it is about the forma as a whole, and is shown at the first module address in
     /// it, such as that of `amends`.
-    pub(super) fn at(&self, place: Option<&Place>, severity: DiagnosticSeverity, message: &str) -> Finding {
+    pub(super) fn at(
+        &self,
+        place: Option<&SourceRange>,
+        severity: DiagnosticSeverity,
+        message: &str,
+    ) -> Finding {
         let (path, range) = place.and_then(|place| self.locate(place)).unwrap_or_else(|| {
             let module = self.entry_module();
             let span = module.addresses().next().map(|(_, span)| span);
@@ -174,7 +179,7 @@ impl<'a> Places<'a> {
 }
 
 /// The bytes of a text that a place covers.
-pub(crate) fn span_of(text: &Text, place: &Place) -> Span {
+pub(crate) fn span_of(text: &Text, place: &SourceRange) -> Span {
     let start = text.offset_of_place(place.line, place.column);
     Span::new(start, text.offset_of_place(place.end_line, place.end_column).max(start))
 }

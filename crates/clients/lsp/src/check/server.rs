@@ -16,7 +16,7 @@ use formwork_client::error::{ProjectError, SessionError};
 use formwork_client::forma::AppliedStack;
 use formwork_client::project::id::Source;
 use formwork_client::session::{Need, Session};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Place};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, SourceRange};
 use formwork_forma::{Forma, wire};
 use gen_lsp_types::DiagnosticSeverity;
 use serde::de::DeserializeOwned;
@@ -308,7 +308,7 @@ fn refers_outside(forma: &Forma) -> bool {
 fn diagnostic(detail: &Detail) -> Diagnostic {
     let place = |source: &SourcePlace| {
         let SourcePlace { line, column, end_line, end_column, .. } = *source;
-        Some(Place { file: source.file.as_deref()?.into(), line, column, end_line, end_column })
+        Some(SourceRange { file: source.file.as_deref()?.into(), line, column, end_line, end_column })
     };
     let own = detail.line.zip(detail.column).and_then(|(line, column)| {
         let end_line = detail.end_line.unwrap_or(line);

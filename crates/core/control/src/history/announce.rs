@@ -55,5 +55,5 @@ pub(crate) async fn announce_end(
         "error_code": code,
     });
     // Only subscribers who may follow the operation get the event.
-    Ok(audience.writes(|p| follows(p, &record).then(|| data.clone())))
+    Ok(audience.writes(|principal| follows(principal, &record).then(|| data.clone())))
 }

@@ -39,8 +39,8 @@ async fn the_last_sync_is_shown_without_a_call_to_those_who_may_plan() {
     world.sync().await;
     world.cloud().calls = 0;
     let overview = world.control.overview();
-    let sizes = async |p| {
-        let stacks = overview.stacks(p, None).await.unwrap().into_iter();
+    let sizes = async |principal| {
+        let stacks = overview.stacks(principal, None).await.unwrap().into_iter();
         stacks
             .map(|stack| json!([stack.name, stack.resources, stack.drifted, stack.last_operation.is_some()]))
             .collect::<Json>()
@@ -86,8 +86,9 @@ async fn a_graph_has_200_nodes_or_all_and_none_of_a_hidden_stack() {
     app["Resources"][0]["Properties"]["uses"] = forma("web", 2)["Resources"][1]["Properties"]["uses"].clone();
     world.apply(app).await.unwrap();
     let overview = world.control.overview();
-    let shape = async |p, stack, around| {
-        let graph = overview.graph(p, GraphQuery { stack, around, ..GraphQuery::default() }).await.unwrap();
+    let shape = async |principal, stack, around| {
+        let graph =
+            overview.graph(principal, GraphQuery { stack, around, ..GraphQuery::default() }).await.unwrap();
         (graph.nodes.len(), graph.edges.len(), graph.omitted, graph.nodes[0].count)
     };
     assert_eq!(shape(&world.admin, "app", None).await, (2, 1, 0, 1));

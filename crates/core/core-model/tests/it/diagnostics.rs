@@ -1,11 +1,11 @@
 //! The precise code of a diagnostic, against the released encoding.
 
 use crate::released::round_trip;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, Place};
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, SourceRange};
 
 #[test]
 fn a_precise_code_is_stored_as_the_released_note() {
-    let place = Place { file: "main.pkl".into(), line: 1, column: 2, end_line: 3, end_column: 4 };
+    let place = SourceRange { file: "main.pkl".into(), line: 1, column: 2, end_line: 3, end_column: 4 };
     let plain =
         formwork_model::Diagnostic::warning(DiagnosticCode::AmbiguousName, Path::of(["a"]), "elsewhere")
             .at(Some(place.clone()))

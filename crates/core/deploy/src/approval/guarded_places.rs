@@ -4,7 +4,7 @@
 //! has an object there too, and needed no approval to get there. Every arrival at a guarded target needs one and is
 //! recorded, so no request can make such a target shared.
 
-use super::{Place, Requirements};
+use super::{PlaceDescription, Requirements};
 use crate::locate::scopes::is_target_named;
 use crate::stages::Approvals;
 use formwork_core_model::{Catalog as _, ProjectId, Row, StackId, target_stack};
@@ -44,7 +44,7 @@ impl PlaceRecord {
 pub(crate) struct StackTarget {
     /// Its label, unless it is a formation's own.
     pub(crate) label: Option<String>,
-    pub(crate) place: Place,
+    pub(crate) place: PlaceDescription,
 }
 
 /// A place that a stack guards, unless its target is shared.
@@ -147,9 +147,9 @@ impl Approvals {
     }
 
     /// The place of a stored target, with its recorded scope.
-    pub(crate) async fn stored_place(&self, target: &Row) -> Result<Place, ControlError> {
-        let Some(object) = &target.current else { return Ok(Place::default()) };
-        let mut place = Place::of(&Config::stored(&object.sent), self.locator.catalog.hints());
+    pub(crate) async fn stored_place(&self, target: &Row) -> Result<PlaceDescription, ControlError> {
+        let Some(object) = &target.current else { return Ok(PlaceDescription::default()) };
+        let mut place = PlaceDescription::of(&Config::stored(&object.sent), self.locator.catalog.hints());
         place.scope = match ScopeRecord::read_effective(&*self.reader, target).await {
             // A damaged scope record must not block the takeover that repairs it. The address is still compared.
             Err(StoreError::Object(DomainError::Unreadable(_))) => None,

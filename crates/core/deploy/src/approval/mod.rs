@@ -17,7 +17,7 @@ pub use comparison::{Generations, NewResources, ResourceChanges, digest_of_steps
 pub use emergency::EmergencyReason;
 pub(crate) use guarded_places::{GuardedPlace, PlaceInventory, PlaceRecord, SharedTargets};
 pub use objects::RefusedChange;
-pub(crate) use place::{Place, Roots};
+pub(crate) use place::{PlaceDescription, Roots};
 pub use requirements::{Coverage, Requirement, Requirements};
 pub use review::{Decision, OperationEnd, Participant, ReviewDoc, ReviewRecord, ReviewStatus};
 pub use tally::Triggerer;

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The description of a place. It has no secret, so it can be stored.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Place {
+pub(crate) struct PlaceDescription {
     /// In upper case; `None` if only the run knows it.
     namespace: Option<String>,
     /// `None` if the plugin reports none, or was not asked.
@@ -42,7 +42,7 @@ pub(crate) struct Roots<'h> {
     pub(crate) has_unknown: bool,
 }
 
-impl Place {
+impl PlaceDescription {
     /// The place of a target with these properties. It has no scope yet.
     pub(crate) fn of(target: &Config, hints: &PluginHints) -> Self {
         let mut place = Self::configured(target.text(&[PLUGIN_NAMESPACE]), &target.at(&[CONFIG]));
@@ -269,16 +269,16 @@ mod tests {
     use formwork_core_model::{InstanceKey, digest_of};
 
     /// A place from a list of `key=value`, where `!value` is a secret and `?` is unknown.
-    fn place(list: &str) -> Place {
+    fn place(list: &str) -> PlaceDescription {
         let setting = |value: &str| match value.strip_prefix('!') {
             Some(secret) => Setting::Secret(digest_of(&InstanceKey::from_bytes([1; 32]), &secret.into())),
             None if value == "?" => Setting::Unknown,
             None => Setting::Text(value.to_owned()),
         };
         let pairs = list.split(' ').filter_map(|pair| pair.split_once('='));
-        Place {
+        PlaceDescription {
             settings: pairs.map(|(key, value)| (key.to_owned(), setting(value))).collect(),
-            ..Place::default()
+            ..PlaceDescription::default()
         }
     }
 

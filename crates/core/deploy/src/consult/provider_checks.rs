@@ -49,8 +49,7 @@ impl Consultant {
         desired: &Desired,
         resources: impl Iterator<Item = &'r ResourceDesired> + Send,
     ) -> Result<Diagnostics, ControlError> {
-        let asked: Vec<_> =
-            resources.filter_map(|resource| Some((resource, self.validator(resource)?))).collect();
+        let asked: Vec<_> = resources.filter_map(|resource| self.with_validator(resource)).collect();
         let mut all = Diagnostics::default();
         if asked.is_empty() {
             return Ok(all);
@@ -77,20 +76,26 @@ impl Consultant {
         Ok(all)
     }
 
-    /// The plugin that validates a resource, and its type's schema; `None` if the type has no validator.
-    fn validator(&self, resource: &ResourceDesired) -> Option<(Arc<dyn ResourcePlugin>, Arc<Schema>)> {
+    /// Pairs a resource with the plugin that validates it; `None` if its type has no validator.
+    fn with_validator<'r>(&self, resource: &'r ResourceDesired) -> Option<ResourceToValidate<'r>> {
         let rules = self.catalog.get(&resource.type_name).filter(|rules| rules.capabilities().validate)?;
-        Some((self.registry.plugin(&resource.type_name)?, Arc::clone(rules.schema())))
+        let plugin = self.registry.plugin(&resource.type_name)?;
+        Some(ResourceToValidate { resource, plugin, schema: Arc::clone(rules.schema()) })
     }
 }
 
 /// A resource, with the plugin that validates it and its type's schema.
-type ResourceToValidate<'r> = (&'r ResourceDesired, (Arc<dyn ResourcePlugin>, Arc<Schema>));
+struct ResourceToValidate<'r> {
+    resource: &'r ResourceDesired,
+    plugin: Arc<dyn ResourcePlugin>,
+    schema: Arc<Schema>,
+}
 
 /// Groups neighbours that can share a call to a plugin's process. A handler, which has no target, gets one at a time.
 fn batches<'a, 'r>(asked: &'a [ResourceToValidate<'r>]) -> Vec<&'a [ResourceToValidate<'r>]> {
-    let runs = asked
-        .chunk_by(|(resource, (one, _)), (_, (next, _))| resource.target.is_some() && Arc::ptr_eq(one, next));
+    let runs = asked.chunk_by(|previous, next| {
+        previous.resource.target.is_some() && Arc::ptr_eq(&previous.plugin, &next.plugin)
+    });
     runs.flat_map(|run| run.chunks(PARALLEL)).collect()
 }
 
@@ -100,10 +105,10 @@ async fn validate(
     slot: &RequestSlot,
     source: &SourceMap,
 ) -> Result<Vec<Diagnostic>, ControlError> {
-    let Some((_, (plugin, _))) = batch.first() else { return Ok(Vec::new()) };
+    let Some(ResourceToValidate { plugin, .. }) = batch.first() else { return Ok(Vec::new()) };
     let mut validations = Vec::new();
     let mut requests = Vec::new();
-    for (resource, (_, schema)) in batch {
+    for ResourceToValidate { resource, schema, .. } in batch {
         let (validation, request) = Validation::of(resource, Arc::clone(schema));
         validations.push(validation);
         requests.push(request);

@@ -8,7 +8,7 @@ use crate::stages::Describer;
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
     Action, Catalog as _, Cause, Condition, DeletionPolicy, EditRole, Guard, InstanceKey, Json, NativeId,
-    Observation, Place, Plan, Row, RowId, RowRef, StackId, Step, StepId, Stored, TypeName, Unabsorbed,
+    Observation, Plan, Row, RowId, RowRef, SourceRange, StackId, Step, StepId, Stored, TypeName, Unabsorbed,
     WriteOnlyRule,
 };
 use formwork_planner::ReferenceNames;
@@ -35,7 +35,7 @@ pub struct PlanChange {
     /// The reason for the change.
     pub cause: Option<Cause>,
     /// Where it is declared.
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
     /// The properties that differ, and the plugin's warnings.
     pub details: ChangeDetails,
 }

@@ -8,8 +8,8 @@ use crate::stages::Describer;
 use formwork_core_model::group::{RESOURCES, inner_path, is_group, type_in};
 use formwork_core_model::{
     Action, Amend, Amendment, Catalog as _, DriftedProperty, Json, Lifecycle, NativeId, Observation, Patch,
-    PatchOp, Path, Place, Planned, PlannedLeaf, PluginHints, Row, RowId, Segment, Step, Stored, Timestamp,
-    TypeName, Unabsorbed, mask,
+    PatchOp, Path, Planned, PlannedLeaf, PluginHints, Row, RowId, Segment, SourceRange, Step, Stored,
+    Timestamp, TypeName, Unabsorbed, mask,
 };
 use formwork_planner::{
     IgnoredChanges, changed_inner_secrets, changed_secrets, drift, observed_as_declared, unabsorbed,
@@ -36,7 +36,7 @@ pub struct ResourceDrift {
     /// When a sync first saw the change.
     pub first_seen: Option<Timestamp>,
     /// Where it was declared when it was last applied.
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
 }
 
 impl ResourceDrift {

@@ -2,7 +2,7 @@
 
 use super::leaves;
 use crate::working_directory::WorkingDirectory;
-use formwork_core_model::{Json, OperationId, Path, Place, Plan, RowId, SourceMap, Step, StepId};
+use formwork_core_model::{Json, OperationId, Path, Plan, RowId, SourceMap, SourceRange, Step, StepId};
 use formwork_identity::{ClientReport, Principal};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,8 +12,8 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Line(pub Arc<str>, pub u32);
 
-impl From<&Place> for Line {
-    fn from(place: &Place) -> Self {
+impl From<&SourceRange> for Line {
+    fn from(place: &SourceRange) -> Self {
         Self(Arc::clone(&place.file), place.line)
     }
 }

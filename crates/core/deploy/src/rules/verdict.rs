@@ -6,7 +6,7 @@ use super::properties::{Words, names_key};
 use super::subjects::JudgedChange;
 use crate::history::Notes;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Place, Planned, Segment, Severity, Subject,
+    Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Planned, Segment, Severity, SourceRange, Subject,
 };
 use formwork_services::services::rule_engine::{Finding, FindingKind, LoadedRule, RuleChange, RuleSettings};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -163,7 +163,7 @@ pub(super) fn with_level(found: Diagnostic, rejects: bool) -> Diagnostic {
 }
 
 /// The source location of a declared property, of the nearest one around it, or else of the resource.
-fn place(subject: &JudgedChange<'_>, path: Option<&str>, notes: &Notes) -> Option<Place> {
+fn place(subject: &JudgedChange<'_>, path: Option<&str>, notes: &Notes) -> Option<SourceRange> {
     let step = subject.step;
     if let Some(declared) = &subject.declaration {
         let word = path.and_then(|path| path.split('.').next()).unwrap_or_default();
@@ -188,7 +188,7 @@ fn place(subject: &JudgedChange<'_>, path: Option<&str>, notes: &Notes) -> Optio
         };
         let lines = notes.lines.get(&step.id).into_iter().flatten().filter(|(known, _)| is_within(known));
         if let Some(first) = lines.map(|(_, line)| line).min_by_key(|line| line.1) {
-            return Some(Place {
+            return Some(SourceRange {
                 file: first.0.clone(),
                 line: first.1,
                 column: 1,

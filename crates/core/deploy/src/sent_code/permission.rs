@@ -7,7 +7,7 @@
 use super::CodeUse;
 use super::packages::PackageDoc;
 use super::uses::{root_checksum, stored_checksums};
-use crate::approval::{Place, Requirements};
+use crate::approval::{PlaceDescription, Requirements};
 use crate::locate::scopes::is_target_named;
 use crate::stages::SentCode;
 use formwork_access::authorise::{AccessRequest, Permit, audit_record, forbidden_all};
@@ -189,8 +189,8 @@ impl SentCode {
         }
         let catalog = &self.approvals.locator.catalog;
         let inventory = self.approvals.place_inventory(project, &required).await?;
-        let mut places: Vec<Place> =
-            code.declared.iter().map(|config| Place::of(config, catalog.hints())).collect();
+        let mut places: Vec<PlaceDescription> =
+            code.declared.iter().map(|config| PlaceDescription::of(config, catalog.hints())).collect();
         if let Some(row) =
             inventory.targets.iter().find(|row| is_target_named(row, code.target) && row.current.is_some())
         {

@@ -7,8 +7,8 @@ use crate::change::{hint, is_always_sent};
 use formwork_core_model::generator::GENERATION;
 use formwork_core_model::group::{OUTPUTS, RESOURCES, UNSAVED};
 use formwork_core_model::{
-    Cause, CauseKind, CauseLink, Certainty, PatchOp, Path, Place, Planned, PlannedLeaf, REAPED, Ref,
-    ResourceDesired, Row,
+    Cause, CauseKind, CauseLink, Certainty, PatchOp, Path, Planned, PlannedLeaf, REAPED, Ref,
+    ResourceDesired, Row, SourceRange,
 };
 
 /// The most links that a cause copies from another step's cause. This keeps causes readable, and keeps the
@@ -16,12 +16,12 @@ use formwork_core_model::{
 const MAX_INHERITED: usize = 4;
 
 /// One link of a cause.
-pub(crate) fn link(text: impl Into<String>, place: Option<Place>) -> CauseLink {
+pub(crate) fn link(text: impl Into<String>, place: Option<SourceRange>) -> CauseLink {
     CauseLink::new(text, place)
 }
 
 /// The source location of a resource's declaration.
-pub(crate) fn declaration_place(world: &RequestIndex<'_>, resource: &ResourceDesired) -> Option<Place> {
+pub(crate) fn declaration_place(world: &RequestIndex<'_>, resource: &ResourceDesired) -> Option<SourceRange> {
     // A resource that was rebuilt from its row is not in the source.
     if resource.handling.follows.is_some() {
         return None;
@@ -34,7 +34,7 @@ pub(crate) fn property_place(
     world: &RequestIndex<'_>,
     resource: &ResourceDesired,
     path: &Path,
-) -> Option<Place> {
+) -> Option<SourceRange> {
     if resource.handling.follows.is_some() {
         return None;
     }
@@ -47,7 +47,7 @@ pub(crate) fn cause_about(world: &RequestIndex<'_>, resource: &ResourceDesired, 
 }
 
 /// The links of the changes that only the state records.
-pub(crate) fn setting_links(amendments: Vec<String>, place: Option<&Place>) -> Vec<CauseLink> {
+pub(crate) fn setting_links(amendments: Vec<String>, place: Option<&SourceRange>) -> Vec<CauseLink> {
     amendments.into_iter().map(|text| link(text, place.cloned()).with_kind(CauseKind::Setting)).collect()
 }
 

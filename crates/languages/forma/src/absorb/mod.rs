@@ -15,7 +15,9 @@ use crate::extract::{SchemaPackage, shapes_of};
 use crate::{Forma, FormaError, FormaRequest, Resource, evaluate};
 use edits::{Editor, Object};
 use formwork_absorb::{Absorbed, Change, Drifted, Edit, Guard, Obstacle, Source, has_mask};
-use formwork_core_model::{Expr, ExprLeaf, Json, Path, Place, Segment, SourceFile, SourceNode, Span, mask};
+use formwork_core_model::{
+    Expr, ExprLeaf, Json, Path, Segment, SourceFile, SourceNode, SourceRange, Span, mask,
+};
 use formwork_forma_model::conceal::{blank, concealed};
 use pkl_core::Evaluator;
 use pkl_core::reader::file_uri;
@@ -242,7 +244,7 @@ impl Source for Modules<'_> {
     }
 
     /// The location of the changed property, or of the resource if it is gone.
-    fn place(&self, change: Change<'_>) -> Option<Place> {
+    fn place(&self, change: Change<'_>) -> Option<SourceRange> {
         let (_, resource) = self.resource(change.resource)?;
         self.editable.forma.declared_at(resource, change.property.map(|property| &*property.name))
     }

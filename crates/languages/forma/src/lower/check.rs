@@ -332,7 +332,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// The source location of the declaration at `path`, or of its nearest ancestor that has one.
-    fn place_of_path(&self, path: &Path) -> Option<formwork_core_model::Place> {
+    fn place_of_path(&self, path: &Path) -> Option<formwork_core_model::SourceRange> {
         let mut segments = path.segments().iter();
         let Segment::Key(kind) = segments.next()? else { return None };
         let list = match &**kind {

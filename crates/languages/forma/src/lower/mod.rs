@@ -203,7 +203,7 @@ struct Walk<'w, 's, 'ir> {
     leaks: leaks::Leaks,
     found: Diagnostics,
     /// The diagnostics already reported, since one error may be reached by several paths.
-    reported: HashSet<(Option<formwork_core_model::Place>, String)>,
+    reported: HashSet<(Option<formwork_core_model::SourceRange>, String)>,
     /// The stacks of resources by their type and label, and whether each is the forma's default one.
     stacks: HashMap<(Arc<str>, Arc<str>), Vec<StackAssignment>>,
     default_stack: Option<Arc<str>>,

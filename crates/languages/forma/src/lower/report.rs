@@ -4,7 +4,7 @@ use super::hints::by_detail;
 use super::sources::is_foreign;
 use super::thrown::Thrown;
 use super::{Stop, Walk};
-use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Path, Place, Span};
+use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Path, SourceRange, Span};
 use formwork_forma_model::conceal::{blank, mentions_secret};
 use pkl_core::{Detail, DetailedError, ErrorCode};
 use std::sync::Arc;
@@ -94,14 +94,14 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Converts a span to a source location; `None` for the default span.
-    pub(super) fn place(&self, span: Span) -> Option<Place> {
+    pub(super) fn place(&self, span: Span) -> Option<SourceRange> {
         if span == Span::default() {
             return None;
         }
         let file = self.sources.file(span)?;
         let (line, column) = file.line_column(span.start);
         let (end_line, end_column) = file.line_column(span.end.max(span.start));
-        Some(Place { file: file.name.clone(), line, column, end_line, end_column })
+        Some(SourceRange { file: file.name.clone(), line, column, end_line, end_column })
     }
 }
 
@@ -273,7 +273,7 @@ fn misspelling(code: ErrorCode, name: &Arc<str>, similar: &[Arc<str>]) -> Diagno
 }
 
 /// Whether a place is part of another.
-fn is_within(inner: &Place, outer: &Place) -> bool {
+fn is_within(inner: &SourceRange, outer: &SourceRange) -> bool {
     inner.file == outer.file
         && (outer.line, outer.column) <= (inner.line, inner.column)
         && (inner.end_line, inner.end_column) <= (outer.end_line, outer.end_column)

@@ -1,7 +1,7 @@
 //! Collects the Pkl files that a forma's values come from, and converts the evaluator's locations to those of
 //! diagnostics.
 
-use formwork_core_model::{Place, SourceFile, Span};
+use formwork_core_model::{SourceFile, SourceRange, Span};
 use pkl_core::reader::file_path;
 use pkl_core::{CodeSpan, DetailedSession, SourceId, SourcePlace};
 use std::collections::HashMap;
@@ -85,7 +85,7 @@ impl Sources {
         &mut self,
         session: &mut DetailedSession<'_, '_>,
         error: &pkl_core::DetailedError,
-    ) -> Option<(Place, bool)> {
+    ) -> Option<(SourceRange, bool)> {
         let places = || error.trace.iter().map(|frame| &frame.place);
         let place = places().find(|place| !is_foreign(&place.uri)).or_else(|| places().next())?;
         let file: Arc<str> = self.shown(&place.uri).into();
@@ -106,9 +106,9 @@ pub(super) fn shown_uri(base: Option<&Path>, uri: &str) -> String {
 }
 
 /// Converts the evaluator's location, whose end is inclusive, to a diagnostic's, whose end is exclusive.
-pub(super) fn shown_place(file: Arc<str>, place: &SourcePlace) -> Place {
+pub(super) fn shown_place(file: Arc<str>, place: &SourcePlace) -> SourceRange {
     let (end_line, last) = place.end;
-    Place { file, line: place.line, column: place.column, end_line, end_column: last.saturating_add(1) }
+    SourceRange { file, line: place.line, column: place.column, end_line, end_column: last.saturating_add(1) }
 }
 
 /// Whether a module is built in or from a package, so that the forma's author cannot change it.

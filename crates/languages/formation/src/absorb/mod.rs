@@ -7,7 +7,7 @@ use crate::expression::{Form, Token, expression_kind, tokens};
 use crate::{Document, Limits, parse};
 use formwork_absorb::{Absorbed, Change, Drifted, Edit, Guard, Obstacle, Source, Step, difference, steps};
 use formwork_core_model::{
-    Amendment, Children, Diagnostics, Json, Path, Place, Segment, SourceFile, SourceNode, amend, same,
+    Amendment, Children, Diagnostics, Json, Path, Segment, SourceFile, SourceNode, SourceRange, amend, same,
 };
 use layout::Layout;
 use std::collections::HashMap;
@@ -72,7 +72,7 @@ fn within(
 
 impl Document {
     /// Where a resource, or a property of it, is declared; `None` if the resource is not.
-    pub fn declared_at(&self, label: &str, property: Option<&str>) -> Option<Place> {
+    pub fn declared_at(&self, label: &str, property: Option<&str>) -> Option<SourceRange> {
         let resource = Path::of(["resources", label]);
         resource.get(&self.value)?;
         self.source.key_place(&property.map_or(resource, |name| properties_of(label).key(name)))
@@ -124,7 +124,7 @@ impl Source for Template<'_> {
     }
 
     /// The location of the changed property, or of the resource if it is gone.
-    fn place(&self, change: Change<'_>) -> Option<Place> {
+    fn place(&self, change: Change<'_>) -> Option<SourceRange> {
         self.document.declared_at(&change.resource.label, change.property.map(|property| &*property.name))
     }
 

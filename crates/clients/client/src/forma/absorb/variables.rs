@@ -8,7 +8,9 @@ use crate::forma::load::assignments_from;
 use crate::project_file::Project;
 use crate::settings::Assignment;
 use formwork_absorb::{Change, Drifted, Edit, Obstacle, Source};
-use formwork_core_model::{Amendment, DriftedProperty, Json, Place, Segment, SourceFile, amend, as_text};
+use formwork_core_model::{
+    Amendment, DriftedProperty, Json, Segment, SourceFile, SourceRange, amend, as_text,
+};
 use formwork_forma::{Forma, makes_change, verify_changes};
 use pkl_core::reader::file_path;
 use std::cell::{Cell, OnceCell};
@@ -162,7 +164,7 @@ impl Source for VariableFiles<'_> {
         self.files.iter().map(|file| file.concealed(&public)).collect()
     }
 
-    fn place(&self, Change { resource: drifted, property }: Change<'_>) -> Option<Place> {
+    fn place(&self, Change { resource: drifted, property }: Change<'_>) -> Option<SourceRange> {
         let resource = self.of.forma.resources.iter().find(|resource| {
             drifted.is(&resource.stack, resource.type_name.as_str(), resource.label.as_str())
         })?;

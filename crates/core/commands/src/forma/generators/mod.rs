@@ -26,8 +26,8 @@ use super::FormaPlanner;
 use super::plan::FormaPlanInput;
 use formwork_core_model::generator::{self, GENERATION, ROTATION, is_generator};
 use formwork_core_model::{
-    Certainty, Desired, Expr, Json, Observation, Path, Place, Ref, RefTarget, ResourceDesired, Row, RowId,
-    SecretSlots, StackId, Stored, Timestamp,
+    Certainty, Desired, Expr, Json, Observation, Path, Ref, RefTarget, ResourceDesired, Row, RowId,
+    SecretSlots, SourceRange, StackId, Stored, Timestamp,
 };
 use formwork_deploy::assess::overwrite::ResourceKey;
 use formwork_deploy::effects::{Clearance, each_ref};
@@ -260,7 +260,7 @@ fn resources(desired: &Desired) -> impl Iterator<Item = &ResourceDesired> {
 }
 
 /// The path and the place of a property in the source. A resource that the source does not declare has only its label.
-fn locate(desired: &Desired, resource: &ResourceDesired, path: &Path) -> (Path, Option<Place>) {
+fn locate(desired: &Desired, resource: &ResourceDesired, path: &Path) -> (Path, Option<SourceRange>) {
     if resource.handling.follows.is_some() {
         return (Path::of([resource.label.as_str()]).join(path), None);
     }

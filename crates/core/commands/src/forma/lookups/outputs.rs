@@ -117,10 +117,10 @@ impl FormaStacks {
             };
             let declared = wire::read_value(stored.clone(), project).map_err(|_| unavailable())?;
             // An output may reveal values of other stacks, so the caller must be allowed to refer to those too.
-            if let Some(p) = reader {
+            if let Some(clearance) = reader {
                 let mut effects = Effects::default();
                 effects.add_shown(label, &declared);
-                p.authorise(effects).await?;
+                clearance.authorise(effects).await?;
             }
             for reference in references(&declared) {
                 let RefTarget::Resource { stack: Some(stack), .. } = &reference.to else { continue };

@@ -5,7 +5,8 @@
 
 use super::StackDoc;
 use formwork_core_model::{
-    Inputs, Json, OnFailure, Ownership, Place, Plan, PlannedStack, StackKey, TARGET_STACK, same, target_stack,
+    Inputs, Json, OnFailure, Ownership, Plan, PlannedStack, SourceRange, StackKey, TARGET_STACK, same,
+    target_stack,
 };
 use formwork_deploy::locate::places::Places;
 use formwork_forma_model::stack_id;
@@ -31,7 +32,7 @@ pub struct SettingChange {
     /// A description of the policy's effect, or of the effect that its removal ends.
     pub effect: Option<String>,
     /// The source location of its declaration.
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
 }
 
 impl SettingChange {
@@ -40,7 +41,7 @@ impl SettingChange {
         stack: Option<&str>,
         [before, after]: [Option<&Json>; 2],
         shared: &BTreeMap<String, Json>,
-        place: Option<Place>,
+        place: Option<SourceRange>,
     ) -> Option<Self> {
         if before.zip(after).is_some_and(|(before, after)| same(before, after)) {
             return None;
@@ -93,7 +94,7 @@ impl SettingChange {
         after: &StackDoc,
         shared: &BTreeMap<String, Json>,
         references: &ReferenceNames<'_>,
-        place: impl Fn(&str) -> Option<Place>,
+        place: impl Fn(&str) -> Option<SourceRange>,
     ) -> Vec<Self> {
         let mut changes = Vec::new();
         let stack = Some(after.label.as_str());

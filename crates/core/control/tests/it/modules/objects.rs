@@ -16,12 +16,12 @@ async fn objects_are_shown_only_to_those_who_may_plan_their_stack() {
     let call = BlameQuery { address: "a".to_owned(), ..BlameQuery::default() };
     let object = BlameQuery { address: format!("a/{BUCKET}"), ..BlameQuery::default() };
     let filter = HistoryFilter { resource: Some(object.address.clone()), ..HistoryFilter::default() };
-    for (p, count, refusal) in [(&server.admin, 1, None), (&reader, 0, Some(WireCode::Forbidden))] {
-        assert_eq!(control.state().entries(p, None, None).await.unwrap()[0].objects.len(), count);
-        assert_eq!(control.overview().resources(p, &search, 10, 0).await.unwrap().total, count);
-        assert_eq!(control.history().blame(p, &call).await.unwrap().objects.len(), count);
-        assert_eq!(control.history().blame(p, &object).await.err().map(|error| error.code), refusal);
-        let history = control.history().commands(p, &CommandQuery::default(), &filter, 10).await;
+    for (principal, count, refusal) in [(&server.admin, 1, None), (&reader, 0, Some(WireCode::Forbidden))] {
+        assert_eq!(control.state().entries(principal, None, None).await.unwrap()[0].objects.len(), count);
+        assert_eq!(control.overview().resources(principal, &search, 10, 0).await.unwrap().total, count);
+        assert_eq!(control.history().blame(principal, &call).await.unwrap().objects.len(), count);
+        assert_eq!(control.history().blame(principal, &object).await.err().map(|error| error.code), refusal);
+        let history = control.history().commands(principal, &CommandQuery::default(), &filter, 10).await;
         assert_eq!(history.err().map(|error| error.code), refusal);
     }
 }

@@ -5,7 +5,7 @@ use super::provider::{is_computed, put};
 use crate::describe::attributes::shown_inner_attributes;
 use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange, destroyed_objects, is_state_only};
 use formwork_core_model::{
-    Action, Observation, Path, Place, Plan, Planned, PluginHints, Row, Segment, Step, Stored,
+    Action, Observation, Path, Plan, Planned, PluginHints, Row, Segment, SourceRange, Step, Stored,
 };
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ pub struct InnerChange {
     /// The attributes that differ.
     pub properties: Vec<PropertyChange>,
     /// Where the group's code declares it.
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
 }
 
 impl InnerChange {

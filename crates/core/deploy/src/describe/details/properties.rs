@@ -1,8 +1,8 @@
 //! The properties that a step changes, each with its old and its new value.
 
 use formwork_core_model::{
-    Action, Json, Object, Observation, Patch, PatchOp, Path, Place, Plan, Planned, Segment, Step, Stored,
-    UpdateMethod, same,
+    Action, Json, Object, Observation, Patch, PatchOp, Path, Plan, Planned, Segment, SourceRange, Step,
+    Stored, UpdateMethod, same,
 };
 use formwork_planner::{ChangeDecision, Comparison, TextPart};
 use indexmap::IndexMap;
@@ -24,7 +24,7 @@ pub struct PropertyChange {
     /// Whether it is a collection whose order has no meaning.
     pub unordered: bool,
     /// Where it is declared.
-    pub place: Option<Place>,
+    pub place: Option<SourceRange>,
 }
 
 impl PropertyChange {

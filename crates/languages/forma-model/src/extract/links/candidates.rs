@@ -27,7 +27,7 @@ pub(super) struct Candidate<'a> {
 }
 
 /// Where a value is used.
-pub(super) struct Place<'p> {
+pub(super) struct ValueUse<'p> {
     /// The position of the object that has the value; `None` for an output.
     pub(super) user: Option<usize>,
     /// The objects that it may refer to, if they are known.
@@ -35,7 +35,7 @@ pub(super) struct Place<'p> {
     pub(super) path: &'p Path,
 }
 
-impl Place<'_> {
+impl ValueUse<'_> {
     /// The keys on the path to the value, without array indices.
     fn keys(&self) -> impl DoubleEndedIterator<Item = &str> {
         self.path.segments().iter().filter_map(|segment| match segment {
@@ -116,7 +116,7 @@ impl<'a> Candidates<'a> {
     }
 
     /// The property that a value most likely comes from; `None` if two objects are equally likely.
-    pub(super) fn equal(&self, text: &str, place: &Place<'_>) -> Option<Candidate<'a>> {
+    pub(super) fn equal(&self, text: &str, place: &ValueUse<'_>) -> Option<Candidate<'a>> {
         let key = place.key();
         let is_plausible = |candidate: &&Candidate<'_>| {
             // Without known dependencies, accept only values that are unlikely to match by chance.
@@ -161,7 +161,7 @@ impl<'a> Candidates<'a> {
     pub(super) fn within(
         &self,
         text: &str,
-        place: &Place<'_>,
+        place: &ValueUse<'_>,
         secrets: &[Candidate<'a>],
     ) -> Vec<(usize, Candidate<'a>)> {
         if text.len() <= MIN_EMBEDDED_LEN {

@@ -11,7 +11,7 @@ mod order;
 mod tests;
 
 use super::{Observed, ObservedLeaf, ObservedPart};
-use candidates::{Candidate, Candidates, Place};
+use candidates::{Candidate, Candidates, ValueUse};
 use formwork_core_model::{
     Json, Label, Path, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, StackKey, TypeName, Visibility,
 };
@@ -177,7 +177,7 @@ impl<'a> Linker<'a> {
             referrer.dependencies.map(|among| self.candidates.secrets_in(text, among)).unwrap_or_default();
         let is_secret =
             !contained.is_empty() || referrer.secret_paths.iter().any(|secret| secret.contains(path));
-        let place = Place { user: referrer.position, among: referrer.dependencies, path };
+        let place = ValueUse { user: referrer.position, among: referrer.dependencies, path };
         if let Some(found) = self
             .candidates
             .equal(text, &place)
@@ -206,7 +206,7 @@ impl<'a> Linker<'a> {
         &mut self,
         referrer: &Referrer<'_>,
         text: &str,
-        place: &Place<'_>,
+        place: &ValueUse<'_>,
         secrets: &[Candidate<'a>],
     ) -> Option<Observed> {
         let found = self.candidates.within(text, place, secrets);

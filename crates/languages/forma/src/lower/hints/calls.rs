@@ -3,7 +3,7 @@
 
 use super::scopes::Module;
 use crate::lower::Walk;
-use formwork_core_model::{Place, SourceFile};
+use formwork_core_model::{SourceFile, SourceRange};
 use formwork_forma_model::conceal::blank;
 use pkl_core::{Handle, View};
 use pkl_parser::ast::ExprKind;
@@ -60,7 +60,7 @@ impl Walk<'_, '_, '_> {
 #[derive(Default)]
 pub(in crate::lower) struct UnreadSecrets {
     names: HashSet<Arc<str>>,
-    lines: HashSet<Place>,
+    lines: HashSet<SourceRange>,
 }
 
 impl UnreadSecrets {

@@ -3,7 +3,7 @@
 use super::merged_items::{MERGED, merged_items};
 use super::scopes::Module;
 use super::syntax::MISSING_NEW;
-use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Place, SourceFile};
+use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, SourceFile, SourceRange};
 use pkl_parser::ast::{BodyId, ModifierKind, ObjectMemberKind};
 use pkl_parser::{Span, Token, TokenKind, tokenize};
 use std::sync::Arc;
@@ -45,10 +45,10 @@ pub(in crate::lower) fn is_about_code(error: &Diagnostic) -> bool {
 }
 
 /// The source location of some bytes of a file.
-pub(in crate::lower) fn place_in(file: &SourceFile, span: Span) -> Place {
+pub(in crate::lower) fn place_in(file: &SourceFile, span: Span) -> SourceRange {
     let (line, column) = file.line_column(span.start);
     let (end_line, end_column) = file.line_column(span.end.max(span.start));
-    Place { file: Arc::clone(&file.name), line, column, end_line, end_column }
+    SourceRange { file: Arc::clone(&file.name), line, column, end_line, end_column }
 }
 
 /// The first brace whose block ends by its indentation without being closed, unless the error is before that end.

@@ -37,7 +37,7 @@ use super::classes::ClassRole;
 use super::sources::is_foreign;
 use super::{Stop, Walk};
 use crate::Forma;
-use formwork_core_model::{Place, Span};
+use formwork_core_model::{SourceRange, Span};
 use pkl_core::{Detail, DetailedError, ErrorCode, Handle, SourcePlace};
 use scopes::Module;
 use std::collections::{HashMap, HashSet};
@@ -59,7 +59,7 @@ pub(super) struct Hints {
     /// The names of the sensitive inputs of modules, and of the parts of a malformed output.
     secret_inputs: HashSet<Arc<str>>,
     /// The places whose lines are shown without their literals.
-    secret_lines: HashSet<Place>,
+    secret_lines: HashSet<SourceRange>,
     modules: HashMap<Arc<str>, Rc<Module>>,
     /// The explained errors by message and place, since a loop repeats them.
     explained: HashMap<(String, Arc<str>, u32, u32), DetailedError>,
