@@ -40,11 +40,11 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     options.publish("safety", &report)
 }
 
-/// Runs a plan with debug logging, and adds up the times that the log gives for the check.
+/// Runs a plan with the most detailed log, and adds up the times that the log gives for the check.
 fn time_of_check(binary: &Path, home: &Path) -> Result<Duration, TaskError> {
     let shown = || format!("{} {}", binary.display(), PLAN.join(" "));
     let mut command = Command::new(binary);
-    command.args(PLAN).current_dir(home).env_clear().env("HOME", home).env("FORMWORK_LOG", "debug");
+    command.args(PLAN).current_dir(home).env_clear().env("HOME", home).env("FORMWORK_LOG", "trace");
     let ran = command.output().map_err(|source| TaskError::Run { command: shown(), source })?;
     let log = String::from_utf8_lossy(&ran.stderr);
     let micros = |line: &str| line.split_once("safety check took ")?.1.split(' ').next()?.parse::<u64>().ok();

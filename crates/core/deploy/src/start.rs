@@ -15,6 +15,7 @@ use formwork_engine::progress::{self, Phase};
 use formwork_engine::{BeginError, BeginRequest};
 use formwork_rules::{Backoff, ObjectAddress};
 use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
 use formwork_services::records::ids;
 use formwork_store_core::{AuditRecord, DomainError, StoreError};
 use futures_util::future::BoxFuture;
@@ -66,6 +67,7 @@ impl Starter {
         assessed: AssessedPlan<'_>,
         operation: NewOperation,
     ) -> Result<Started, ControlError> {
+        let _stage = Stage::for_plan("start", assessed.plan());
         let _phase = progress::enter(Phase::Starting);
         let AssessedPlan { prepared, request, mut assessment } = assessed;
         let clearance = request.clearance;
@@ -257,6 +259,7 @@ pub async fn retry_if_outdated<T, F: Future<Output = Result<T, ControlError>>>(
                 }
                 done => return done,
             }
+            tracing::debug!(target: "formwork::wait", attempt = round + 2, "planning again after another operation");
         }
     }
     attempt().await

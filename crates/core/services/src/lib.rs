@@ -45,6 +45,7 @@
 
 pub mod error;
 pub mod host;
+pub mod log;
 pub mod query;
 pub mod records;
 pub mod request;

@@ -179,6 +179,11 @@ impl Assessment {
         self.warnings.push(PlanWarning { diagnostic, is_about_start: true });
     }
 
+    /// The codes of the refusals so far, in order.
+    pub(crate) fn refusal_codes(&self) -> impl Iterator<Item = WireCode> {
+        self.refusals.iter().map(|refusal| refusal.error.code)
+    }
+
     /// Whether an earlier guard has refused the plan with this code.
     pub(crate) fn has_refusal(&self, code: WireCode) -> bool {
         self.refusals.iter().any(|refusal| refusal.error.code == code)

@@ -31,6 +31,7 @@ use async_trait::async_trait;
 use formwork_core_model::{Diagnostic, Failure, Plan, PlanHash, WireCode};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
+use formwork_services::log::{self, Stage};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -168,6 +169,8 @@ impl Assessor {
         front_end: &'s dyn FrontEndChecks,
     ) -> BoxFuture<'s, Result<AssessedPlan<'a>, ControlError>> {
         Box::pin(async move {
+            let _stage = Stage::for_plan("assess", &prepared.plan);
+            log::changes(&prepared.plan);
             self.observe_unsettled(request.clearance, &mut prepared).await?;
             self.load_stack_secrets(request.clearance, &mut prepared).await?;
             let assessment = guards::run(&self.context(&prepared, request, front_end), |_| true).await?;

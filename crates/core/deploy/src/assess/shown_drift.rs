@@ -12,6 +12,7 @@ use crate::secrets::pasted::{SecretSources, has_new_text};
 use crate::stages::Assessor;
 use formwork_core_model::{Amend, Amendment, DriftedProperty, Row, Segment, Unabsorbed};
 use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Assessor {
@@ -50,6 +51,7 @@ impl Assessor {
     /// # Errors
     /// The store fails.
     pub async fn changes(&self, prepared: &PreparedPlan) -> Result<Vec<PlanChange>, ControlError> {
+        let _stage = Stage::for_plan("describe", &prepared.plan);
         let overwrites = self.overwrites(prepared).await?;
         let overwrites: BTreeMap<_, _> =
             overwrites.iter().map(|overwrite| (&overwrite.drift.row, overwrite)).collect();

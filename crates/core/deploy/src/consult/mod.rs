@@ -17,6 +17,7 @@ use formwork_core_model::{Desired, Diagnostics, RowId, is_target_stack};
 use formwork_engine::{AskRequest, FreshPrivate};
 use formwork_planner::{Opinions, PlanOutput, PlanRequest, Round, plan_with};
 use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -52,6 +53,7 @@ impl Consultant {
         request: &PlanRequest<'_>,
         consultation: &mut Consultation,
     ) -> Result<Consulted, ControlError> {
+        let _stage = Stage::for_desired("consult", request.desired);
         loop {
             let Round { mut result, mut questions } = plan_with(request, &consultation.opinions);
             if let NextStep::Read(rows) = consultation.after_round(request, &result, &mut questions) {

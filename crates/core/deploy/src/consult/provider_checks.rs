@@ -13,6 +13,7 @@ use formwork_identity::Principal;
 use formwork_plugin::{PluginError, PropertyProblem, ResourcePlugin, ValidateRequest};
 use formwork_secret::Redactor;
 use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
 use futures_util::stream::{self, StreamExt as _};
 use std::future::Future;
 use std::pin::Pin;
@@ -54,6 +55,7 @@ impl Consultant {
         if asked.is_empty() {
             return Ok(all);
         }
+        let _stage = Stage::for_desired("validate", desired);
         let _phase = progress::enter(Phase::Asking);
         let slot = self.handler_limits.enter(&principal.owner)?;
         let turns = Semaphore::new(PARALLEL);

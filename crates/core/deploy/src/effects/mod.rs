@@ -41,6 +41,7 @@ use formwork_iam::{Context, Srn};
 use formwork_identity::Principal;
 use formwork_rules::Law;
 use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
 use formwork_store_core::AuditRecord;
 use rules::{EffectChecker, MissingPermission, may_all};
 use std::collections::{BTreeMap, BTreeSet};
@@ -127,6 +128,7 @@ impl Clearance {
     /// # Errors
     /// `FORBIDDEN`, naming each missing action and its resource, after auditing them.
     pub async fn authorise(&self, effects: Effects) -> Result<(), ControlError> {
+        let _stage = Stage::begin("authorise");
         let AccessVerdict { mut lacks, lacks_to_run, is_doubtful, .. } =
             self.verdict(self.purpose, &effects).await?;
         {

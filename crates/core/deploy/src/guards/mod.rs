@@ -61,6 +61,7 @@ use std::time::Instant;
 
 /// One entry of [`GUARDS`].
 pub(crate) struct Guard {
+    name: &'static str,
     check: for<'a> fn(&'a GuardContext<'a>, &'a mut Assessment) -> BoxFuture<'a, Result<(), ControlError>>,
     repeat: Repeat,
 }
@@ -79,7 +80,11 @@ macro_rules! guard {
         guard!($module, Repeat::Never)
     };
     ($module:ident, $repeat:expr) => {
-        Guard { check: |context, assessment| Box::pin($module::check(context, assessment)), repeat: $repeat }
+        Guard {
+            name: stringify!($module),
+            check: |context, assessment| Box::pin($module::check(context, assessment)),
+            repeat: $repeat,
+        }
     };
 }
 
@@ -137,6 +142,24 @@ static GUARDS: &[Guard] = &[
 ];
 
 impl Guard {
+    /// Runs the guard, and logs its time and the code of its first refusal.
+    async fn run(&self, context: &GuardContext<'_>, assessment: &mut Assessment) -> Result<(), ControlError> {
+        let earlier = assessment.refusal_codes().count();
+        let began = Instant::now();
+        let timer = Timer::start();
+        let result = (self.check)(context, assessment).await;
+        drop(timer);
+        tracing::debug!(
+            target: "formwork::guard",
+            guard = self.name,
+            stacks = formwork_services::log::stacks(context.plan),
+            refusal = assessment.refusal_codes().nth(earlier).map(WireCode::as_str),
+            error = result.as_ref().err().map(|error| error.code.as_str()),
+            elapsed_ms = began.elapsed().as_millis()
+        );
+        result
+    }
+
     /// Whether it runs for a request that looks at a saved plan.
     pub(crate) fn is_repeated_for(&self, options: &RequestOptions) -> bool {
         match self.repeat {
@@ -160,8 +183,7 @@ pub(crate) async fn run(
         if !is_selected(guard) {
             continue;
         }
-        let _timer = Timer::start();
-        let result = (guard.check)(context, &mut assessment).await;
+        let result = guard.run(context, &mut assessment).await;
         if !assessment.stops(context.intent) {
             result?;
         } else if let Err(error) = result {
@@ -194,6 +216,6 @@ impl Timer {
 
 impl Drop for Timer {
     fn drop(&mut self) {
-        tracing::debug!("a part of the safety check took {} µs", self.since.elapsed().as_micros());
+        tracing::trace!("a part of the safety check took {} µs", self.since.elapsed().as_micros());
     }
 }

@@ -26,6 +26,7 @@ use formwork_engine::{FreshPrivate, ImportedObject, Share};
 use formwork_planner::{Import, ImportKey, Imports};
 use formwork_platform::Platform;
 use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -79,6 +80,7 @@ impl Importer {
             {
                 return Ok(known);
             }
+            let _stage = Stage::for_desired("import", desired);
             clearance.authorise_imports(desired, rows).await?;
             let mut targets = self.matching_shared_targets(clearance, desired).await?;
             targets.extend(rows.iter().filter(|row| row.is_target()).cloned());

@@ -19,6 +19,7 @@ use formwork_identity::Principal;
 use formwork_plugin::Scope;
 use formwork_rules::Law;
 use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
 use formwork_store_core::StoreError;
 use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize};
@@ -142,6 +143,7 @@ impl Locator {
             return Ok(());
         }
         let _timer = crate::guards::Timer::start();
+        let _stage = Stage::for_desired("locate", desired);
         let key = &self.key;
         let conventions = self.conventions;
         let endpoints = Endpoints { desired, rows, moves: &state.moves, key, conventions };

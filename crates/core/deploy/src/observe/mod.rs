@@ -14,6 +14,7 @@ use crate::stages::Observer;
 use formwork_core_model::{Catalog as _, Desired, Digest, Json, Observation, ProjectId, Row, RowId, Secret};
 use formwork_engine::{FreshPrivate, Share};
 use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -86,6 +87,7 @@ impl Observer {
         if live.is_empty() {
             return Ok(BTreeMap::new());
         }
+        let _stage = Stage::for_rows("observe", &live);
         let is_outside =
             |row: &Row| row.current.as_ref().is_some_and(|object| self.catalog.is_outside(&object.type_name));
         let goes_outside = live.iter().any(is_outside);
@@ -149,6 +151,7 @@ impl Observer {
             rows.extend(others.into_iter().filter(|row| has_failed(as_stored.get(&row.id))));
             seen.extend(as_stored);
             if !rows.is_empty() {
+                let _stage = Stage::for_rows("observe", &rows);
                 let request = self.locator.observing(clearance, project, rows, &[], Share::Whole);
                 let reading = self.engine.observe_at(request, &endpoint, Some(Arc::clone(fresh)));
                 seen.extend(self.handler_limits.enter(&clearance.owner)?.read_batch(reading).await);
