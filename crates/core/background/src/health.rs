@@ -132,14 +132,21 @@ fn may_have_outage(record: &StoredObject) -> bool {
     reported(Samples::from_document(&record.id, &record.doc)).is_none_or(|samples| samples.outage.is_some())
 }
 
+/// The setting of a target that lets it be reaped.
+#[derive(Deserialize)]
+#[serde(tag = "Kind", rename_all = "lowercase", rename_all_fields = "PascalCase")]
+enum Reaping {
+    After { max_unreachable_seconds: u64 },
+}
+
 /// How long a target may be unreachable before it is reaped, in milliseconds. `None` means forever, which is also the
 /// result for an unrecognised setting.
 fn outage_limit(target: &Row) -> Option<u64> {
     let Some(reaping) = TargetView::of(&target.current.as_ref()?.sent).reaping() else {
         return Some(DEFAULT_OUTAGE_LIMIT);
     };
-    let reaping = reaping.into_plain().filter(|reaping| reaping["Kind"] == "after")?;
-    Some(reaping["MaxUnreachableSeconds"].as_u64()?.max(1).saturating_mul(1_000))
+    let Reaping::After { max_unreachable_seconds } = Reaping::deserialize(reaping.into_plain()?).ok()?;
+    Some(max_unreachable_seconds.max(1).saturating_mul(1_000))
 }
 
 fn record_id(target: &RowId) -> String {

@@ -1,6 +1,7 @@
 //! Computes when the policies of stacks are due, from their records and the time. No I/O.
 
 use formwork_core_model::{Json, StackId, Timestamp};
+use formwork_forma_model::PolicyView;
 use formwork_rules::Backoff;
 use std::collections::BTreeMap;
 
@@ -9,8 +10,7 @@ const BACKOFF: Backoff = Backoff::from_millis(5_000, 300_000);
 
 /// The auto-reconcile interval of a stack, in milliseconds: the shortest of its policies, and at least one second.
 pub(crate) fn interval(policies: &[&Json]) -> Option<u64> {
-    let intervals = policies.iter().filter(|policy| policy["Type"] == "auto-reconcile");
-    let seconds = intervals.filter_map(|policy| policy["IntervalSeconds"].as_u64()).min()?;
+    let seconds = policies.iter().filter_map(|policy| PolicyView(policy).interval_seconds()).min()?;
     Some(seconds.max(1).saturating_mul(1000))
 }
 

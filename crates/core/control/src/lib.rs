@@ -73,9 +73,7 @@ pub use formwork_commands::operations::{
     CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, Operations,
     ResourceUpdate, UpdateState,
 };
-pub use formwork_deploy::approval::{
-    Coverage, Decision, EmergencyReason, Participant, Requirement, ReviewStatus,
-};
+pub use formwork_deploy::approval::{Coverage, Decision, EmergencyReason, Participant, Requirement};
 pub use formwork_deploy::assess::assessment::{AffectedStacks, REFUSAL_DIAGNOSTICS};
 pub use formwork_deploy::assess::decisions::Decisions;
 pub use formwork_deploy::describe::changes::{PlanChange, PlanDiff};
@@ -102,6 +100,7 @@ pub use formwork_services::request::environment::EnvironmentName;
 pub use formwork_services::request::input::{JsonMap, Parameters, TemplateInput};
 pub use formwork_services::services::notifier::Notifier;
 pub use formwork_services::services::tally::{Census, DriftChecks};
+pub use formwork_store_core::ReviewStatus;
 pub use gate::{Gate, Gatekeeper};
 pub use history::{Blame, BlameQuery, BlamedProperty, History, HistoryFilter, PropertySource};
 pub use inventory::{

@@ -146,8 +146,7 @@ impl LockChecker {
     /// An actor's id, after the name of its user, key or token if it has one.
     async fn name_of(&self, actor: &ActorId) -> String {
         let found = self.reader.object(actor.as_str()).await.ok().flatten();
-        let name =
-            found.as_ref().and_then(|object| object.doc["username"].as_str().or(object.doc["name"].as_str()));
+        let name = found.as_ref().and_then(|object| object.names().actor());
         name.map_or_else(|| format!("`{actor}`"), |name| format!("`{name}` ({actor})"))
     }
 }

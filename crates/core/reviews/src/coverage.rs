@@ -11,8 +11,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeSet;
 
-/// The member of a review's stored request that has its [`Coverage`].
-pub(crate) const COVERAGE: &str = "coverage";
+/// The part of a review's stored request that has its [`Coverage`].
+#[derive(Deserialize)]
+struct StoredCoverage {
+    coverage: Option<Coverage>,
+}
 
 /// All that two plans must share for one approval to hold for both.
 #[derive(Serialize, Deserialize)]
@@ -120,6 +123,7 @@ impl Reviews {
     /// The coverage of an open review; `None` for another command than an apply, and for a review of an earlier release.
     pub(crate) async fn stored_coverage(&self, id: &str) -> Result<Option<Coverage>, ControlError> {
         let Some(request) = self.reader.object(&ReviewRecord::request_id(id)).await? else { return Ok(None) };
-        Option::<Coverage>::deserialize(&request.doc[COVERAGE]).map_err(|_| unreadable())
+        let stored: StoredCoverage = request.decode().map_err(|_| unreadable())?;
+        Ok(stored.coverage)
     }
 }

@@ -5,13 +5,13 @@ use crate::{Review, Reviews, sees, view, with_pull_request};
 use formwork_access::authorise::{self, Permit};
 use formwork_access::stacks::{APPROVE, stack_request};
 use formwork_core_model::{Json, PlanHash, WireCode};
-use formwork_deploy::approval::{Decision, Requirements, ReviewRecord, ReviewStatus, may_name};
+use formwork_deploy::approval::{Decision, Requirements, ReviewRecord, may_name};
 use formwork_deploy::options::RequestOptions;
 use formwork_identity::Principal;
 use formwork_platform::work::Event;
 use formwork_services::error::ControlError;
 use formwork_services::services::notifier::described;
-use formwork_store_core::{ObjectWrite, Original};
+use formwork_store_core::{ObjectWrite, Original, ReviewStatus};
 use futures_util::future::BoxFuture;
 
 /// The most characters of a comment.

@@ -26,7 +26,7 @@ use formwork_commands::forma::{Formae, State};
 use formwork_commands::formation::{FormationRecords, Formations};
 use formwork_commands::selection::Owner;
 use formwork_core_model::{InstanceKey, Json, OperationId, PlanHash, ProjectId, Timestamp};
-use formwork_deploy::approval::{Decision, Participant, Requirements, ReviewRecord, ReviewStatus, may_name};
+use formwork_deploy::approval::{Decision, Participant, Requirements, ReviewRecord, may_name};
 use formwork_deploy::secrets::later_secrets::SecretHistory;
 use formwork_deploy::stages::Pipeline;
 use formwork_engine::Clock;
@@ -34,7 +34,9 @@ use formwork_identity::{ClientReport, Principal};
 use formwork_services::error::ControlError;
 use formwork_services::records::writes::write_all;
 use formwork_services::services::Services;
-use formwork_store_core::{AuditRecord, DomainTx, HistoryKey, ObjectWrite, Page, Reader, Store};
+use formwork_store_core::{
+    AuditRecord, DomainTx, HistoryKey, ObjectWrite, Page, Reader, ReviewStatus, Store,
+};
 use futures_util::future::BoxFuture;
 use outcome::ReviewOutcome;
 use std::collections::BTreeMap;

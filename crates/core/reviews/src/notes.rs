@@ -7,12 +7,12 @@ use formwork_core_model::{
     Action, InputLeaf, InputPart, OperationId, Plan, PlannedLeaf, PlannedStack, RefTarget, Step, Tree,
     Visibility,
 };
-use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord, ReviewStatus, changes_state};
+use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord, changes_state};
 use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::notifier::some_names;
-use formwork_store_core::HistoryKey;
+use formwork_store_core::{HistoryKey, ReviewStatus};
 use std::collections::BTreeSet;
 
 /// The number of a stack's latest operations that are searched for emergencies.

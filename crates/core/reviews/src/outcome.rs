@@ -2,8 +2,9 @@
 
 use crate::Reviews;
 use formwork_core_model::{OperationStatus, WireCode};
-use formwork_deploy::approval::{OperationEnd, ReviewDoc, ReviewRecord, ReviewStatus};
+use formwork_deploy::approval::{ReviewDoc, ReviewRecord};
 use formwork_services::error::ControlError;
+use formwork_store_core::{OperationEnd, ReviewStatus};
 
 /// The outcome of a review's operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,11 +7,10 @@ use formwork_access::{authorise, projects};
 use formwork_commands::forma::PlannedForma;
 use formwork_commands::forma::stacks::settings::SettingChange;
 use formwork_core_model::{ErrorCode, Json, OperationKind, PLAN_FORMAT, Plan, ProjectId, WireCode};
-use formwork_deploy::approval::{
-    Coverage, RefusedChange, Requirement, Requirements, ReviewRecord, ReviewStatus, may_name,
-};
+use formwork_deploy::approval::{Coverage, RefusedChange, Requirement, Requirements, ReviewRecord, may_name};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
+use formwork_store_core::ReviewStatus;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

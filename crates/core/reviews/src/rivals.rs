@@ -3,8 +3,8 @@
 //! A submission changes only the open reviews of its own submitter, so nobody can close or block those of another.
 
 use formwork_core_model::{ActorId, ProjectId};
-use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord, ReviewStatus};
-use formwork_store_core::{DomainError, DomainTx, ObjectWrite};
+use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord};
+use formwork_store_core::{DomainError, DomainTx, ObjectWrite, ReviewStatus};
 use std::collections::BTreeSet;
 
 /// The most open reviews that one submitter has for the same guarded stacks, or for unguarded ones.

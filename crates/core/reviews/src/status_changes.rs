@@ -5,11 +5,11 @@
 
 use crate::{Review, Reviews, sees, view, with_pull_request};
 use formwork_core_model::{Json, WireCode};
-use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord, ReviewStatus};
+use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord};
 use formwork_platform::work::Event;
 use formwork_services::error::ControlError;
 use formwork_services::services::notifier::described;
-use formwork_store_core::Record as _;
+use formwork_store_core::{Record as _, ReviewStatus};
 use futures_util::future::BoxFuture;
 
 impl Reviews {

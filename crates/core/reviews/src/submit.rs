@@ -2,7 +2,7 @@
 //!
 //! A review's *source* is the key of its origin, such as a branch. A later submission of that source supersedes it.
 
-use crate::coverage::{COVERAGE, Coverage};
+use crate::coverage::Coverage;
 use crate::proposal::{Proposal, Proposed, Request};
 use crate::rivals::{ExistingReview, ExistingReviews, has_newer};
 use crate::{Review, Reviews, sees, view, with_pull_request};
@@ -10,9 +10,10 @@ use formwork_access::authorise::Permit;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_commands::forma::{ApplyForma, PlannedForma};
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Json, Path, PlanHash, ProjectId, TARGET_STACK, WireCode, digest_of,
+    Diagnostic, DiagnosticCode, ErrorCode, Json, Path, PlanHash, ProjectId, Sealed, TARGET_STACK, WireCode,
+    digest_of,
 };
-use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord, ReviewStatus, digest_of_steps};
+use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord, digest_of_steps};
 use formwork_deploy::assess::assessment::AffectedStacks;
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::describe::details::ShownAction;
@@ -26,8 +27,9 @@ use formwork_services::records::writes::write_all;
 use formwork_services::request::environment::EnvironmentName;
 use formwork_services::request::input::TemplateInput;
 use formwork_services::services::notifier::described;
-use formwork_store_core::{AuditRecord, DomainTx, NewObject, ObjectWrite};
+use formwork_store_core::{AuditRecord, DomainTx, NewObject, ObjectWrite, ReviewStatus};
 use futures_util::future::BoxFuture;
+use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most characters of a source.
@@ -65,6 +67,12 @@ struct Contents {
     request: Request,
     marks: Json,
     coverage: Option<Coverage>,
+}
+
+/// The encrypted part of a review's stored request.
+#[derive(Deserialize)]
+struct SealedRequest {
+    sealed: Sealed,
 }
 
 /// The effect of a stored submission.
@@ -343,7 +351,7 @@ impl Reviews {
                 links: Vec::new(),
             })
         };
-        let request = serde_json::json!({ "sealed": sealed, "object_marks": contents.marks, COVERAGE: contents.coverage });
+        let request = serde_json::json!({ "sealed": sealed, "object_marks": contents.marks, "coverage": contents.coverage });
         Ok([
             insertion(ReviewRecord::plan_id(&record.id), "review_plan", contents.plan.clone()),
             insertion(ReviewRecord::request_id(&record.id), "review_request", request),
@@ -477,14 +485,9 @@ impl Reviews {
 
     /// The stored request of an open review.
     pub(crate) async fn request_of(&self, id: &str) -> Result<Request, ControlError> {
-        let mut doc = self
-            .reader
-            .object(&ReviewRecord::request_id(id))
-            .await?
-            .map(|object| object.doc)
-            .unwrap_or_default();
-        let sealed = serde_json::from_value(doc["sealed"].take()).ok();
-        let text = sealed.and_then(|sealed| self.key.open(aad(id).as_bytes(), &sealed).ok());
+        let object = self.reader.object(&ReviewRecord::request_id(id)).await?;
+        let stored = object.and_then(|object| serde_json::from_value::<SealedRequest>(object.doc).ok());
+        let text = stored.and_then(|stored| self.key.open(aad(id).as_bytes(), &stored.sealed).ok());
         let text = text.and_then(|text| String::from_utf8(text.into_exposed()).ok());
         text.and_then(|text| formwork_core_model::read_stored(&text).ok())
             .ok_or_else(crate::proposal::unreadable)

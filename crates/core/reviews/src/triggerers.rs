@@ -3,13 +3,13 @@
 use crate::Reviews;
 use crate::rivals::is_same_plan;
 use formwork_core_model::{ProjectId, WireCode};
-use formwork_deploy::approval::{ReviewDoc, ReviewRecord, ReviewStatus, Triggerer};
+use formwork_deploy::approval::{ReviewDoc, ReviewRecord, Triggerer};
 use formwork_identity::sign_on::{JobPerson, ProviderDoc};
 use formwork_identity::users::{self, UserRecord};
 use formwork_identity::{Principal, UserKind};
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::reported;
-use formwork_store_core::{ListQuery, Record as _};
+use formwork_store_core::{ListQuery, Record as _, ReviewStatus};
 
 impl Reviews {
     /// The people behind a new review: whoever triggered the submitting job, and those of earlier reviews of the same

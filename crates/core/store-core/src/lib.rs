@@ -33,6 +33,7 @@ mod mem;
 mod reader;
 mod record;
 mod restored;
+mod review;
 mod rules;
 
 pub use api::{
@@ -48,5 +49,6 @@ pub use instance::InstanceRecord;
 pub use locks::{Lock, Locks, TargetAccess};
 pub use mem::{Durability, Fault, MemOptions, MemStore};
 pub use reader::{ListQuery, OpenOperation, Page, Reader};
-pub use record::{Original, Record, StoredRecord, UnreadableRecord, encode_over};
+pub use record::{Original, Record, RecordNames, StoredRecord, UnreadableRecord, encode_over};
 pub use restored::{RestoreRecord, RestoreStage, is_restored, mark_restored};
+pub use review::{OperationEnd, REVIEW_TYPE, ReviewStatus};

@@ -1,7 +1,7 @@
 //! A summary of the variables that a forma was evaluated with. It tells whether a new stack label comes from a rename,
 //! or from evaluating the same file for another environment.
 
-use crate::{Forma, Stack};
+use crate::{Forma, Stack, VariableView};
 use formwork_core_model::{Json, as_text, canonical_bytes, sha256_hex};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -25,11 +25,14 @@ impl SourceInputs {
     pub fn of(forma: &Forma, given: &BTreeMap<String, String>) -> Self {
         // A new password does not make another environment, and no label depends on it.
         let mut given = given.clone();
-        for property in forma.properties.values().filter(|property| is_sensitive(property)) {
+        for property in forma.properties.values().filter(|property| VariableView(property).is_sensitive()) {
             given.remove(&format!("prop:{}", as_text(&property["Flag"])));
         }
         let mut declared = Vec::new();
-        forma.properties.values().for_each(|property| add_scalars(&property["Value"], &mut declared));
+        forma
+            .properties
+            .values()
+            .for_each(|property| add_scalars(VariableView(property).value(), &mut declared));
         let in_label = |stack: &Stack| {
             let values = given.values().chain(&declared);
             let found: Vec<String> = values.filter(|value| has_word(&stack.label, value)).cloned().collect();
@@ -56,15 +59,10 @@ impl Forma {
     pub fn property_values(&self) -> BTreeMap<String, String> {
         let value = |name: &str, property: &Json| {
             let value = property.get("Value").filter(|value| !value.is_null())?;
-            Some((property["Flag"].as_str().unwrap_or(name).to_owned(), as_text(value)))
+            Some((VariableView(property).flag().unwrap_or(name).to_owned(), as_text(value)))
         };
         self.properties.iter().filter_map(|(name, property)| value(name, property)).collect()
     }
-}
-
-/// Whether a property is secret or has a secret part. Its value and default are then left out.
-pub(crate) fn is_sensitive(property: &Json) -> bool {
-    property["Sensitive"] == true
 }
 
 /// Adds the strings, numbers and Booleans of a value, at any depth.

@@ -37,6 +37,7 @@ mod secret_holders;
 mod secret_variables;
 mod shown;
 pub mod versions;
+mod views;
 pub mod wire;
 
 pub use annotations::Annotations;
@@ -51,3 +52,4 @@ pub use safeguards::Safeguards;
 pub use schemas::Schemas;
 pub use secret_holders::SecretHolders;
 pub use shown::without_encoding;
+pub use views::{Lifetime, PolicyView, VariableView};

@@ -9,6 +9,7 @@ use crate::{Error, Result, Runtime};
 use formwork_http::{Method, Url};
 use formwork_model::Json;
 use formwork_secret::Secret;
+use formwork_store_core::ReviewStatus;
 use serde::Deserialize;
 use serde_json::json;
 use std::time::Duration;
@@ -34,7 +35,7 @@ struct ReviewEvent {
 
 #[derive(Deserialize)]
 struct Decision {
-    status: String,
+    status: ReviewStatus,
     /// Whether the review has lost its approval without a verdict.
     #[serde(default)]
     was_approved: bool,
@@ -111,20 +112,28 @@ impl Forge {
             return Ok(skipped("the pull request is in another repository"));
         }
         let failed = if self == Self::GitHub { "failure" } else { "failed" };
-        let (state, description) = match data.status.as_str() {
-            "approved" => ("success", "The plan is approved."),
-            "rejected" if data.was_approved => (failed, "The review was withdrawn."),
-            "rejected" => (failed, "The review was rejected."),
-            "outdated" => (failed, "The review is outdated. Run the job again, and have its plan approved."),
-            "pending" if data.was_approved => ("pending", "The plan needs a further approval."),
+        let (state, description) = match data.status {
+            ReviewStatus::Approved => ("success", "The plan is approved."),
+            ReviewStatus::Rejected if data.was_approved => (failed, "The review was withdrawn."),
+            ReviewStatus::Rejected => (failed, "The review was rejected."),
+            ReviewStatus::Outdated => {
+                (failed, "The review is outdated. Run the job again, and have its plan approved.")
+            }
+            ReviewStatus::Pending if data.was_approved => {
+                (ReviewStatus::Pending, "The plan needs a further approval.")
+            }
             _ => return Ok(skipped("the review needs more approvals")),
         };
         let found = self.status_of_review(runtime, &repository, commit, &review).await?;
         // Deliveries can be late or repeated, and an approval must not hide a later rejection or result.
         let stored = runtime.reader.object(&review).await?;
-        let is_current = stored.is_some_and(|stored| match stored.doc["status"].as_str() {
-            Some("pending" | "rejected" | "outdated") if data.was_approved => true,
-            status => status == Some(data.status.as_str()),
+        let is_current = stored.is_some_and(|stored| match ReviewStatus::read(&stored).ok() {
+            Some(ReviewStatus::Pending | ReviewStatus::Rejected | ReviewStatus::Outdated)
+                if data.was_approved =>
+            {
+                true
+            }
+            status => status == Some(data.status),
         });
         if !is_current {
             return Ok(skipped("the review has another status by now"));

@@ -11,7 +11,7 @@ use formwork_access::actors::{EXPIRER, RECONCILER};
 use formwork_core_model::{Json, Mode, ProjectId, Row, StackId, is_target_stack, same};
 use formwork_deploy::effects::{Clearance, Effect, Effects, Purpose, TargetOwner};
 use formwork_deploy::stages::Pipeline;
-use formwork_forma_model::{Forma, is_forma_stack, stack_id};
+use formwork_forma_model::{Forma, PolicyView, is_forma_stack, stack_id};
 use formwork_identity::{IdentityError, Principal, Role};
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
@@ -114,7 +114,7 @@ impl FormaStacks {
             {
                 continue;
             }
-            let destroys = after.as_ref().is_some_and(|policy| policy["Type"] == "ttl");
+            let destroys = after.as_ref().is_some_and(|policy| PolicyView(policy).is_ttl());
             effects.add(self.policy_change(&label, &stored, &stacks, destroys).await?);
             named.extend(after.map(|after| (label, after)));
         }
@@ -127,16 +127,16 @@ impl FormaStacks {
             policies.retain(|policy| !before.iter().any(|existing| same(existing, policy)));
             let id = stack_id(project, &label);
             let added = effective(&policies, &named);
-            if added.iter().any(|policy| policy["Type"] == "ttl") {
+            if added.iter().any(|policy| PolicyView(policy).is_ttl()) {
                 effects.add(Effect::Expire(label.clone()));
             }
-            if added.iter().any(|policy| cascades(policy)) {
+            if added.iter().any(|policy| PolicyView(policy).cascades()) {
                 for stack in self.dependent_stacks(&id).await? {
                     effects.add(Effect::Expire(stack));
                 }
             }
             // Auto-reconcile also applies the stored resources that a patch does not declare.
-            if edits.is_patch && added.iter().any(|policy| policy["Type"] == "auto-reconcile") {
+            if edits.is_patch && added.iter().any(|policy| PolicyView(policy).is_auto_reconcile()) {
                 effects.add_stored(&label, &self.reader.rows(&id).await?);
             }
         }
@@ -294,6 +294,7 @@ impl FormaStacks {
         if others.is_empty() {
             return Ok(());
         }
+        let cascades = |policy: &Json| PolicyView(policy).cascades();
         for Author { keeper, .. } in self.limited_authors(project, stack, cascades).await? {
             let actor = keeper.actor;
             let author = match self.authenticator.resume(&actor, self.clock.now()).await {
@@ -308,9 +309,4 @@ impl FormaStacks {
         }
         Ok(())
     }
-}
-
-/// Whether a policy destroys the dependents of its stack too.
-fn cascades(policy: &Json) -> bool {
-    policy["Type"] == "ttl" && policy["OnDependents"] == "cascade"
 }

@@ -11,6 +11,7 @@ use formwork_core_model::target::TargetView;
 use formwork_core_model::{Json, NativeId, ProjectId, Row, Timestamp, TypeName, target_stack};
 use formwork_deploy::describe::attributes::shown_properties;
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
+use formwork_forma_model::PolicyView;
 use formwork_forma_model::extract::UNMANAGED;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -361,7 +362,7 @@ impl Inventory {
 /// The shared policies, used or not, followed by the stacks' inline policies.
 fn policies_of(stacks: &[StackRecord], named: BTreeMap<String, Json>) -> Vec<InventoryPolicy> {
     let policy = |(label, config): (String, Json)| {
-        let type_name = config["Type"].as_str().map(str::to_owned);
+        let type_name = PolicyView(&config).type_name().map(str::to_owned);
         let policy = InventoryPolicy { label: Some(label.clone()), type_name, config, stacks: Vec::new() };
         (label, policy)
     };
@@ -383,7 +384,7 @@ fn policies_of(stacks: &[StackRecord], named: BTreeMap<String, Json>) -> Vec<Inv
             } else {
                 own.push(InventoryPolicy {
                     label: label_of(policy),
-                    type_name: policy["Type"].as_str().map(str::to_owned),
+                    type_name: PolicyView(policy).type_name().map(str::to_owned),
                     config: policy.clone(),
                     stacks: vec![label.clone()],
                 });

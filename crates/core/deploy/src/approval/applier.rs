@@ -3,7 +3,7 @@
 //! A plan can need more than the stacks that it changes: `web-prod` may share a target with `db-prod`, and use its
 //! password. So the caller gets every stack for which the review's approvals would have been enough.
 
-use super::{Requirement, Requirements, ReviewRecord, ReviewStatus};
+use super::{Requirement, Requirements, ReviewRecord};
 use crate::stages::Approvals;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::{
@@ -14,6 +14,7 @@ use formwork_core_model::{ProjectId, Timestamp};
 use formwork_iam::{Context, Srn, SrnPattern};
 use formwork_identity::{IdentityError, Principal};
 use formwork_services::error::ControlError;
+use formwork_store_core::ReviewStatus;
 use std::sync::Arc;
 
 /// An approved review, and the caller who wants to apply it.

@@ -19,7 +19,7 @@ pub(crate) use guarded_places::{GuardedPlace, PlaceInventory, PlaceRecord, Share
 pub use objects::RefusedChange;
 pub(crate) use place::{PlaceDescription, Roots};
 pub use requirements::{Coverage, Requirement, Requirements};
-pub use review::{Decision, OperationEnd, Participant, ReviewDoc, ReviewRecord, ReviewStatus};
+pub use review::{Decision, Participant, ReviewDoc, ReviewRecord};
 pub use tally::Triggerer;
 
 use crate::locate::places::Places;

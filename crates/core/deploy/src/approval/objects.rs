@@ -3,7 +3,7 @@
 //!
 //! A *direct write* changes one of the platform's objects through the REST API, not by a plan.
 
-use super::{Requirements, ReviewRecord, ReviewStatus, approval_required};
+use super::{Requirements, ReviewRecord, approval_required};
 use crate::stages::Approvals;
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, FORMATION_SRN_TYPE, stack_request};
@@ -11,7 +11,7 @@ use formwork_core_model::{ErrorCode, NativeId, ProjectId, StackId};
 use formwork_identity::Principal;
 use formwork_platform::PlatformDeletionRules;
 use formwork_services::error::ControlError;
-use formwork_store_core::{AuditRecord, StoredObject};
+use formwork_store_core::{AuditRecord, ReviewStatus, StoredObject};
 use std::collections::{BTreeMap, BTreeSet};
 
 const ADVICE: &str = "Change its source, and run `formwork plan --submit`.";

@@ -5,52 +5,16 @@
 use super::{Generations, NewResources, Triggerer};
 use crate::confirmations::{LatestConfirmations, PartsByStack, StackParts};
 use formwork_core_model::{
-    Action, ActorId, Digest, OperationId, OperationStatus, PlanHash, ProjectId, StackId, Timestamp, WireCode,
+    Action, ActorId, Digest, OperationId, PlanHash, ProjectId, StackId, Timestamp, WireCode,
 };
 use formwork_identity::ClientReport;
 use formwork_services::error::ControlError;
 use formwork_store_core::{
-    ListQuery, ObjectWrite, Original, Reader, Record, StoredObject, StoredRecord, UnreadableRecord,
+    ListQuery, ObjectWrite, OperationEnd, Original, REVIEW_TYPE, Reader, Record, ReviewStatus, StoredObject,
+    StoredRecord, UnreadableRecord,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The object type of the records.
-const REVIEW: &str = "review";
-
-/// The state of a review.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ReviewStatus {
-    /// It waits for a decision.
-    Pending,
-    /// It may be applied.
-    Approved,
-    /// It will not be applied.
-    Rejected,
-    /// Its operation has begun.
-    Applied,
-    /// Its plan no longer fits the state.
-    Outdated,
-}
-
-impl ReviewStatus {
-    /// Its name in the API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Pending => "pending",
-            Self::Approved => "approved",
-            Self::Rejected => "rejected",
-            Self::Applied => "applied",
-            Self::Outdated => "outdated",
-        }
-    }
-
-    /// Whether the review can still be approved or applied.
-    pub fn is_open(self) -> bool {
-        matches!(self, Self::Pending | Self::Approved)
-    }
-}
 
 /// The submitter, approver or rejecter of a review.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -72,13 +36,6 @@ pub struct Decision {
     pub at: Timestamp,
     /// Their comment.
     pub comment: Option<String>,
-}
-
-/// The state of an operation, with the code of its failure.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct OperationEnd {
-    pub status: OperationStatus,
-    pub code: Option<String>,
 }
 
 /// The stored fields of a review, which is a plan that was submitted for approval.
@@ -148,7 +105,7 @@ pub struct ReviewDoc {
 }
 
 impl Record for ReviewDoc {
-    const TYPE: &'static str = REVIEW;
+    const TYPE: &'static str = REVIEW_TYPE;
 }
 
 impl ReviewDoc {
@@ -194,7 +151,7 @@ impl ReviewRecord {
         Ok(reader
             .object(id)
             .await?
-            .filter(|object| object.type_name == REVIEW)
+            .filter(|object| object.type_name == REVIEW_TYPE)
             .map(Self::read)
             .transpose()?)
     }

@@ -3,7 +3,7 @@
 //! **Architecture invariant:** the stored status of an open review is not trusted. Whoever reads or applies one counts
 //! again, against the requirements, users and permissions of that moment.
 
-use super::{Requirement, Requirements, ReviewDoc, ReviewRecord, ReviewStatus};
+use super::{Requirement, Requirements, ReviewDoc, ReviewRecord};
 use crate::stages::Approvals;
 use formwork_access::authorise;
 use formwork_access::stacks::{APPROVE, stack_request};
@@ -13,7 +13,7 @@ use formwork_identity::users::{self, UserRecord};
 use formwork_identity::{IdentityError, Principal, UserKind};
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::reported;
-use formwork_store_core::ListQuery;
+use formwork_store_core::{ListQuery, ReviewStatus};
 use serde::{Deserialize, Serialize};
 
 /// A person who triggered a CI job that submitted a review's plan.

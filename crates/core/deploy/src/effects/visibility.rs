@@ -54,9 +54,7 @@ impl Clearance {
             return Ok(false);
         };
         Ok(if self.authoriser.conventions.shares_targets(&row.stack) {
-            self.sees_stack(
-                record.doc["label"].as_str().ok_or_else(|| UnreadableRecord::at(&record, "label"))?,
-            )
+            self.sees_stack(record.names().label.ok_or_else(|| UnreadableRecord::at(&record, "label"))?)
         } else {
             self.sees_formation(&row.stack)
         })

@@ -6,7 +6,7 @@ use formwork_core_model::group::{GroupChanges, InnerAction, destroyed_objects};
 use formwork_core_model::{Action, EditRole, Json, OperationId, OperationKind, is_target_stack};
 use formwork_identity::{ClientReport, Principal};
 use formwork_services::error::ControlError;
-use formwork_store_core::Reader;
+use formwork_store_core::{Reader, StoredObject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -131,12 +131,9 @@ impl Provenance {
 
 /// The name of the person, service account or sign-on rule behind a request.
 pub async fn person_of(reader: &dyn Reader, principal: &Principal) -> Result<Option<String>, ControlError> {
-    let doc = reader.object(principal.owner.as_str()).await?.map(|object| object.doc).unwrap_or_default();
-    let name = if principal.via.is_job {
-        doc["username"].as_str().or(doc["name"].as_str())
-    } else {
-        doc["username"].as_str()
-    };
+    let owner = reader.object(principal.owner.as_str()).await?;
+    let names = owner.as_ref().map(StoredObject::names).unwrap_or_default();
+    let name = if principal.via.is_job { names.actor() } else { names.username };
     Ok(name.map(str::to_owned).or_else(|| principal.via.report.as_ref()?.account.clone()))
 }
 

@@ -215,7 +215,7 @@ impl Importer {
         }
         let record = self.reader.object(owner.stack.as_str()).await?;
         let (kind, label) = if self.conventions.shares_targets(&owner.stack) {
-            ("stack", record.as_ref().and_then(|record| record.doc["label"].as_str()))
+            ("stack", record.as_ref().and_then(|record| record.names().label))
         } else {
             ("formation", None)
         };

@@ -364,8 +364,7 @@ impl OwnerSearch {
         let is_retyped = own.row.stack == other.row.stack
             && own.row.label == *label
             && own.object.type_name != other.object.type_name;
-        let stack =
-            record.and_then(|record| record.doc["label"].as_str().or_else(|| record.doc["name"].as_str()));
+        let stack = record.and_then(|record| record.names().stack());
         let name = match stack {
             _ if is_foreign => "a resource of another project".to_owned(),
             _ if !self.may_name(other.row) => OUTSIDER.to_owned(),

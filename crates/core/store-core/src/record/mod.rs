@@ -3,11 +3,13 @@
 //! **Architecture invariant:** a record that cannot be decoded is an [`UnreadableRecord`], never a missing one. A
 //! rewrite keeps the members that this program does not know, because it always starts from an [`Original`].
 
+mod names;
 mod unknown_members;
 
 #[cfg(test)]
 mod tests;
 
+pub use names::RecordNames;
 pub use unknown_members::encode_over;
 
 use crate::{

@@ -21,6 +21,14 @@ use std::time::Duration;
 /// The pause between two reads of an answer that differs from the saved one. A time in seconds changes meanwhile.
 const PAUSE: Duration = Duration::from_millis(1_100);
 
+/// A lookup as the client sent it.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Question {
+    target: Json,
+    arguments: Json,
+}
+
 /// A read with its answer. It may hold credentials, so it is stored only encrypted, and has no `Debug`.
 #[derive(Serialize, Deserialize)]
 pub(in crate::forma) struct SavedRead {
@@ -76,10 +84,11 @@ impl Formae {
             if lookup.kind != LookupKind::Data || lookup.is_of_capabilities() {
                 continue;
             }
+            let Question { target, arguments } = Question::deserialize(question.expose()).unwrap_or_default();
             let mut read = SavedRead {
                 type_name: lookup.name.clone(),
-                target: question.expose()["target"].clone(),
-                arguments: question.expose()["arguments"].clone(),
+                target,
+                arguments,
                 take_over,
                 attributes: None,
                 values: Json::Null,

@@ -273,7 +273,7 @@ impl FormaStacks {
         }
         let Some(record) = self.reader.object(stack.as_str()).await? else { return Ok(stack.to_string()) };
         let member = if record.type_name == crate::forma::STACK { "label" } else { "name" };
-        let name = record.doc[member].as_str().ok_or_else(|| UnreadableRecord::at(&record, member))?;
+        let name = record.names().stack().ok_or_else(|| UnreadableRecord::at(&record, member))?;
         Ok(name.to_owned())
     }
 }

@@ -4,7 +4,7 @@ use crate::forma::FormaPlanner;
 use formwork_core_model::{Expr, ExprLeaf, Json, Mode, OnFailure, Path, Plan, Secret, Step, is_target_stack};
 use formwork_deploy::approval::changes_state;
 use formwork_deploy::history::{Notes, shown_variables};
-use formwork_forma_model::{DesireRequest, Forma, desired, properties_path, stack_id};
+use formwork_forma_model::{DesireRequest, Forma, VariableView, desired, properties_path, stack_id};
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 impl FormaPlanner {
@@ -44,8 +44,9 @@ impl FormaPlanner {
             return BTreeMap::new();
         }
         let variable = |(name, property): (&std::sync::Arc<str>, &Json)| {
-            let value = (property["Sensitive"] != true).then(|| property["Value"].clone());
-            (property["Flag"].as_str().unwrap_or(name).to_owned(), value)
+            let variable = VariableView(property);
+            let value = (!variable.is_sensitive()).then(|| variable.value().clone());
+            (variable.flag().unwrap_or(name).to_owned(), value)
         };
         let project = &plan.project;
         let catalog = &*self.catalog;

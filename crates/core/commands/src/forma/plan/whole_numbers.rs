@@ -13,7 +13,7 @@ use formwork_deploy::assess::overwrite::key_of;
 use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
-use formwork_forma_model::{Forma, stack_id};
+use formwork_forma_model::{Forma, VariableView, stack_id};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
@@ -36,10 +36,11 @@ impl<'f> WholeNumber<'f> {
     pub(in crate::forma) fn all(forma: &'f Forma) -> Vec<Self> {
         let mut all = Vec::new();
         for (name, property) in &forma.properties {
-            if let Some(value) = property["Value"].as_i64()
-                && property["Type"] == "Float"
+            let variable = VariableView(property);
+            if let Some(value) = variable.value().as_i64()
+                && variable.is_float()
             {
-                all.push(Self { flag: property["Flag"].as_str().unwrap_or(name), value });
+                all.push(Self { flag: variable.flag().unwrap_or(name), value });
             }
         }
         all

@@ -5,7 +5,7 @@ use super::policies::effective;
 use super::settings::SettingChange;
 use crate::forma::FormaStacks;
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Json, Path, ProjectId, Timestamp};
-use formwork_forma_model::Forma;
+use formwork_forma_model::{Forma, Lifetime, PolicyView};
 use formwork_services::error::ControlError;
 
 /// 2000-01-01, in milliseconds since 1970. An earlier expiry time is assumed to be an error and ignored.
@@ -23,13 +23,12 @@ pub struct Expiry {
 /// The earliest expiry among a stack's TTL policies. A TTL counts from the stack's creation, so applying the stack
 /// again never extends it.
 pub fn end(policies: &[&Json], created_at: Timestamp) -> Option<Expiry> {
-    let ends = policies.iter().filter(|policy| policy["Type"] == "ttl").filter_map(|policy| {
-        let at = match (policy["TTLSeconds"].as_u64(), policy["ExpiresAt"].as_str()) {
-            (Some(seconds), _) => created_at.plus(seconds.saturating_mul(1000)),
-            (None, Some(text)) => parse_expiry_time(text)?,
-            (None, None) => return None,
+    let ends = policies.iter().copied().map(PolicyView).filter_map(|policy| {
+        let at = match policy.lifetime()? {
+            Lifetime::Seconds(seconds) => created_at.plus(seconds.saturating_mul(1000)),
+            Lifetime::Until(text) => parse_expiry_time(text)?,
         };
-        Some(Expiry { at, cascade: policy["OnDependents"] == "cascade" })
+        Some(Expiry { at, cascade: policy.cascades() })
     });
     // On a tie, prefer the policy that does not cascade.
     ends.min_by_key(|end| (end.at, end.cascade))

@@ -8,6 +8,7 @@ use super::{NamedStack, StackDoc, StackRecord};
 use crate::forma::FormaStacks;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path, ProjectId};
 use formwork_deploy::effects::{Clearance, Effect};
+use formwork_forma_model::PolicyView;
 use formwork_services::error::ControlError;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -137,7 +138,7 @@ pub(in crate::forma) async fn version_for_guests(
 ) -> Result<Option<GuestVersion>, ControlError> {
     let label = changed.label.as_str();
     let users = users_of(label, stacks).map(str::to_owned).collect();
-    let destroys = changed.policy["Type"] == "ttl";
+    let destroys = PolicyView(&changed.policy).is_ttl();
     if clearance
         .would_allow(Effect::Policy { label: label.to_owned(), users, keeper: None, destroys })
         .await?

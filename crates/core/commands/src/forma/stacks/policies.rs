@@ -8,7 +8,7 @@ use super::{NamedStack, RecordChanges, StackRecord};
 use crate::forma::effects::Author;
 use crate::forma::{ApplyForma, FormaStacks};
 use formwork_core_model::{Json, Plan, ProjectId, sha256_hex};
-use formwork_forma_model::Forma;
+use formwork_forma_model::{Forma, PolicyView};
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use formwork_store_core::{
@@ -210,5 +210,5 @@ const SHARED_POLICY_PREFIX: &str = "policy://";
 /// The label of a stack's policy: its own, or that of the one that it refers to.
 pub fn label_of(policy: &Json) -> Option<String> {
     let shared = policy["$ref"].as_str().and_then(|reference| reference.strip_prefix(SHARED_POLICY_PREFIX));
-    shared.or(policy["Label"].as_str()).map(str::to_owned)
+    shared.or(PolicyView(policy).label()).map(str::to_owned)
 }

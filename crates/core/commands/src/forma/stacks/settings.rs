@@ -9,7 +9,7 @@ use formwork_core_model::{
     target_stack,
 };
 use formwork_deploy::locate::places::Places;
-use formwork_forma_model::stack_id;
+use formwork_forma_model::{Lifetime, PolicyView, stack_id};
 use formwork_planner::ReferenceNames;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -48,7 +48,7 @@ impl SettingChange {
         }
         let policy = after.or(before)?;
         let resolved = super::policies::effective(std::slice::from_ref(policy), shared);
-        let effect = resolved.first().and_then(|policy| effect(policy, stack));
+        let effect = resolved.first().and_then(|policy| effect(PolicyView(policy), stack));
         Some(Self {
             kind: "policy".to_owned(),
             stack: stack.map(str::to_owned),
@@ -194,30 +194,21 @@ pub(in crate::forma) fn planned_stack<'p>(plan: &'p mut Plan, label: &str) -> &'
 /// The name under which a plan shows a policy: the label that it refers to, its own label, or its type.
 fn name(policy: &Json) -> &str {
     let shared = policy["$ref"].as_str().map(|reference| reference.trim_start_matches("policy://"));
-    shared.or(policy["Label"].as_str()).or(policy["Type"].as_str()).unwrap_or_default()
+    shared.or(PolicyView(policy).label()).or(PolicyView(policy).type_name()).unwrap_or_default()
 }
 
 /// Describes a policy's effect on a stack, or on the stacks that share it.
-fn effect(policy: &Json, stack: Option<&str>) -> Option<String> {
+fn effect(policy: PolicyView<'_>, stack: Option<&str>) -> Option<String> {
     let stack = stack.map_or_else(|| "each stack that uses it".to_owned(), |label| format!("stack {label}"));
-    match policy["Type"].as_str()? {
-        "ttl" => {
-            let when = match policy["TTLSeconds"].as_u64() {
-                Some(seconds) => format!("{} after its creation", duration(seconds)),
-                None => format!("at {}", policy["ExpiresAt"].as_str()?),
-            };
-            let cascade = if policy["OnDependents"] == "cascade" {
-                ", with its dependents in other stacks"
-            } else {
-                ""
-            };
-            Some(format!("destroys {stack} {when}{cascade}"))
-        }
-        "auto-reconcile" => {
-            Some(format!("reverts drift in {stack} every {}", duration(policy["IntervalSeconds"].as_u64()?)))
-        }
-        _ => None,
+    if let Some(seconds) = policy.interval_seconds() {
+        return Some(format!("reverts drift in {stack} every {}", duration(seconds)));
     }
+    let when = match policy.lifetime()? {
+        Lifetime::Seconds(seconds) => format!("{} after its creation", duration(seconds)),
+        Lifetime::Until(time) => format!("at {time}"),
+    };
+    let cascade = if policy.cascades() { ", with its dependents in other stacks" } else { "" };
+    Some(format!("destroys {stack} {when}{cascade}"))
 }
 
 /// A duration in the largest unit that divides it.

@@ -4,6 +4,7 @@
 
 use super::layout::{Record, Table};
 use formwork_core_model::Json;
+use formwork_store_core::RecordNames;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -128,7 +129,7 @@ impl Restrictions {
             }
             "forma_stack" | "formation" => {
                 let doc = doc();
-                let name = doc["label"].as_str().or(doc["name"].as_str()).unwrap_or(id);
+                let name = RecordNames::deserialize(&doc).unwrap_or_default().stack().unwrap_or(id);
                 for (key, flag) in [("Protect", "protect"), ("Retain", "retain")] {
                     if doc["safeguards"][key] == true {
                         add(flag, name, Restriction::Safeguard(flag));

@@ -100,7 +100,7 @@ impl LaterAccess {
                             .into_iter()
                             .any(|name| later[name] != object.doc[name]);
                         if has_changed {
-                            done.changed.push(match object.doc["username"].as_str() {
+                            done.changed.push(match object.names().username {
                                 Some(name) => format!("{} ({name})", object.id),
                                 None => object.id.clone(),
                             });
