@@ -57,6 +57,7 @@ pub use diagnostic_detail::DiagnosticDetail;
 pub use edits::{EditRole, EditSource};
 pub use expr::{Expr, ExprLeaf, Part};
 pub use formula::Formula;
+pub use group::{InnerAction as ObjectAction, ObjectChange};
 pub use handover::Handover;
 pub use hints::{
     ConflictHint, ContentAttribute, ContentHint, ContentNames, CoverageHint, DependentFate, DependentHint,
@@ -76,7 +77,7 @@ pub use plan::{
 };
 pub use recorded::{RecordedValues, with_value};
 pub use resource_kind::ResourceKind;
-pub use row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
+pub use row::{Certainty, Lookup, Object, OpenIntent, Row, RowObject, TargetRev, UniqueValue};
 pub use safeguards::{GainedSafeguard, stricter};
 pub use setting_role::SettingRole;
 pub use subject::Subject;

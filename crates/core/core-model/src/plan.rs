@@ -4,10 +4,12 @@
 //! without its source, its schemas or its provider. An apply runs exactly these steps or fails. A decision that is
 //! possible only at run time is a [`Condition`]: a step may become a no-op then, but never another action.
 
+use crate::group::{GroupChanges, destroyed_objects, is_unplanned};
 use crate::{
-    BoundRef, DeletionPolicy, Generation, InputLeaf, InputPart, Inputs, Label, Metadata, NativeId, OnFailure,
-    OperationKind, Ownership, Path, PinnedType, PlanHash, Planned, ProjectId, RefPath, RowId, SourceRange,
-    StackId, StackKey, StepId, Stored, TargetRev, TypeName, canonical_bytes, sha256_hex,
+    BoundRef, DeletionPolicy, EditRole, Generation, InputLeaf, InputPart, Inputs, Label, Metadata, NativeId,
+    ObjectAction, ObjectChange, OnFailure, OperationKind, Ownership, Path, PinnedType, PlanHash, Planned,
+    ProjectId, RefPath, RowId, SourceRange, StackId, StackKey, StepId, Stored, TargetRev, TypeName,
+    canonical_bytes, sha256_hex,
 };
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
@@ -221,6 +223,24 @@ impl Step {
         if self.recreates_lost() { Action::Replace.name() } else { self.action.name() }
     }
 
+    /// Its action on every object that its resource has, if it treats them alike.
+    pub fn action_on_all_objects(&self) -> Option<ObjectAction> {
+        match self.action {
+            Action::Cleanup { .. } if self.deletion_policy == DeletionPolicy::Retain => {
+                Some(ObjectAction::Forget)
+            }
+            Action::Forget => Some(ObjectAction::Forget),
+            Action::Rename { .. } => Some(ObjectAction::Move),
+            _ if self.deletes_object() || self.may_replace() => Some(ObjectAction::Delete),
+            _ => None,
+        }
+    }
+
+    /// Whether it imports or creates a whole group without listing its objects. Its resource must be a group.
+    pub fn brings_unlisted_objects(&self) -> bool {
+        matches!(self.action, Action::Adopt { .. }) || is_unplanned(self)
+    }
+
     /// The top-level properties that refer to one of [`rereads_after`](Self::rereads_after).
     pub fn naming_properties(&self) -> Vec<Path> {
         let mut properties = Vec::new();
@@ -295,7 +315,7 @@ pub enum Action {
     /// Gives the row the object that a state edit has prepared; no call.
     Edit {
         /// The part that the row has in the edit.
-        role: crate::EditRole,
+        role: EditRole,
     },
 }
 
@@ -547,6 +567,69 @@ impl Plan {
             }
             Condition::RefChanged(_) => self.only_repairs(step) && self.has_recreation(step),
             Condition::Always | Condition::Replaced(_) => false,
+        }
+    }
+
+    /// The changes of a step's objects: its own, those that share the fate of their group, and those that it lists.
+    ///
+    /// A step does not name the second kind, so they are taken from `existing`, a response for its row. Only the last kind
+    /// has changes of attributes. Those of the resource's own object are the step's patch.
+    pub fn object_changes<'a>(&self, step: &'a Step, existing: Option<&'a Stored>) -> Vec<ObjectChange<'a>> {
+        let mut all = Vec::from_iter(self.own_action(step).map(|action| ObjectChange::new("", action)));
+        let Some(group) = GroupChanges::of(self, step) else { return all };
+        if let Some((whole, existing)) = step.action_on_all_objects().zip(existing) {
+            for (address, on_destroy) in destroyed_objects(existing) {
+                let action = match (whole, on_destroy) {
+                    (ObjectAction::Delete, _) => on_destroy,
+                    (_, ObjectAction::Invoke) => continue,
+                    _ => whole,
+                };
+                let successor = group.objects.iter().find(|listed| listed.address == address);
+                let declaration = successor.and_then(|listed| listed.declaration.clone());
+                all.push(ObjectChange {
+                    follows_group: true,
+                    declaration,
+                    ..ObjectChange::new(address, action)
+                });
+            }
+        }
+        all.extend(group.objects);
+        all
+    }
+
+    /// The action of a step on its resource's own object; `None` if it has none, or is only a part of a replacement.
+    pub fn own_action(&self, step: &Step) -> Option<ObjectAction> {
+        match step.action {
+            _ if self.is_covered_by_replacement(step) => None,
+            _ if step.recreates_lost() => Some(ObjectAction::Replace),
+            Action::Create => Some(ObjectAction::Create),
+            Action::Update => Some(ObjectAction::Update),
+            Action::Replace => Some(ObjectAction::Replace),
+            Action::Adopt { .. } => Some(ObjectAction::Adopt),
+            Action::Delete { replacing: false } => Some(ObjectAction::Delete),
+            Action::Forget => Some(ObjectAction::Forget),
+            Action::Cleanup { .. } if self.is_left_over(step) => step.action_on_all_objects(),
+            // A data source is read either while planning or during the apply.
+            Action::Read | Action::Record if self.is_data_source(&step.type_name) && step.after.is_some() => {
+                Some(ObjectAction::Read)
+            }
+            Action::Delete { replacing: true }
+            | Action::Cleanup { .. }
+            | Action::Read
+            | Action::Record
+            | Action::Resolve
+            | Action::NoOp
+            | Action::Edit { role: EditRole::Follows } => None,
+            Action::Rename { .. } | Action::Edit { .. } => Some(ObjectAction::Move),
+        }
+    }
+
+    /// Whether a cleanup is left over from an earlier operation, and is not part of a replacement in this plan.
+    pub fn is_left_over(&self, cleanup: &Step) -> bool {
+        match cleanup.when {
+            Condition::Always => true,
+            Condition::Replaced(on) => self.step(on).is_some_and(|step| step.action == Action::Resolve),
+            _ => false,
         }
     }
 

@@ -2,6 +2,7 @@
 //!
 //! A row stays as a *tombstone* after its resource is deleted.
 
+use crate::group::{RESOURCES, inner_addresses, type_in};
 use crate::{
     ClientToken, DeletionPolicy, Digest, Failure, Generation, InstanceKey, IntentKind, Json, Label, NativeId,
     OperationId, Path, RowId, RowMetadata, RowStatus, StackId, StepId, Stored, TargetName, Timestamp,
@@ -83,6 +84,16 @@ pub struct Object {
 }
 
 impl Object {
+    /// This object, and then those that one of its responses lists. A row does not record whether it is a group, so
+    /// only the catalog can rule out an ordinary property with the name of that list.
+    pub fn objects_in<'a>(&'a self, response: &'a Stored) -> Vec<RowObject<'a>> {
+        let mut all = vec![RowObject { address: "", type_name: self.type_name.as_str() }];
+        for address in inner_addresses(response) {
+            all.push(RowObject { address, type_name: type_in(address) });
+        }
+        all
+    }
+
     /// A stand-in digest for the secret output at `path`, whose value the state does not hold. It stays the same while
     /// the object and its declaration do.
     ///
@@ -111,6 +122,22 @@ impl Object {
             "path": path.to_string(),
         });
         key.digest(&crate::canonical_bytes(&mark))
+    }
+}
+
+/// One object that a row stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RowObject<'a> {
+    /// Its address in its group; empty for a resource's own object.
+    pub address: &'a str,
+    /// The resource's type, or the provider's name for the type of an inner object.
+    pub type_name: &'a str,
+}
+
+impl RowObject<'_> {
+    /// The path of its attributes in a response.
+    pub fn path(&self) -> Path {
+        if self.address.is_empty() { Path::root() } else { Path::of([RESOURCES, self.address]) }
     }
 }
 

@@ -1,9 +1,9 @@
 //! Finds the operations that last changed the objects of a group, or the attributes of one of them.
 
 use super::blame::{BlameSearch, Cause};
-use super::objects::brings_unlisted;
-use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange};
-use formwork_core_model::{Json, OperationRecord, Path, Planned, ProjectId, Segment, Stored, mask, same};
+use formwork_core_model::{
+    Json, ObjectAction, ObjectChange, OperationRecord, Path, Planned, ProjectId, Segment, Stored, mask, same,
+};
 use formwork_deploy::history::{HistorySubject, Line, member};
 use formwork_deploy::secrets::later_secrets::Scan;
 use formwork_services::error::ControlError;
@@ -34,7 +34,7 @@ impl Sought {
     /// some changes, so values decide where they are known.
     fn effect_of(&self, object: &ObjectChange<'_>, has_succeeded: bool) -> StepEffect {
         let comes_from_outside = object.existing.is_some();
-        if comes_from_outside || matches!(object.action, InnerAction::Create | InnerAction::Adopt) {
+        if comes_from_outside || matches!(object.action, ObjectAction::Create | ObjectAction::Adopt) {
             return StepEffect::Set(None);
         }
         let without_values = if has_succeeded { StepEffect::Set(None) } else { StepEffect::Unchanged };
@@ -102,12 +102,9 @@ impl BlameSearch<'_> {
             history.secrets.conceal_plan(&mut scan, &record, &mut plan).await?;
             for step in history.steps_of(&record.id, &plan, row).await? {
                 let has_succeeded = self.took_effect(&record, step.id).await?;
-                let is_origin = brings_unlisted(step);
-                let objects: HashMap<_, _> = GroupChanges::decode(step)
-                    .objects
-                    .into_iter()
-                    .map(|object| (object.address, object))
-                    .collect();
+                let is_origin = step.brings_unlisted_objects();
+                let changes = plan.object_changes(step, None);
+                let objects: HashMap<_, _> = changes.iter().map(|object| (object.address, object)).collect();
                 let cause =
                     |before, line| Cause { number, record: record.clone(), before, reverts: false, line };
                 for sought in all.iter_mut().filter(|sought| sought.cause.is_none()) {

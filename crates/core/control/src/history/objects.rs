@@ -1,8 +1,8 @@
 //! The history of the objects in a group. They have no entries of their own, so the group's plans are read.
 
 use super::History;
-use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES};
-use formwork_core_model::{Action, OperationId, Path, Plan, Row, RowRef, Step};
+use formwork_core_model::group::RESOURCES;
+use formwork_core_model::{Action, ObjectAction, OperationId, Path, Plan, Row, RowRef, Step};
 use formwork_deploy::approval::changes_state;
 use formwork_deploy::history::{Creation, HistorySubject, read_entry};
 use formwork_rules::ObjectAddress;
@@ -27,8 +27,8 @@ impl ObjectTrail {
     }
 
     /// Takes the next older step, and returns whether it changes one of the objects.
-    fn follow(&mut self, step: &Step) -> bool {
-        let mut objects = GroupChanges::decode(step).objects;
+    fn follow(&mut self, plan: &Plan, step: &Step) -> bool {
+        let mut objects = plan.object_changes(step, None);
         objects.retain(|object| {
             self.selects(object.address) || object.moved_from.is_some_and(|old| self.selects(old))
         });
@@ -36,7 +36,7 @@ impl ObjectTrail {
             return self.is_affected_with_group(step);
         }
         self.has_begun =
-            objects.iter().all(|object| matches!(object.action, InnerAction::Create | InnerAction::Adopt));
+            objects.iter().all(|object| matches!(object.action, ObjectAction::Create | ObjectAction::Adopt));
         self.selectors.extend(objects.iter().filter_map(|object| ObjectAddress::parse(object.moved_from?)));
         true
     }
@@ -44,7 +44,7 @@ impl ObjectTrail {
     /// Whether a step acts on the whole group while it may have had the objects. Such a step does not list them.
     fn is_affected_with_group(&self, step: &Step) -> bool {
         if !matches!(step.action, Action::Delete { .. } | Action::Forget | Action::Replace)
-            && !brings_unlisted(step)
+            && !step.brings_unlisted_objects()
         {
             return false;
         }
@@ -53,11 +53,6 @@ impl ObjectTrail {
             None => !self.has_begun,
         }
     }
-}
-
-/// Whether a step imports or creates a whole group without listing its objects.
-pub(super) fn brings_unlisted(step: &Step) -> bool {
-    matches!(step.action, Action::Adopt { .. }) || GroupChanges::decode(step).is_unplanned
 }
 
 impl History {
@@ -93,7 +88,7 @@ impl History {
         let mut is_changed = false;
         for row in rows {
             for step in self.steps_of(operation, &plan, row).await? {
-                is_changed |= trail.follow(step);
+                is_changed |= trail.follow(&plan, step);
             }
         }
         Ok(is_changed)

@@ -4,7 +4,7 @@
 //! the plan's hash covers them. Only this file reads those keys.
 
 use super::partial::PARTIAL;
-use super::{Declaration, InnerAction, RESOURCES, UNSAVED, inner_path};
+use super::{Declaration, InnerAction, RESOURCES, UNSAVED, data_type_in, inner_path, type_in};
 use crate::{Action, Json, Patch, PatchOp, Path, Plan, Planned, Segment, Step, Stored, Tree};
 use formwork_model::module_call::{ACTION, DECLARED_AT, FORCED_BY, MOVED_FROM, ON_DESTROY, PLANNED};
 use formwork_model::module_edit::EXISTING;
@@ -21,13 +21,15 @@ pub struct GroupChanges<'a> {
     patch: &'a [PatchOp],
 }
 
-/// The change of one object of a group.
+/// The change of one object. See [`Plan::object_changes`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct ObjectChange<'a> {
-    /// Its address in the group.
+    /// Its address in its group; empty for a resource's own object.
     pub address: &'a str,
     /// The action on it.
     pub action: InnerAction,
+    /// Whether the step does not list it, because it acts on the whole group.
+    pub follows_group: bool,
     /// The address that it had, if the step moves it.
     pub moved_from: Option<&'a str>,
     /// The attributes that it has, if it comes from outside the group.
@@ -70,14 +72,7 @@ impl<'a> GroupChanges<'a> {
 
     /// The changes of a step whose resource is known to be a group.
     pub fn decode(step: &'a Step) -> Self {
-        let patch = match &step.patch {
-            Patch::Final(patch) => &patch[..],
-            _ => &[],
-        };
-        let planned = Path::of([PLANNED]);
-        let is_unplanned = matches!(step.action, Action::Create | Action::Replace)
-            && patch.iter().all(|operation| operation.path != planned);
-
+        let patch = final_patch(step);
         // An object's action need not be the first of its entries.
         let mut objects: IndexMap<&str, ObjectChange<'a>> = patch
             .iter()
@@ -91,7 +86,7 @@ impl<'a> GroupChanges<'a> {
                 object.add(path, operation);
             }
         }
-        Self { objects: objects.into_values().collect(), is_unplanned, patch }
+        Self { objects: objects.into_values().collect(), is_unplanned: is_unplanned(step), patch }
     }
 
     /// The addresses of the objects that are deleted or replaced.
@@ -128,6 +123,24 @@ impl<'a> GroupChanges<'a> {
 }
 
 impl<'a> ObjectChange<'a> {
+    /// Whether the object is inside a group.
+    pub fn is_inner(&self) -> bool {
+        !self.address.is_empty()
+    }
+
+    /// The object's name for users: `LABEL` or `LABEL/ADDRESS`.
+    pub fn name(&self, step: &Step) -> String {
+        if self.is_inner() { format!("{}/{}", step.label, self.address) } else { step.label.to_string() }
+    }
+
+    /// The resource's type, or the provider's name for the type of an inner object.
+    pub fn type_name(&self, step: &Step) -> String {
+        if !self.is_inner() {
+            return step.type_name.to_string();
+        }
+        data_type_in(self.address).unwrap_or_else(|| type_in(self.address).to_owned())
+    }
+
     /// Encodes the action, the old address and the existing attributes as patch entries. Changes of attributes
     /// are not encoded.
     pub fn to_patch(&self) -> Vec<PatchOp> {
@@ -155,6 +168,7 @@ impl<'a> ObjectChange<'a> {
         Self {
             address,
             action,
+            follows_group: false,
             moved_from: None,
             existing: None,
             forced_by: Vec::new(),
@@ -197,16 +211,45 @@ impl<'a> ObjectChange<'a> {
     }
 }
 
+fn final_patch(step: &Step) -> &[PatchOp] {
+    if let Patch::Final(patch) = &step.patch { patch } else { &[] }
+}
+
+/// Whether a group's step is [unplanned](GroupChanges::is_unplanned).
+pub fn is_unplanned(step: &Step) -> bool {
+    let planned = Path::of([PLANNED]);
+    matches!(step.action, Action::Create | Action::Replace)
+        && final_patch(step).iter().all(|operation| operation.path != planned)
+}
+
+/// The addresses of the objects of a group with these properties.
+pub fn inner_addresses(properties: &Stored) -> Vec<&str> {
+    keys_of(properties, RESOURCES)
+}
+
+/// The keys of a property, without a copy of its values.
+fn keys_of<'a>(properties: &'a Stored, name: &str) -> Vec<&'a str> {
+    let plain = match properties {
+        Tree::Plain(value) => value.get(name),
+        Tree::Object(members) => match members.get(name) {
+            Some(Tree::Object(inner)) => return inner.keys().map(|key| &**key).collect(),
+            other => other.and_then(Stored::as_plain),
+        },
+        Tree::Leaf(_) | Tree::Array(_) => None,
+    };
+    let Some(Json::Object(inner)) = plain else { return Vec::new() };
+    inner.keys().map(String::as_str).collect()
+}
+
 /// The effects of deleting a group with these properties, by address. It may keep some objects, and invoke actions.
-pub fn destroyed_objects<L: Clone>(properties: &Tree<L>) -> Vec<(String, InnerAction)> {
-    let members =
-        |name: &str| properties.at(&Path::of([name])).and_then(|all| all.members()).unwrap_or_default();
-    let mut all: IndexMap<String, InnerAction> =
-        members(RESOURCES).iter().map(|(address, _)| (address.to_string(), InnerAction::Delete)).collect();
+pub fn destroyed_objects(properties: &Stored) -> Vec<(&str, InnerAction)> {
+    let mut all: IndexMap<&str, InnerAction> =
+        inner_addresses(properties).into_iter().map(|address| (address, InnerAction::Delete)).collect();
     // Every object is deleted, unless the group names another action for it.
-    for (address, action) in members(ON_DESTROY) {
-        if let Some(action) = action.as_plain().and_then(|action| InnerAction::deserialize(action).ok()) {
-            all.insert(address.to_string(), action);
+    for address in keys_of(properties, ON_DESTROY) {
+        let action = properties.at(&Path::of([ON_DESTROY, address])).and_then(Stored::into_plain);
+        if let Some(action) = action.and_then(|action| InnerAction::deserialize(action).ok()) {
+            all.insert(address, action);
         }
     }
     all.into_iter().collect()

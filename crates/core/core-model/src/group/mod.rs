@@ -10,8 +10,8 @@ mod released;
 mod tests;
 
 pub use changes::{
-    ApprovedChange, AttributeChange, GroupChanges, ObjectChange, destroyed_objects, is_declaration,
-    is_inner_change,
+    ApprovedChange, AttributeChange, GroupChanges, ObjectChange, destroyed_objects, inner_addresses,
+    is_declaration, is_inner_change, is_unplanned,
 };
 pub use partial::{keep_unselected, mark_partial};
 pub(crate) use released::pinned_abilities;

@@ -3,7 +3,7 @@ use crate::{
     Action, Json, OperationKind, PLAN_FORMAT, Patch, PatchOp, Path, PinnedType, Plan, Planned, PlannedLeaf,
     Schema, Segment, Step, Stored, TargetRev, TypeCapabilities, TypeRules,
 };
-use formwork_model::module_call::MODULE_TYPE;
+use formwork_model::module_call::{MODULE_TYPE, ON_DESTROY};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -107,6 +107,7 @@ fn the_reserved_keys_of_a_patch_become_fields() {
     let replaced = ObjectChange {
         address: "a.new",
         action: InnerAction::Replace,
+        follows_group: false,
         moved_from: Some("a.old"),
         existing: None,
         forced_by: vec!["id"],
@@ -155,4 +156,37 @@ fn a_group_depends_on_the_outside_unless_its_latest_answer_denies_it() {
     assert!(!depends(&marked, None));
     assert!(!depends(&unmarked, Some(&marked)));
     assert!(depends(&marked, Some(&unmarked)));
+}
+
+/// The changes of a step, as `ACTION NAME`. Its row has one object to delete, one to keep and an action to run on destroy.
+fn object_changes(abilities: TypeAbilities, step: &Step) -> Vec<String> {
+    let existing = Stored::Plain(json!({
+        RESOURCES: { "a.gone": {}, "a.kept": {} },
+        ON_DESTROY: { "a.kept": "forget", "action.b.c": "invoke" },
+    }));
+    let changes = stored_plan(&[rules(BUNDLE, abilities)]).object_changes(step, Some(&existing));
+    changes.iter().map(|change| format!("{:?} {}", change.action, change.name(step))).collect()
+}
+
+#[test]
+fn only_a_group_has_changes_beside_that_of_its_own_object() {
+    let plans = TypeAbilities::default().with_plans();
+    let step = step(&Action::Update, vec![(&[RESOURCES, "a.new", "$action"], json!("create").into())]);
+    assert_eq!(object_changes(plans, &step), ["Update group"]);
+    assert_eq!(object_changes(plans.with_groups_objects(), &step), ["Update group", "Create group/a.new"]);
+}
+
+#[test]
+fn each_object_shares_the_fate_of_its_whole_group() {
+    let abilities = TypeAbilities::default().with_plans().with_groups_objects();
+    let changes = |action: &Action| object_changes(abilities, &step(action, Vec::new()));
+    assert_eq!(
+        changes(&Action::Delete { replacing: false }),
+        ["Delete group", "Delete group/a.gone", "Forget group/a.kept", "Invoke group/action.b.c"]
+    );
+    assert_eq!(changes(&Action::Forget), ["Forget group", "Forget group/a.gone", "Forget group/a.kept"]);
+    assert_eq!(
+        changes(&Action::Rename { from: "former".into() }),
+        ["Move group", "Move group/a.gone", "Move group/a.kept"]
+    );
 }

@@ -7,8 +7,8 @@ use crate::describe::drift::ResourceDrift;
 use crate::stages::Describer;
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
-    Action, Catalog as _, Cause, Condition, DeletionPolicy, EditRole, Guard, InstanceKey, Json, NativeId,
-    Observation, Plan, Row, RowId, RowRef, SourceRange, StackId, Step, StepId, Stored, TypeName, Unabsorbed,
+    Action, Catalog as _, Cause, DeletionPolicy, EditRole, Guard, InstanceKey, Json, NativeId, Observation,
+    Plan, Row, RowId, RowRef, SourceRange, StackId, Step, StepId, Stored, TypeName, Unabsorbed,
     WriteOnlyRule,
 };
 use formwork_planner::ReferenceNames;
@@ -390,7 +390,7 @@ fn desired(step: &Step, row: Option<&Row>) -> Json {
 }
 
 /// The action that the API shows for a step. A step that is part of another change has none.
-pub(crate) fn wire_action(plan: &Plan, step: &Step) -> Option<&'static str> {
+fn wire_action(plan: &Plan, step: &Step) -> Option<&'static str> {
     match &step.action {
         _ if step.recreates_lost() => Some("replace"),
         Action::Create => Some("create"),
@@ -402,20 +402,10 @@ pub(crate) fn wire_action(plan: &Plan, step: &Step) -> Option<&'static str> {
         Action::Delete { replacing: false } | Action::Forget => Some("delete"),
         Action::Adopt { .. } => Some("adopt"),
         Action::Record | Action::NoOp => Some("no-op"),
-        Action::Cleanup { .. } if is_left_over(plan, &step.when) => Some(match step.deletion_policy {
+        Action::Cleanup { .. } if plan.is_left_over(step) => Some(match step.deletion_policy {
             DeletionPolicy::Retain => "replace-retained",
             DeletionPolicy::Delete | DeletionPolicy::Protect => "replace-cleanup",
         }),
         Action::Delete { replacing: true } | Action::Cleanup { .. } | Action::Read | Action::Resolve => None,
-    }
-}
-
-/// Whether a cleanup with this condition is left over from an earlier operation, not part of a replacement in
-/// this plan.
-fn is_left_over(plan: &Plan, when: &Condition) -> bool {
-    match when {
-        Condition::Always => true,
-        Condition::Replaced(on) => plan.step(*on).is_some_and(|step| step.action == Action::Resolve),
-        _ => false,
     }
 }

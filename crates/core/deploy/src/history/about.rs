@@ -2,8 +2,9 @@
 
 use crate::approval::ReviewRecord;
 use crate::assess::prepared::PreparedPlan;
-use formwork_core_model::group::{GroupChanges, InnerAction, destroyed_objects};
-use formwork_core_model::{Action, EditRole, Json, OperationId, OperationKind, is_target_stack};
+use formwork_core_model::{
+    Action, EditRole, Json, ObjectAction, OperationId, OperationKind, is_target_stack,
+};
 use formwork_identity::{ClientReport, Principal};
 use formwork_services::error::ControlError;
 use formwork_store_core::{Reader, StoredObject};
@@ -101,31 +102,14 @@ impl Provenance {
 
     /// The number of changes of resources in a plan, by action.
     pub fn count(plan: &formwork_core_model::Plan) -> BTreeMap<String, usize> {
-        let mut counts = BTreeMap::new();
-        for step in &plan.steps {
-            // These steps are part of another change, or change no object.
-            let is_part = plan.is_covered_by_replacement(step)
-                || matches!(
-                    step.action,
-                    Action::Delete { replacing: true }
-                        | Action::Cleanup { .. }
-                        | Action::Read
-                        | Action::Record
-                        | Action::Resolve
-                        | Action::Edit { role: EditRole::Gives | EditRole::Leaves | EditRole::Follows }
-                        | Action::NoOp
-                );
-            if !is_part && !is_target_stack(&step.stack) {
-                // A state edit counts as it does for a whole resource.
-                let name = match step.action {
-                    Action::Edit { .. } if plan.kind == OperationKind::Delete => "forget",
-                    Action::Edit { .. } => "rename",
-                    _ => step.action_name(),
-                };
-                *counts.entry(name).or_insert(0) += 1;
-            }
-        }
-        counts.into_iter().map(|(action, count)| (action.to_owned(), count)).collect()
+        let steps = plan.steps.iter().filter(|step| !is_target_stack(&step.stack));
+        count_by_name(steps.filter_map(|step| match (&step.action, plan.own_action(step)?) {
+            // These steps are part of another change.
+            (Action::Cleanup { .. } | Action::Edit { role: EditRole::Gives | EditRole::Leaves }, _) => None,
+            // A state edit counts as it does for a whole resource.
+            (Action::Edit { .. }, _) if plan.kind == OperationKind::Delete => Some(ObjectAction::Forget),
+            (_, action) => Some(action),
+        }))
     }
 }
 
@@ -139,27 +123,34 @@ pub async fn person_of(reader: &dyn Reader, principal: &Principal) -> Result<Opt
 
 /// The number of changes inside groups, by action.
 fn count_objects(prepared: &PreparedPlan) -> BTreeMap<String, usize> {
+    let plan = &*prepared.plan;
     let mut actions = Vec::new();
-    for step in &prepared.plan.steps {
-        let Some(group) = GroupChanges::of(&prepared.plan, step) else { continue };
-        actions.extend(group.objects.iter().map(|object| object.action));
-        if matches!(step.action, Action::Delete { replacing: false } | Action::Replace)
-            && let Some(row) = prepared.rows.iter().find(|row| Some(&row.id) == step.row.existing())
-            && let Some(whole) = &row.current
-        {
-            actions.extend(destroyed_objects(&whole.echo).into_iter().map(|(_, action)| action));
-        }
+    for step in plan.steps.iter().filter(|step| plan.is_group(&step.type_name)) {
+        // A group that is only moved or forgotten counts as one resource.
+        let row = match step.action {
+            Action::Delete { replacing: false } | Action::Replace => {
+                prepared.rows.iter().find(|row| Some(&row.id) == step.row.existing())
+            }
+            _ => None,
+        };
+        let changes = plan.object_changes(step, row.and_then(|row| Some(&row.current.as_ref()?.echo)));
+        actions.extend(changes.iter().filter(|change| change.is_inner()).map(|change| change.action));
     }
+    count_by_name(actions)
+}
+
+/// Counts the actions that change an object, under the names that the history has for them.
+fn count_by_name(actions: impl IntoIterator<Item = ObjectAction>) -> BTreeMap<String, usize> {
     let mut counts = BTreeMap::new();
     for action in actions {
         let action = match action {
-            InnerAction::Create => "create",
-            InnerAction::Adopt => "adopt",
-            InnerAction::Update => "update",
-            InnerAction::Move => "rename",
-            InnerAction::Replace => "replace",
-            InnerAction::Delete => "delete",
-            InnerAction::Forget => "forget",
+            ObjectAction::Create => "create",
+            ObjectAction::Adopt => "adopt",
+            ObjectAction::Update => "update",
+            ObjectAction::Move => "rename",
+            ObjectAction::Replace => "replace",
+            ObjectAction::Delete => "delete",
+            ObjectAction::Forget => "forget",
             _ => continue,
         };
         *counts.entry(action.to_owned()).or_insert(0) += 1;

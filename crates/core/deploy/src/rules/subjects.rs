@@ -8,15 +8,12 @@ use super::sides::{Sides, patched};
 use crate::assess::prepared::PreparedPlan;
 use crate::conventions::StackConventions;
 use crate::describe::attributes::shown_inner_attributes;
-use crate::describe::changes::wire_action;
 use crate::describe::details::arguments;
 use crate::describe::details::provider::planned;
-use formwork_core_model::group::{
-    Declaration, GroupChanges, InnerAction, RESOURCES, data_type_in, destroyed_objects, type_in,
-};
+use formwork_core_model::group::{Declaration, RESOURCES, is_unplanned};
 use formwork_core_model::{
-    Action, EditRole, Hook, Json, Path, Plan, Planned, PluginHints, Segment, Step, Stored, TARGET_TYPE, Tree,
-    mask,
+    Hook, Json, ObjectAction, ObjectChange, Path, Plan, Planned, PluginHints, Segment, Step, Stored,
+    TARGET_TYPE, Tree, mask,
 };
 use formwork_rules::Wildcards;
 use formwork_services::services::rule_engine::{FindingKind, RuleChange, RuleSettings};
@@ -46,16 +43,6 @@ enum Unlisted {
     Unplanned,
     /// They were in the group's row, which a past plan does not have.
     Unrecorded,
-}
-
-/// The change of an object that is not a resource of its own.
-#[derive(Debug, PartialEq)]
-struct InnerObject {
-    /// Its name within its resource.
-    address: String,
-    action: &'static str,
-    before: Properties,
-    after: Properties,
 }
 
 impl JudgedChange<'_> {
@@ -112,83 +99,66 @@ pub(super) fn subjects<'a>(
     let names: HashMap<_, _> = named.map(|stack| (&stack.id, &*stack.key.name)).collect();
     let sides = Sides::new(plan, prepared, known.catalog());
     let mut all = Vec::new();
-    for step in plan.steps.iter().filter(|step| !plan.is_covered_by_replacement(step)) {
-        let Some(action) = action_of(plan, step) else { continue };
-        let before = match action {
-            "create" => Properties::nothing(),
-            "read" => arguments::earlier(step)
-                .as_ref()
-                .and_then(planned)
-                .map_or_else(Properties::nothing, Properties::from),
-            _ => sides.before(step),
-        };
-        let after = match (action, sides.after(step, &before)) {
-            ("delete" | "forget", _) => Properties::nothing(),
-            (_, Some(after)) => after,
-            ("adopt" | "move", None) => before.clone(),
-            (_, None) => Properties::unknown(),
-        };
-        let edited_from = step.edit_source().and_then(|source| source.stack.clone());
-        let moved_from = step.move_source().and_then(|source| source.stack).map(str::to_owned);
-        let change = RuleChange {
-            action,
-            type_name: step.type_name.to_string(),
-            label: step.label.to_string(),
+    for step in &plan.steps {
+        match plan.own_action(step) {
+            None => continue,
+            Some(ObjectAction::Forget) if plan.is_data_source(&step.type_name) => continue,
+            Some(_) => {}
+        }
+        let edited_from = step.edit_source().and_then(|source| source.stack.as_deref());
+        let former_stack = step.move_source().and_then(|source| source.stack).or(edited_from);
+        let change = |action: ObjectAction, type_name: String, label: String| RuleChange {
+            action: action_name(action),
+            type_name,
+            label,
             stack: names.get(&step.stack).map(|name| (*name).to_owned()),
-            former_stack: moved_from.or(edited_from),
+            former_stack: former_stack.map(str::to_owned),
             target: Some(step.target.name.to_string()).filter(|name| !name.is_empty()),
             ..RuleChange::default()
         };
-        let mut inner = Vec::new();
-        let mut unlisted = None;
-        let group = GroupChanges::of(plan, step);
-        if let Some(group) = &group {
-            let has_objects = |properties: &&Stored| properties.at(&Path::of([RESOURCES])).is_some();
-            let existing = step.before.as_ref().filter(has_objects).or_else(|| sides.last_response(step));
-            let whole = whole_group_action(step, action);
-            if group.is_unplanned {
-                unlisted = Some(Unlisted::Unplanned);
-            } else if whole.is_some() && existing.is_none() && prepared.is_none() {
-                unlisted = Some(Unlisted::Unrecorded);
+        let is_group = plan.is_group(&step.type_name);
+        let has_objects = |properties: &&Stored| is_group && properties.at(&Path::of([RESOURCES])).is_some();
+        let existing = step.before.as_ref().filter(has_objects).or_else(|| sides.last_response(step));
+        let unlisted =
+            if is_group { why_unlisted(step, existing.is_some() || prepared.is_some()) } else { None };
+        for object in plan.object_changes(step, existing) {
+            let is_inner = object.is_inner();
+            // A state edit concerns only some objects of a group, and not the group itself.
+            if is_group && !is_inner && step.edit_role().is_some() {
+                continue;
             }
-            let objects = objects(group, whole, existing, known.catalog().hints());
-            for object in objects {
-                let type_name =
-                    data_type_in(&object.address).unwrap_or_else(|| type_in(&object.address).to_owned());
-                inner.push((type_name, object));
-            }
-        }
-        inner.extend(
-            step.hooks.iter().flat_map(|hooks| &hooks.run).map(|hook| hook_object(known, step, hook)),
-        );
-        // A state edit concerns only some objects of a group, and not the group itself.
-        if group.is_none() || step.edit_role().is_none() {
-            all.push(JudgedChange {
+            let (before, after) = if is_inner {
+                inner_sides(&object, existing, known.catalog().hints())
+            } else {
+                own_sides(&sides, step, object.action)
+            };
+            let judged = |action, before, after| JudgedChange {
                 step,
-                change: change.clone(),
+                change: change(action, object.type_name(step), object.name(step)),
                 before,
                 after,
-                is_inner: false,
-                declaration: None,
-                unlisted,
-            });
+                is_inner,
+                declaration: object.declaration.clone(),
+                unlisted: if is_inner { None } else { unlisted },
+            };
+            // A resource that is moved and changed has a step for each.
+            if object.moved_from.is_some()
+                && matches!(object.action, ObjectAction::Update | ObjectAction::Replace)
+            {
+                all.push(judged(ObjectAction::Move, before.clone(), after.clone()));
+            }
+            all.push(judged(object.action, before, after));
         }
-        let declarations: HashMap<&str, &Declaration> = group
-            .iter()
-            .flat_map(|group| &group.objects)
-            .filter_map(|object| Some((object.address, object.declaration.as_ref()?)))
-            .collect();
-        for (type_name, InnerObject { address, action, before, after }) in inner {
-            let label = format!("{}/{address}", step.label);
-            let change = RuleChange { action, type_name, label, ..change.clone() };
-            let declaration = declarations.get(address.as_str()).copied().cloned();
+        for hook in step.hooks.iter().flat_map(|hooks| &hooks.run) {
+            let (type_name, after) = hook_object(known, step, hook);
+            let label = format!("{}/{}/{}", step.label, hook.kind, hook.name);
             all.push(JudgedChange {
                 step,
-                change,
-                before,
+                change: change(ObjectAction::Create, type_name, label),
+                before: Properties::nothing(),
                 after,
                 is_inner: true,
-                declaration,
+                declaration: None,
                 unlisted: None,
             });
         }
@@ -199,88 +169,68 @@ pub(super) fn subjects<'a>(
     all
 }
 
-/// The action of a step as rules name it; `None` if they do not see the step.
-fn action_of(plan: &Plan, step: &Step) -> Option<&'static str> {
-    // Both ends of a move are judged, since its object has another type at each.
-    if let Some(role) = step.edit_role() {
-        return (*role != EditRole::Follows).then_some("move");
-    }
-    match (wire_action(plan, step)?, &step.action) {
-        // A rule about arguments holds whether they are sent while planning or during the apply.
-        (_, Action::Read | Action::Record)
-            if plan.is_data_source(&step.type_name) && step.after.is_some() =>
-        {
-            Some("read")
-        }
-        ("no-op", _) => None,
-        ("replace-cleanup", _) => Some("delete"),
-        ("replace-retained", _) | (_, Action::Forget) => Some("forget"),
-        (_, Action::Rename { .. }) => Some("move"),
-        (action, _) => Some(action),
-    }
-}
-
-/// The action of a group's step on all its existing objects, which its patch does not list.
-fn whole_group_action(step: &Step, action: &'static str) -> Option<&'static str> {
+/// The name that rules have for an action.
+fn action_name(action: ObjectAction) -> &'static str {
     match action {
-        "delete" | "replace" => Some("delete"),
-        "forget" => Some("forget"),
-        "move" if step.edit_role().is_none() => Some("move"),
-        _ => None,
+        ObjectAction::Create => "create",
+        ObjectAction::Replace => "replace",
+        ObjectAction::Delete => "delete",
+        ObjectAction::Forget => "forget",
+        ObjectAction::Move => "move",
+        ObjectAction::Invoke => "invoke",
+        ObjectAction::Adopt => "adopt",
+        ObjectAction::Read => "read",
+        _ => "update",
     }
 }
 
-/// The objects that a step changes inside a group. `whole` is its action on all those in `existing`.
-fn objects(
-    group: &GroupChanges<'_>,
-    whole: Option<&'static str>,
+/// The reason why the objects of a group's step are not known, if they are not.
+fn why_unlisted(step: &Step, knows_existing: bool) -> Option<Unlisted> {
+    if is_unplanned(step) {
+        return Some(Unlisted::Unplanned);
+    }
+    (step.action_on_all_objects().is_some() && !knows_existing).then_some(Unlisted::Unrecorded)
+}
+
+/// The properties of a resource's own object, before and after its step.
+fn own_sides(sides: &Sides<'_>, step: &Step, action: ObjectAction) -> (Properties, Properties) {
+    let before = match action {
+        ObjectAction::Create => Properties::nothing(),
+        ObjectAction::Read => arguments::earlier(step)
+            .as_ref()
+            .and_then(planned)
+            .map_or_else(Properties::nothing, Properties::from),
+        _ => sides.before(step),
+    };
+    let after = match (action, sides.after(step, &before)) {
+        (ObjectAction::Delete | ObjectAction::Forget, _) => Properties::nothing(),
+        (_, Some(after)) => after,
+        (ObjectAction::Adopt | ObjectAction::Move, None) => before.clone(),
+        (_, None) => Properties::unknown(),
+    };
+    (before, after)
+}
+
+/// The attributes of a group's object, before and after its change. `existing` is the group's response.
+fn inner_sides(
+    object: &ObjectChange<'_>,
     existing: Option<&Stored>,
     hints: &PluginHints,
-) -> Vec<InnerObject> {
-    let mut all = Vec::new();
-    let mut add = |address: &str, action: &'static str, before: Properties, after: Properties| {
-        all.push(InnerObject { address: address.to_owned(), action, before, after });
+) -> (Properties, Properties) {
+    let stored = || attributes(existing?, object.moved_from.unwrap_or(object.address), hints);
+    let old = match object.action {
+        _ if object.follows_group => Some(stored().unwrap_or_else(Planned::empty_object)),
+        ObjectAction::Create | ObjectAction::Invoke | ObjectAction::Read => Some(Planned::empty_object()),
+        _ => object.existing.cloned().or_else(stored),
     };
-    if let (Some(whole), Some(existing)) = (whole, existing) {
-        for (address, on_destroy) in destroyed_objects(existing) {
-            let before =
-                attributes(existing, &address, hints).map_or_else(Properties::nothing, Properties::from);
-            match (whole, on_destroy) {
-                ("delete", InnerAction::Invoke) => add(&address, "invoke", before, Properties::unknown()),
-                (_, InnerAction::Invoke) => {}
-                ("move", _) => add(&address, "move", before.clone(), before),
-                ("delete", InnerAction::Delete) => add(&address, "delete", before, Properties::nothing()),
-                _ => add(&address, "forget", before, Properties::nothing()),
-            }
-        }
-    }
-    for object in &group.objects {
-        let stored = || attributes(existing?, object.moved_from.unwrap_or(object.address), hints);
-        let old = object.existing.cloned().or_else(stored);
-        let changed = |old: Option<Planned>| {
-            let changes = object.attributes.iter().map(|change| (change.path, change.after));
-            old.and_then(|old| patched(old, changes.collect()))
-                .map_or_else(Properties::unknown, Properties::from)
-        };
-        let before = old.clone().map_or_else(Properties::unknown, Properties::from);
-        let (action, before, after) = match object.action {
-            InnerAction::Create => ("create", Properties::nothing(), changed(Some(Tree::empty_object()))),
-            InnerAction::Invoke => ("invoke", Properties::nothing(), changed(Some(Tree::empty_object()))),
-            InnerAction::Read => ("read", Properties::nothing(), changed(Some(Tree::empty_object()))),
-            InnerAction::Delete => ("delete", before, Properties::nothing()),
-            InnerAction::Forget => ("forget", before, Properties::nothing()),
-            InnerAction::Replace => ("replace", before, changed(old)),
-            InnerAction::Move => ("move", before, changed(old)),
-            InnerAction::Adopt => ("adopt", before, changed(old)),
-            _ => ("update", before, changed(old)),
-        };
-        // A resource that is moved and changed has a step for each.
-        if object.moved_from.is_some() && matches!(action, "update" | "replace") {
-            add(object.address, "move", before.clone(), after.clone());
-        }
-        add(object.address, action, before, after);
-    }
-    all
+    let changes = object.attributes.iter().map(|change| (change.path, change.after));
+    let new = match object.action {
+        ObjectAction::Delete | ObjectAction::Forget => Some(Planned::empty_object()),
+        ObjectAction::Invoke if object.follows_group => None,
+        _ => old.clone().and_then(|old| patched(old, changes.collect())),
+    };
+    let or_unknown = |side: Option<Planned>| side.map_or_else(Properties::unknown, Properties::from);
+    (or_unknown(old), or_unknown(new))
 }
 
 /// The attributes of an object in a group's response. The sizes and checksums of secrets are secret too.
@@ -294,19 +244,13 @@ fn attributes(response: &Stored, address: &str, hints: &PluginHints) -> Option<P
     Some(Tree::object(readable.collect()))
 }
 
-/// The type of the object that a hook creates, and its change. A kind without a type of its own has that of the step.
-fn hook_object(known: &KnownTypes<'_>, step: &Step, hook: &Hook) -> (String, InnerObject) {
+/// The type of the object that a hook creates, and its properties. A kind without a type of its own has that of the step.
+fn hook_object(known: &KnownTypes<'_>, step: &Step, hook: &Hook) -> (String, Properties) {
     let namespace = step.type_name.as_str().split("::").next().unwrap_or_default();
     let type_name = known.of_kind(namespace, &hook.kind).unwrap_or(&step.type_name).to_string();
     let properties = step.after.clone().or_else(|| planned(step.before.as_ref()?));
     let declared = properties.and_then(|properties| find_hook(&properties, hook));
-    let object = InnerObject {
-        address: format!("{}/{}", hook.kind, hook.name),
-        action: "create",
-        before: Properties::nothing(),
-        after: declared.map_or_else(Properties::unknown, Properties::from),
-    };
-    (type_name, object)
+    (type_name, declared.map_or_else(Properties::unknown, Properties::from))
 }
 
 /// The declaration of a hook's object among the properties of its resource; `None` unless exactly one fits.
@@ -338,7 +282,8 @@ fn find_hook(properties: &Planned, hook: &Hook) -> Option<Planned> {
 mod tests {
     use super::super::properties::unknown;
     use super::*;
-    use formwork_core_model::{Patch, PatchOp, TargetRev};
+    use formwork_core_model::group::GroupChanges;
+    use formwork_core_model::{Action, Patch, PatchOp, TargetRev};
     use serde_json::json;
 
     fn call(action: &Action, patch: Vec<(&[&str], Planned)>) -> Step {
@@ -354,9 +299,8 @@ mod tests {
         Step { patch, ..serde_json::from_value(step).expect("a step") }
     }
 
-    fn object(address: &str, action: &'static str, before: &Json, after: Planned) -> InnerObject {
-        let before = Planned::Plain(before.clone()).into();
-        InnerObject { address: address.to_owned(), action, before, after: after.into() }
+    fn sides(before: &Json, after: Planned) -> (Properties, Properties) {
+        (Planned::Plain(before.clone()).into(), after.into())
     }
 
     #[test]
@@ -372,30 +316,24 @@ mod tests {
                 (&["a.new", "$action"], json!("create").into()),
             ],
         );
-        let expected = [
-            object("a.old", "update", &old, json!({ "acl": "public", "id": "1" }).into()),
-            object("a.new", "create", &json!({}), Tree::object([("id".into(), unknown())].into())),
-        ];
-        assert_eq!(
-            objects(&GroupChanges::decode(&step), None, Some(&existing), &PluginHints::default()),
-            expected
-        );
+        let objects = GroupChanges::decode(&step).objects;
+        let found = |index: usize| inner_sides(&objects[index], Some(&existing), &PluginHints::default());
+        assert_eq!(found(0), sides(&old, json!({ "acl": "public", "id": "1" }).into()));
+        assert_eq!(found(1), sides(&json!({}), Tree::object([("id".into(), unknown())].into())));
     }
 
     #[test]
-    fn each_object_shares_the_fate_of_its_whole_module() {
+    fn an_object_that_follows_its_module_has_its_stored_attributes() {
         let old = json!({ "id": "1" });
         let existing = Stored::Plain(json!({ RESOURCES: { "a.old": old } }));
-        for (action, name, after) in [
-            (Action::Delete { replacing: false }, "delete", json!({})),
-            (Action::Forget, "forget", json!({})),
-            (Action::Rename { from: "former".into() }, "move", old.clone()),
+        for (action, after) in [
+            (ObjectAction::Delete, json!({})),
+            (ObjectAction::Forget, json!({})),
+            (ObjectAction::Move, old.clone()),
         ] {
-            let step = call(&action, Vec::new());
-            let whole = whole_group_action(&step, name);
-            let found =
-                objects(&GroupChanges::decode(&step), whole, Some(&existing), &PluginHints::default());
-            assert_eq!(found, [object("a.old", name, &old, after.into())]);
+            let object = ObjectChange { follows_group: true, ..ObjectChange::new("a.old", action) };
+            let found = inner_sides(&object, Some(&existing), &PluginHints::default());
+            assert_eq!(found, sides(&old, after.into()));
         }
     }
 

@@ -5,7 +5,6 @@
 use super::declared::{is_empty, without_ignored};
 use super::{IgnoredChanges, with_values};
 use crate::opinion::overlap;
-use formwork_core_model::group::{RESOURCES, type_in};
 use formwork_core_model::{
     Action, Certainty, ContentAttribute, Json, Metadata, Object, Patch, Path, Planned, PluginHints, Step,
     Stored, same,
@@ -42,12 +41,8 @@ impl<'a> ContentChange<'a> {
             let is_changed = object.sent.at(&path).is_none() && !is_empty(&applied) && !same(&applied, &live);
             is_changed.then_some(Self { path, applied, live, owner, hint, object })
         };
-        let mut changes = Vec::from_iter(change(object.type_name.as_str(), Path::root()));
-        let inner = observed.at(&Path::of([RESOURCES])).and_then(|objects| objects.members());
-        for (address, _) in inner.unwrap_or_default() {
-            changes.extend(change(type_in(&address), Path::of([RESOURCES, &*address])));
-        }
-        changes
+        let objects = object.objects_in(observed);
+        objects.iter().filter_map(|owner| change(owner.type_name, owner.path())).collect()
     }
 
     /// Whether a write of another object of its type may be the cause.

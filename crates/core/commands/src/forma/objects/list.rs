@@ -2,8 +2,8 @@
 
 use super::{NamedObjects, find_objects, groups_among};
 use crate::forma::state::{ListedRow, StateEntry, find_row};
-use formwork_core_model::group::{RESOURCES, type_in};
-use formwork_core_model::{NativeId, Path, Row, TypeName};
+use formwork_core_model::group::{inner_addresses, type_in};
+use formwork_core_model::{NativeId, Row, TypeName};
 use formwork_deploy::describe::attributes::shown_inner_attributes;
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
@@ -41,12 +41,11 @@ pub fn objects_of(row: &Row, catalog: &TypeCatalog) -> Vec<StateObject> {
     let Some(group) = row.current.as_ref().filter(|_| catalog.is_group(&row.type_name)) else {
         return Vec::new();
     };
-    let members = group.echo.at(&Path::of([RESOURCES])).and_then(|objects| objects.members());
     let mut objects = Vec::new();
-    for (address, _) in members.unwrap_or_default() {
-        let attributes = shown_inner_attributes(&group.echo, &address, catalog.hints()).unwrap_or_default();
+    for address in inner_addresses(&group.echo) {
+        let attributes = shown_inner_attributes(&group.echo, address, catalog.hints()).unwrap_or_default();
         objects.push(StateObject {
-            address: address.to_string(),
+            address: address.to_owned(),
             native_id: attributes["id"].as_str().map(NativeId::new),
         });
     }

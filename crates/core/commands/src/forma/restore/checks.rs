@@ -170,14 +170,14 @@ fn forced_delete(plan: &Plan, step: &Step, row: &Row) -> Option<String> {
     let group = GroupChanges::of(plan, step)?;
     let answered = row.current.as_ref().map(|object| &object.echo);
     for properties in step.before.iter().chain(answered) {
-        let mut deleted: Vec<String> = group.deleted().map(str::to_owned).collect();
+        let mut deleted: Vec<&str> = group.deleted().collect();
         if step.deletes_object() {
             let all = destroyed_objects(properties).into_iter();
             deleted.extend(all.filter(|(_, action)| action.deletes()).map(|(address, _)| address));
         }
         for address in deleted {
             for flag in ["force_destroy", "force_delete"] {
-                let value = properties.at(&Path::of([RESOURCES, address.as_str(), flag]));
+                let value = properties.at(&Path::of([RESOURCES, address, flag]));
                 if value.is_some_and(|value| value.masked() == true) {
                     return Some(format!("`{address}` has `{flag}`, and may have gained data"));
                 }

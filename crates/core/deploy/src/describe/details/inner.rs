@@ -3,7 +3,7 @@
 use super::PropertyChange;
 use super::provider::{is_computed, put};
 use crate::describe::attributes::shown_inner_attributes;
-use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange, destroyed_objects, is_state_only};
+use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange, is_state_only};
 use formwork_core_model::{
     Action, Observation, Path, Plan, Planned, PluginHints, Row, Segment, SourceRange, Step, Stored,
 };
@@ -27,17 +27,6 @@ pub struct InnerChange {
 }
 
 impl InnerChange {
-    fn new(address: &str, action: InnerAction) -> Self {
-        Self {
-            address: address.to_owned(),
-            action,
-            moved_from: None,
-            id: None,
-            properties: Vec::new(),
-            place: None,
-        }
-    }
-
     /// Converts the planned change of one object, grouping its changed paths by top-level attribute.
     fn of(object: &ObjectChange<'_>) -> Self {
         let mut properties: Vec<PropertyChange> = Vec::new();
@@ -67,8 +56,16 @@ impl InnerChange {
             });
         }
         let moved_from = object.moved_from.map(str::to_owned);
-        let place = object.declaration.as_ref().map(|declared| declared.place(None));
-        Self { moved_from, properties, place, ..Self::new(object.address, object.action) }
+        let declaration = if object.follows_group { None } else { object.declaration.as_ref() };
+        let place = declaration.map(|declared| declared.place(None));
+        Self {
+            address: object.address.to_owned(),
+            action: object.action,
+            moved_from,
+            id: None,
+            properties,
+            place,
+        }
     }
 }
 
@@ -97,14 +94,13 @@ pub(super) fn changes(
     row: Option<&Row>,
     observed: Option<&Observation>,
 ) -> Vec<InnerChange> {
-    let Some(group) = GroupChanges::of(plan, step) else { return Vec::new() };
-    let mut all = Vec::new();
-    if matches!(step.action, Action::Delete { .. } | Action::Replace) {
-        let objects = last_response(row, observed).map(destroyed_objects).unwrap_or_default();
-        all.extend(objects.iter().map(|(address, action)| InnerChange::new(address, *action)));
-    }
-    all.extend(group.objects.iter().map(InnerChange::of));
-    all
+    let deletes_all = matches!(step.action, Action::Delete { .. } | Action::Replace);
+    let existing = if deletes_all { last_response(row, observed) } else { None };
+    plan.object_changes(step, existing)
+        .iter()
+        .filter(|object| object.is_inner())
+        .map(InnerChange::of)
+        .collect()
 }
 
 /// Adds the ids of the objects that are deleted.

@@ -1,7 +1,7 @@
 //! Enforces `protect` and `retain` on a module call, and `prevent_destroy` inside its module. No I/O.
 
 use crate::assess::prepared::PreparedPlan;
-use formwork_core_model::group::{GroupChanges, RESOURCES};
+use formwork_core_model::group::{GroupChanges, inner_addresses};
 use formwork_core_model::{
     Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Expr, Json, Object, Observation, Path,
     Planned, RowRef, Step, Tree, same,
@@ -21,7 +21,7 @@ struct ModuleCall<'p> {
     /// The addresses of the objects that the step deletes or replaces inside it.
     deleted: Vec<&'p str>,
     /// The addresses of its objects, if the step deletes all of them.
-    all: Vec<String>,
+    all: Vec<&'p str>,
     /// Whether the user asks for the replacement of some.
     is_requested: bool,
 }
@@ -40,10 +40,6 @@ fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = ModuleCall<'_>> {
             _ => &object.echo,
         };
         let deletes_call = matches!(step.action, Action::Delete { replacing: false } | Action::Replace);
-        let all = deletes_call
-            .then(|| properties.at(&Path::of([RESOURCES]))?.members())
-            .flatten()
-            .unwrap_or_default();
         let deleted =
             GroupChanges::of(plan, step).map(|changes| changes.deleted().collect()).unwrap_or_default();
         Some(ModuleCall {
@@ -55,7 +51,7 @@ fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = ModuleCall<'_>> {
                 .requested
                 .get(&step.id)
                 .is_some_and(|requested| !requested.replace.is_empty()),
-            all: all.iter().map(|(address, _)| address.to_string()).collect(),
+            all: if deletes_call { inner_addresses(properties) } else { Vec::new() },
         })
     })
 }
@@ -122,7 +118,7 @@ impl ModuleCall<'_> {
             DeletionPolicy::Protect => ("is protected", "protect"),
             DeletionPolicy::Retain => ("retains its objects", "retain"),
         };
-        let names = listed(deleted.iter().copied().chain(all.iter().map(String::as_str)))?;
+        let names = listed(deleted.iter().chain(all).copied())?;
         let hint = if is_lifted {
             format!(
                 "`{setting} = false` takes effect once it is applied: apply it without the other change first"
@@ -136,7 +132,7 @@ impl ModuleCall<'_> {
     /// The error if the step deletes the whole call, including an object of one of the protected `resources`.
     fn prevent_destroy_error(&self, resources: &[Json]) -> Option<Diagnostic> {
         let is_kept = |address: &&str| resources.contains(&without_keys(address).into());
-        let names = listed(self.all.iter().map(String::as_str).filter(is_kept))?;
+        let names = listed(self.all.iter().copied().filter(is_kept))?;
         let hint = "first apply a version of the module without `prevent_destroy`, or keep the objects and run \
                     `formwork state rm`";
         Some(self.error(

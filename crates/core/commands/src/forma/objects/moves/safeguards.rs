@@ -32,8 +32,8 @@ impl ObjectMove<'_> {
 
     /// The deletion policy of the plain resource that the move creates.
     pub(super) fn policy_of_resource(&self, taken: &EditAnswer) -> DeletionPolicy {
-        let is_kept = |(address, effect): &(String, InnerAction)| {
-            *effect == InnerAction::Forget && taken.edited.removed.contains(address)
+        let is_kept = |(address, effect): &(&str, InnerAction)| {
+            *effect == InnerAction::Forget && taken.edited.removed.iter().any(|removed| removed == address)
         };
         match self.policy_of_new_call(taken) {
             DeletionPolicy::Delete if destroyed_objects(&self.object.echo).iter().any(is_kept) => {
