@@ -119,9 +119,7 @@ impl Forge {
             ReviewStatus::Outdated => {
                 (failed, "The review is outdated. Run the job again, and have its plan approved.")
             }
-            ReviewStatus::Pending if data.was_approved => {
-                (ReviewStatus::Pending, "The plan needs a further approval.")
-            }
+            ReviewStatus::Pending if data.was_approved => ("pending", "The plan needs a further approval."),
             _ => return Ok(skipped("the review needs more approvals")),
         };
         let found = self.status_of_review(runtime, &repository, commit, &review).await?;
