@@ -129,6 +129,18 @@ resource "vault_auth_backend" "this" {
 output "path" { value = vault_auth_backend.this.path }
 "#;
 
+/// Another stack that uses the module's output.
+const BILLING: &str = r#"extends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@modules/method.pkl" as auth
+import "@tfvault/approle/auth_backend_role.pkl" as role
+local method = new auth.ModuleResolvable { label = "method"; stack = "access" }
+forma {
+  new formae.Stack { label = "billing" }
+  new formae.TargetResolvable { label = "vault" }
+  new role.AuthBackendRole { label = "billing"; backend = method.path; roleName = "billing" }
+}"#;
+
 #[test]
 fn a_replacement_inside_a_module_counts_for_a_resource_that_uses_its_output() {
     let (Some(vault), Some(terraform)) = (or_skip(Vault::start()), or_skip(Terraform::locate())) else {
@@ -157,4 +169,9 @@ fn a_replacement_inside_a_module_counts_for_a_resource_that_uses_its_output() {
 
     assert_eq!(vault.read("sys/auth").unwrap()["machines/"]["local"], true);
     assert_eq!(vault.list("auth/machines/role").unwrap(), ["shop"]);
+
+    std::fs::write(project.directory().join("billing.pkl"), BILLING).unwrap();
+    run(&project, "apply billing.pkl --yes");
+    let refusal = apply(1, false, "");
+    assert!(refusal.contains("STILL_REFERENCED"), "{refusal}");
 }

@@ -13,7 +13,7 @@ use formwork_core_model::group::{InnerAction, RESOURCES, inner_path, is_action, 
 use formwork_core_model::setting_names::REFERENCED_NAMES;
 use formwork_core_model::{
     Action, DependentFate, Expr, ExprLeaf, Json, Label, LookupRule, Parent, Part, Patch, PatchOp, Path,
-    Planned, Ref, ResourceDesired, Segment, Step, TypeCapabilities, TypeName,
+    Planned, Ref, ResourceDesired, Segment, Step, Stored, TypeCapabilities, TypeName,
 };
 use formwork_rules::{is_in_id, without_id_suffix};
 use serde_json::json;
@@ -75,12 +75,7 @@ impl RequestIndex<'_> {
         {
             return false;
         }
-        let Some(name) = text_at(live, &path) else { return false };
-        replaced_in_group(step).any(|address| {
-            let attribute = |key: &str| text_at(live, &Path::of([RESOURCES, address, key]));
-            attribute("id").is_some_and(|id| is_in_id(&name, &id))
-                || REFERENCED_NAMES.iter().any(|key| attribute(key).as_ref() == Some(&name))
-        })
+        is_name_of_replaced(step, live, &path)
     }
 
     /// Whether other objects may address a resource's old object by this value of a property.
@@ -127,7 +122,7 @@ fn leading_reference(value: Expr, prefix: &str) -> Option<Ref> {
 }
 
 /// The addresses of the objects that a group's update replaces, apart from those that exist only in its state.
-pub(super) fn replaced_in_group(step: &Step) -> impl Iterator<Item = &str> {
+pub fn replaced_in_group(step: &Step) -> impl Iterator<Item = &str> {
     let replacements = planned_changes(step).iter().filter(|change| {
         is_action(&change.path)
             && change.after.as_ref().and_then(Planned::as_plain) == Some(&json!(InnerAction::Replace))
@@ -135,6 +130,26 @@ pub(super) fn replaced_in_group(step: &Step) -> impl Iterator<Item = &str> {
     replacements
         .filter_map(|change| Some(inner_path(&change.path)?.0))
         .filter(|address| !is_state_only(address))
+}
+
+/// Whether a reference to a group may lead to an object that its update [replaces](replaced_in_group): the output has that
+/// object's name now, or becomes unknown, as its computed values do. `live` has the group's current properties.
+pub fn refers_to_replaced(step: &Step, live: &Stored, reference: &Ref) -> bool {
+    let Some(path) = property(reference) else { return false };
+    let becomes_unknown = planned_changes(step).iter().any(|change| {
+        overlap(&change.path, &path) && change.after.as_ref().is_some_and(|after| !after.is_known())
+    });
+    becomes_unknown || is_name_of_replaced(step, live, &path)
+}
+
+/// Whether a group's output is the name of an object that its update replaces.
+fn is_name_of_replaced(step: &Step, live: &Stored, output: &Path) -> bool {
+    let Some(name) = text_at(live, output) else { return false };
+    replaced_in_group(step).any(|address| {
+        let attribute = |key: &str| text_at(live, &Path::of([RESOURCES, address, key]));
+        attribute("id").is_some_and(|id| is_in_id(&name, &id))
+            || REFERENCED_NAMES.iter().any(|key| attribute(key).as_ref() == Some(&name))
+    })
 }
 
 fn planned_changes(step: &Step) -> &[PatchOp] {

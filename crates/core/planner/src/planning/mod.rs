@@ -59,6 +59,7 @@ mod unread;
 
 pub use adopt::adopted_certainty;
 
+pub use containment::{refers_to_replaced, replaced_in_group};
 pub use hooks::name_hooks_again;
 pub use in_place::{can_rename, renames_object};
 pub use live_secrets::conceal_like;

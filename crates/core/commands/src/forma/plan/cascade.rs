@@ -2,6 +2,7 @@
 //! refer to is replaced or deleted. They are re-applied from their rows, or deleted.
 
 use super::FormaPlanInput;
+use super::inner_replacements::InnerReplacements;
 use super::targets::TargetReplacements;
 use crate::forma::stacks::StackDoc;
 use crate::forma::state::from_rows::Rows;
@@ -58,7 +59,7 @@ impl FormaPlanner {
         plan: &Plan,
         on_failure: OnFailure,
     ) -> Result<bool, ControlError> {
-        let mut reached = self.new_dependents(plan, &input.rows, &input.cascade).await?;
+        let mut reached = self.new_dependents(plan, input).await?;
         for row in Box::pin(self.new_followers(input, plan)).await? {
             if reached.iter().all(|dependent| dependent.row.id != row.id) {
                 reached.push(Dependent { row, is_deleted: false });
@@ -137,16 +138,18 @@ impl FormaPlanner {
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
 
-    /// The rows that refer to a replaced or deleted resource and are not yet in the plan or the cascade.
+    /// The rows that refer to a replaced object or a deleted resource, and are not yet in the plan or the cascade.
     async fn new_dependents(
         &self,
         plan: &Plan,
-        rows: &[Row],
-        cascade: &Cascade,
+        input: &FormaPlanInput,
     ) -> Result<Vec<Dependent>, ControlError> {
+        let FormaPlanInput { rows, cascade, .. } = input;
+        let inner = InnerReplacements::find(plan, input);
+        inner.check_exclusion(&self.stacks, input).await?;
         // The rows whose dependents are affected: `true` if deleted, `false` if replaced or renamed.
         let mut changing = BTreeMap::new();
-        let mut stacks = BTreeSet::new();
+        let mut stacks = BTreeSet::from_iter(inner.stacks());
         let mut planned = Vec::new();
         for step in &plan.steps {
             let RowRef::Existing(row) = &step.row else { continue };
@@ -160,21 +163,22 @@ impl FormaPlanner {
             changing.insert(row, is_deleted);
             stacks.insert(&step.stack);
         }
-        if changing.is_empty() {
+        if stacks.is_empty() {
             return Ok(Vec::new());
         }
         let planned = BTreeSet::from_iter(planned);
         let mut reached: BTreeMap<RowId, Row> = BTreeMap::new();
         let is_new = |row: &RowId| !planned.contains(row) && !cascade.has(row);
         for row in rows.iter().filter(|row| row.is_live() && is_new(&row.id)) {
-            if row.references.iter().any(|on| changing.contains_key(on)) {
+            if row.references.iter().any(|on| changing.contains_key(on) || inner.has(on)) {
                 reached.insert(row.id.clone(), row.clone());
             }
         }
         // Dependents may be in stacks that are not loaded.
         for stack in stacks {
             for (referrer, on) in self.reader.inbound(stack).await? {
-                if changing.contains_key(&on) && is_new(&referrer) && !reached.contains_key(&referrer) {
+                let is_changing = changing.contains_key(&on) || inner.has(&on);
+                if is_changing && is_new(&referrer) && !reached.contains_key(&referrer) {
                     let row = self.reader.row(&referrer).await?.filter(Row::is_live);
                     reached.extend(row.map(|row| (referrer, row)));
                 }
@@ -182,6 +186,11 @@ impl FormaPlanner {
         }
         let mut dependents = Vec::with_capacity(reached.len());
         for row in reached.into_values() {
+            if !row.references.iter().any(|on| changing.contains_key(on))
+                && inner.affecting(&self.stacks, &row).await?.is_none()
+            {
+                continue;
+            }
             // A dependent survives a deletion if its `dependsOn` is the only link.
             let ordering = self.stacks.ordering_references(&plan.project, &row).await?;
             let is_deleted =

@@ -16,6 +16,7 @@ mod exclusion;
 mod failed_outputs;
 mod forced;
 pub(super) mod former_rows;
+mod inner_replacements;
 mod kept_drift;
 pub(super) mod left_behind;
 pub(super) mod losses;

@@ -20,7 +20,7 @@ use formwork_control::{
 use formwork_core_model::{Catalog as _, Json, OperationId, PluginHints, ProjectId, Row};
 use formwork_forma_model::stack_id;
 use formwork_store::{MemOptions, MemStore, Store as _};
-use provider::{DATA, Provider, THING, TRIED, Types};
+use provider::{DATA, GROUP, Provider, THING, TRIED, Types};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +33,7 @@ struct Scene {
     store: Arc<MemStore>,
 }
 
-/// The resources of the stack `s`, as `{label: properties}`. The first letter of a label gives its type.
+/// The resources of the stack `s`, as `{label: properties}`. The first letter of a label gives its type, and `call` is a group.
 fn forma(resources: &Json) -> Json {
     let resource = |(label, properties): (&String, &Json)| json!({ "Label": label, "Type": type_of(label), "Stack": "s", "Target": "here", "Properties": properties });
     let schema = json!({
@@ -43,13 +43,14 @@ fn forma(resources: &Json) -> Json {
     json!({
         "Stacks": [{ "Label": "s" }],
         "Targets": [{ "Label": "here", "Namespace": "TF", "Config": {} }],
-        "Schemas": { THING: schema, TRIED: schema, DATA: schema },
+        "Schemas": { THING: schema, GROUP: schema, TRIED: schema, DATA: schema },
         "Resources": resources.as_object().unwrap().iter().map(resource).collect::<Json>(),
     })
 }
 
 fn type_of(label: &str) -> &'static str {
     match &label[..1] {
+        _ if label == "call" => GROUP,
         "d" => DATA,
         "t" => TRIED,
         _ => THING,

@@ -6,10 +6,12 @@ use formwork_core_model::{
     Catalog, ClientToken, Json, Kind, LookupRule, NativeId, OMITTED_SECRETS, Path, PropertySchema, RetryRule,
     Schema, Secret, TypeAbilities, TypeCapabilities, TypeName, TypeRules, canonical_bytes, sha256_hex,
 };
+use formwork_model::module_call::{ACTION, OUTPUTS, RESOURCES};
 use formwork_plugin::{
-    CallContext, CancelRequest, CreateRequest, DataRequest, DataResult, DeleteRequest, Operation,
-    OperationErrorCode, Opinion, PlanChangeRequest, PluginError, Private, ProgressResult, PropertyChange,
-    ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest, StatusRequest, UpdateRequest, WithPrivate,
+    CallContext, CancelRequest, CreateRequest, DataRequest, DataResult, DeleteRequest, IdentifyRequest,
+    ObjectIdentity, Operation, OperationErrorCode, Opinion, PlanChangeRequest, PluginError, Private,
+    ProgressResult, PropertyChange, ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest,
+    StatusRequest, UpdateRequest, WithPrivate,
 };
 use serde_json::json;
 use std::cell::Cell;
@@ -18,6 +20,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 /// A type that plans. `zone` replaces, `name` is compared without regard to case, and `version` follows `value`.
 pub(super) const THING: &str = "TF::Test::Thing";
+/// A group with one object, which `zone` replaces. Its outputs are that object's `name` and `arn`, and a constant `note`.
+pub(super) const GROUP: &str = "TF::Test::Group";
+const INNER: &str = "test_thing.this";
 /// A type with dry runs.
 pub(super) const TRIED: &str = "TF::Test::Tried";
 /// A data source that returns [`Cloud::region`] and a secret.
@@ -139,6 +144,18 @@ fn dry_run(request: &PlanChangeRequest) -> Opinion {
     }
 }
 
+fn plan_group(request: &PlanChangeRequest) -> Opinion {
+    let action =
+        |name: &str| PropertyChange::new(Path::of([RESOURCES, INNER, ACTION]), None, Some(name.into()));
+    match &request.prior_properties {
+        None => Opinion::default().change(action("create")),
+        Some(prior) if prior["zone"] == request.properties.expose()["zone"] => Opinion::default(),
+        Some(_) => Opinion::default()
+            .change(action("replace"))
+            .change(PropertyChange::unknown(Path::of([OUTPUTS, "arn"]), None)),
+    }
+}
+
 #[async_trait]
 impl ResourcePlugin for Provider {
     fn namespace(&self) -> &'static str {
@@ -155,6 +172,14 @@ impl ResourcePlugin for Provider {
 
     async fn scope(&self, _: &CallContext, _: ScopeRequest) -> Result<Scope, PluginError> {
         Ok(Scope::new(if self.cloud().is_elsewhere { "another account" } else { "the only account" }))
+    }
+
+    async fn identify_objects(
+        &self,
+        _: &CallContext,
+        _: IdentifyRequest,
+    ) -> Result<Vec<ObjectIdentity>, PluginError> {
+        Ok(Vec::new())
     }
 
     async fn release_receipts(&self, tokens: &[ClientToken]) {
@@ -203,6 +228,10 @@ impl ResourcePlugin for Provider {
         state["token"] = json!(format!("generated-token-{}", cloud.made));
         state["version"] = json!(1);
         state["writes"] = json!(1);
+        if request.resource_type.as_str() == GROUP {
+            state[RESOURCES] = json!({ INNER: { "name": state["name"] } });
+            state[OUTPUTS] = json!({ "name": state["name"], "arn": "computed", "note": "constant" });
+        }
         Ok(written(&mut cloud, Operation::Create, &state))
     }
 
@@ -247,6 +276,9 @@ impl ResourcePlugin for Provider {
             _ => cloud.objects[&request.native_id].clone(),
         };
         let desired = request.desired_properties.expose();
+        if request.resource_type.as_str() == GROUP && cloud.cascades {
+            cloud.cascade(&state["name"]);
+        }
         let next = |name: &str, state: &Json| json!(state[name].as_u64().unwrap() + 1);
         if state["value"] != desired["value"] {
             state["version"] = next("version", &state);
@@ -286,6 +318,9 @@ impl ResourcePlugin for Provider {
         cloud.asked.push(desired.clone());
         if request.resource_type.as_str() == TRIED {
             return Ok(dry_run(&request));
+        }
+        if request.resource_type.as_str() == GROUP {
+            return Ok(plan_group(&request));
         }
         let mut opinion = Opinion::default();
         if desired["value"] == "invalid" {
@@ -337,6 +372,7 @@ impl ResourcePlugin for Provider {
 fn abilities(type_name: &str) -> TypeAbilities {
     match type_name {
         THING => TypeAbilities::default().with_plans().with_receipts(),
+        GROUP => TypeAbilities::default().with_plans().with_groups_objects(),
         TRIED => TypeAbilities::default().with_dry_runs(),
         _ => TypeAbilities::default().with_data_source(),
     }
@@ -387,7 +423,7 @@ impl Catalog for Types {
     }
 
     fn names(&self) -> Vec<TypeName> {
-        [THING, TRIED, DATA, CAPABILITIES, "TF::Target::Outline", "TF::Target::Contents"]
+        [THING, GROUP, TRIED, DATA, CAPABILITIES, "TF::Target::Outline", "TF::Target::Contents"]
             .map(TypeName::from)
             .into()
     }

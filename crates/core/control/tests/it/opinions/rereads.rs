@@ -5,6 +5,7 @@ use crate::world::{Sealed as _, World};
 use formwork_control::{ApplyForma, ApplyPlanFile, RequestOptions};
 use formwork_core_model::{DiagnosticCode, Json, WireCode};
 use serde_json::json;
+use std::sync::Arc;
 
 /// `b` names `a` in a create-only property, and `c` names `b`. `e` names `a` in an updatable one, and `f` copies a value.
 fn declared(zone: &str) -> Json {
@@ -17,7 +18,29 @@ fn declared(zone: &str) -> Json {
     })
 }
 
+fn call(zone: &str) -> Json {
+    json!({ "call": { "name": "outer", "zone": zone } })
+}
+
 impl Scene {
+    /// A group, and a resource `b` of another stack with one of its outputs in a create-only property.
+    async fn with_user_of(output: &str) -> Self {
+        let scene = Self::with(&call("north")).await;
+        let mut other = forma(&json!({ "b": { "name": "inside", "zone": to("call", output) } }));
+        other["Stacks"][0]["Label"] = json!("other");
+        other["Resources"][0]["Stack"] = json!("other");
+        let other = formwork_forma_model::wire::from_json(other, &scene.project).unwrap();
+        scene.succeeds_with(World::reconciling(other)).await;
+        assert_eq!(scene.writes(), ["create b"]);
+        scene
+    }
+
+    async fn succeeds_with(&self, request: ApplyForma) {
+        let operation = self.control.formae().apply(&self.admin, request).await.unwrap().operation.unwrap();
+        self.control.operations().wait(&operation).await.unwrap();
+        assert_eq!(self.control.operations().record(&self.admin, &operation).await.unwrap().failure, None);
+    }
+
     async fn cascading() -> Self {
         let scene = Self::with(&declared("north")).await;
         scene.provider.cloud().cascades = true;
@@ -132,4 +155,44 @@ async fn a_repair_overwrites_no_other_change_that_is_made_meanwhile() {
         json!("hotfix");
     scene.control.operations().wait(&operation).await.unwrap();
     assert_eq!(scene.writes(), ["delete a", "create a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replacement_in_a_group_stops_for_its_user_in_another_stack() {
+    for output in ["outputs.name", "outputs.arn"] {
+        let scene = Scene::with_user_of(output).await;
+        let applied = scene.control.formae().apply(&scene.admin, scene.request(&call("south"))).await;
+        assert_eq!(applied.err().map(|error| error.code), Some(WireCode::StillReferenced), "{output}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cascade_from_a_group_creates_only_a_lost_object_again() {
+    for (cascades, writes) in [(false, "update call"), (true, "update call, create b")] {
+        let scene = Scene::with_user_of("outputs.name").await;
+        scene.provider.cloud().cascades = cascades;
+        let mut request = scene.request(&call("south"));
+        request.options.cascade = true;
+        scene.succeeds_with(request).await;
+        assert_eq!(scene.writes().join(", "), writes);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_user_of_an_unrelated_output_is_not_even_read() {
+    let scene = Scene::with_user_of("outputs.note").await;
+    assert_eq!(scene.apply(&call("south")).await, None);
+    assert!(!scene.calls().contains(&"read b".to_owned()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_user_of_a_replaced_object_in_a_group_cannot_be_excluded() {
+    let mut resources = call("north");
+    resources["b"] = json!({ "name": "inside", "zone": to("call", "outputs.name") });
+    let scene = Scene::with(&resources).await;
+    resources["call"]["zone"] = json!("south");
+    let mut request = scene.request(&resources);
+    Arc::get_mut(&mut request.forma).unwrap().selection.exclude.push("b".to_owned());
+    let error = scene.control.formae().plan(&scene.admin, &request).await.map(drop).unwrap_err();
+    assert!(error.message.starts_with("Cannot exclude `b`"), "{error}");
 }

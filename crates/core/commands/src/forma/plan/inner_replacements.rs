@@ -1,0 +1,98 @@
+//! Finds the rows that use an object which a plan replaces inside a group.
+//!
+//! A row records only that it refers to the group. It is a dependent if one of the outputs that it uses leads to that object.
+
+use super::FormaPlanInput;
+use crate::forma::FormaStacks;
+use crate::forma::state::from_rows::{Rows, expression, names};
+use formwork_core_model::{Observation, Plan, ProjectId, Row, RowId, StackId, Step, Stored};
+use formwork_deploy::effects::each_ref;
+use formwork_planner::{refers_to_replaced, replaced_in_group};
+use formwork_services::error::ControlError;
+use std::borrow::Cow;
+
+/// The updates of groups that replace some of their objects.
+pub(super) struct InnerReplacements<'a> {
+    project: &'a ProjectId,
+    updates: Vec<GroupUpdate<'a>>,
+}
+
+struct GroupUpdate<'a> {
+    step: &'a Step,
+    row: &'a Row,
+    /// The group's properties, as they were read or else as they are stored.
+    live: &'a Stored,
+}
+
+impl<'a> InnerReplacements<'a> {
+    pub(super) fn find(plan: &'a Plan, input: &'a FormaPlanInput) -> Self {
+        let mut updates = Vec::new();
+        for step in &plan.steps {
+            if replaced_in_group(step).next().is_some()
+                && plan.is_group(&step.type_name)
+                && let Some(row) = input.rows.iter().find(|row| Some(&row.id) == step.row.existing())
+                && let Some(object) = &row.current
+            {
+                let live = match input.observed.get(&row.id) {
+                    Some(Observation::Present { properties, .. }) => properties,
+                    _ => &object.echo,
+                };
+                updates.push(GroupUpdate { step, row, live });
+            }
+        }
+        Self { project: &plan.project, updates }
+    }
+
+    /// The stacks that have the groups.
+    pub(super) fn stacks(&self) -> Vec<&'a StackId> {
+        self.updates.iter().map(|update| &update.row.stack).collect()
+    }
+
+    /// Whether a row is one of the groups.
+    pub(super) fn has(&self, row: &RowId) -> bool {
+        self.updates.iter().any(|update| update.row.id == *row)
+    }
+
+    /// The step that replaces an object which a row uses, if there is one.
+    pub(super) async fn affecting(
+        &self,
+        stacks: &FormaStacks,
+        row: &Row,
+    ) -> Result<Option<&'a Step>, ControlError> {
+        for update in &self.updates {
+            if !row.references.contains(&update.row.id) {
+                continue;
+            }
+            let mut known = Rows::from([(&update.row.id, Cow::Borrowed(update.row))]);
+            let declared = expression(&stacks.properties_of(self.project, row, &mut known).await?);
+            let mut is_affected = false;
+            declared.for_each_leaf(&mut |_, leaf| {
+                each_ref(leaf, &mut |reference| {
+                    is_affected |= names(reference, update.row)
+                        && refers_to_replaced(update.step, update.live, reference);
+                });
+            });
+            if is_affected {
+                return Ok(Some(update.step));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Fails if `--exclude` leaves out a row that uses a replaced object.
+    pub(super) async fn check_exclusion(
+        &self,
+        stacks: &FormaStacks,
+        input: &FormaPlanInput,
+    ) -> Result<(), ControlError> {
+        for row in input.exclusion.rows() {
+            if let Some(step) = self.affecting(stacks, row).await? {
+                return Err(ControlError::validation(format!(
+                    "Cannot exclude `{}`: it depends on an object in `{}`, which the plan replaces. Exclude both, or neither.",
+                    row.label, step.label
+                )));
+            }
+        }
+        Ok(())
+    }
+}
