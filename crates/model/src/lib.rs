@@ -26,91 +26,87 @@ mod abilities;
 mod amendment;
 mod codes;
 mod depth;
-mod desired;
-mod diagnostic;
+mod diagnostic_parts;
 mod event;
 mod formula;
 mod ids;
-mod journal;
 mod json;
-mod lifecycle;
 mod members;
+mod modes;
 pub mod module_call;
 pub mod module_edit;
-mod moves;
 mod name;
 mod operation;
 mod path;
 mod path_pattern;
-mod plan;
 mod readiness;
 mod reference;
 mod registry;
+mod released;
 mod retry_advice;
-mod row;
+mod row_status;
 mod schema;
 mod source;
-mod step_inputs;
 mod suggest;
 mod tier;
 mod tree;
 mod types;
-mod unknown_type;
 mod value;
 
 pub use abilities::TypeAbilities;
 pub use amendment::{Amend, Amendment, DriftedProperty, Unabsorbed, amend};
 pub use codes::{DiagnosticCode, OperationErrorCode, WireCode};
 pub use depth::{INPUT_DEPTH, STORED_DEPTH, Unreadable, depth, is_storable, read_stored};
-pub use desired::{
-    DeletionPolicy, Dependency, Desired, EdgeKind, Matching, Mode, OnFailure, Ownership, PlanOverrides,
-    ReplaceOrder, ResourceDesired, StackDesired,
-};
-// The earlier name. It is not `doc(hidden)`, because hiding a public name is a breaking change.
-#[doc(no_inline)]
-pub use desired::PlanOverrides as Handling;
-pub use diagnostic::{Diagnostic, Diagnostics, Related, Severity};
+pub use diagnostic_parts::{Related, Severity};
 pub use event::{Event, EventAction, EventStatus, EventSubject};
 pub use formula::{Formula, FormulaError, Function, Operand, Term};
 pub use ids::{
     ActorId, ClientToken, Fence, FormationName, Generation, Label, NativeId, NotHex, OperationId, OwnerId,
     PlanHash, ProjectId, RowId, SlotId, StackId, StackKey, StepId, TargetName, Timestamp, TypeName,
 };
-pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use json::{Json, canonical, canonical_bytes, same, sha256_hex, string_bytes};
-pub use lifecycle::Lifecycle;
 pub use members::Members;
+pub use modes::{DeletionPolicy, EdgeKind, Matching, Mode, OnFailure, Ownership, ReplaceOrder};
 pub use module_call::MODULE_TYPE;
-pub use moves::MoveSource;
 pub use name::{NameProblem, name_problem};
 pub use operation::{Failure, OperationKind, OperationRecord, OperationStatus};
 pub use path::{Path, Segment};
 pub use path_pattern::{NotAPath, PathPattern, Selector};
-pub use plan::{
+pub use reference::{Ref, RefPath, RefTarget, Visibility};
+pub use registry::{ErrorCode, ReleasedCode};
+pub use released::desired::{Dependency, Desired, PlanOverrides, ResourceDesired, StackDesired};
+pub use released::diagnostic::{Diagnostic, Diagnostics};
+pub use released::journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
+pub use released::lifecycle::Lifecycle;
+pub use released::moves::MoveSource;
+pub use released::plan::{
     Action, BaseRow, Cause, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, PinnedType, Plan,
     PlannedStack, RowRef, RowState, Step, Undo, fingerprint,
 };
-pub use reference::{Ref, RefPath, RefTarget, Visibility};
-pub use registry::{ErrorCode, ReleasedCode};
-pub use row::{Certainty, Lookup, Object, OpenIntent, Row, RowStatus, TargetRev, UniqueValue};
+pub use released::row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
+pub use released::type_rules::{Catalog, CheckContext, TypeRules};
+pub use released::unknown_type::UnknownType;
+pub use released::value::{BoundRef, Expr, ExprLeaf, InputLeaf, InputPart, Inputs, Part};
+pub use row_status::RowStatus;
 pub use schema::{FieldHint, IndexBy, Kind, NestedHints, NestedKey, PropertySchema, Schema, UpdateMethod};
 pub use source::{Children, SourceFile, SourceMap, SourceNode, SourceRange, Span};
-// The earlier name.
-#[doc(no_inline)]
-pub use source::SourceRange as Place;
 pub use suggest::Suggest;
 pub use tier::{TextAt, Tier};
 pub use tree::{Leaf, Tree};
 pub use types::{
-    CHANGED_SECRETS, Catalog, CheckContext, Concurrency, ConfigKey, ConfigShape, Discovery, IamActions,
-    ImmutableRule, ListParameter, LookupRule, OMITTED_SECRETS, Observation, Parent, REAPED, Replacement,
-    RetryRule, SecretKeeping, TARGET_STACK, TARGET_TYPE, TypeCapabilities, TypeRules, WriteOnlyRule,
-    is_target_stack, target_stack,
+    CHANGED_SECRETS, Concurrency, ConfigKey, ConfigShape, Discovery, IamActions, ImmutableRule,
+    ListParameter, LookupRule, OMITTED_SECRETS, Observation, Parent, REAPED, Replacement, RetryRule,
+    SecretKeeping, TARGET_STACK, TARGET_TYPE, TypeCapabilities, WriteOnlyRule, is_target_stack, target_stack,
 };
-pub use unknown_type::UnknownType;
 pub use value::{
-    BoundRef, Expr, ExprLeaf, InputLeaf, InputPart, Inputs, Part, Planned, PlannedLeaf, SecretSlots, Stored,
-    StoredLeaf, TextPiece, as_text, digest_of, digest_of_part, digest_of_text, mask,
+    Planned, PlannedLeaf, SecretSlots, Stored, StoredLeaf, TextPiece, as_text, digest_of, digest_of_part,
+    digest_of_text, mask,
 };
 
 pub use formwork_secret::{Digest, InstanceKey, Sealed, Secret};
+
+// Earlier names. They are not `doc(hidden)`, because hiding a public name is a breaking change.
+#[doc(no_inline)]
+pub use released::desired::PlanOverrides as Handling;
+#[doc(no_inline)]
+pub use source::SourceRange as Place;

@@ -2,8 +2,7 @@
 //!
 //! The row's failure holds this fact, and keeps it until a write to the object succeeds.
 
-use crate::{Failure, Json, Row};
-use formwork_rules::Law;
+use crate::{Failure, Json};
 
 impl Failure {
     /// The code with which a plugin reports that its call took effect, but the object did not become ready.
@@ -28,15 +27,6 @@ impl Failure {
             self.meta = Some(members.into());
         }
         self
-    }
-}
-
-impl Row {
-    /// Whether its object was last written without being seen to become ready. The next apply waits for it again.
-    pub fn is_unready(&self) -> bool {
-        self.current.is_some()
-            && self.failure.as_ref().is_some_and(Failure::waits_again)
-            && Law::Unread.is_enforced()
     }
 }
 

@@ -29,7 +29,7 @@ const EXEMPT: [&str; 4] = [
     // These definitions are released, and so cannot be removed.
     "crates/model/src/module_call.rs",
     "crates/model/src/lib.rs",
-    "crates/model/src/row.rs",
+    "crates/model/src/released/row.rs",
     // The rows and plans that releases stored have no declaration.
     "crates/core/core-model/src/group/released.rs",
 ];

@@ -1,17 +1,7 @@
 //! Errors and warnings with their source location and a suggested fix.
 
-use crate::{DiagnosticCode, ErrorCode, Path, SourceRange};
+use crate::{DiagnosticCode, ErrorCode, Path, Related, Severity, SourceRange};
 use serde::{Deserialize, Serialize};
-
-/// The severity of a diagnostic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Severity {
-    /// Nothing may be deployed.
-    Error,
-    /// Reported, but the deploy may go ahead.
-    Warning,
-}
 
 /// One error or warning, with its source location.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -36,15 +26,6 @@ pub struct Diagnostic {
     /// Other places that belong to it: the edges of a cycle, a first definition.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub related: Vec<Related>,
-}
-
-/// A further source location that a diagnostic refers to.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Related {
-    /// The text to show at that location.
-    pub message: String,
-    /// The location.
-    pub place: SourceRange,
 }
 
 impl Diagnostic {

@@ -30,7 +30,7 @@ pub struct Plan {
     /// The stacks it changes, in id order.
     pub stacks: Vec<PlannedStack>,
     /// The steps; a step's id is its index, and its dependencies have lower ids.
-    #[serde(serialize_with = "crate::step_inputs::serialize_whole")]
+    #[serde(serialize_with = "super::step_inputs::serialize_whole")]
     pub steps: Vec<Step>,
     /// The rows that the plan was made from, one per step that touches a row.
     pub bases: Vec<BaseRow>,
@@ -56,7 +56,7 @@ impl PinnedType {
         let parent = rules.parent().into_iter();
         let parameters = parent.flat_map(|parent| &parent.list_parameters);
         Self {
-            schema: crate::abilities::pinned_schema(rules),
+            schema: super::pinned_schema::pinned_schema(rules),
             capabilities: rules.capabilities().clone(),
             list_parameters: parameters.map(|parameter| Arc::clone(&parameter.parameter)).collect(),
         }

@@ -4,8 +4,9 @@
 
 use crate::{
     ClientToken, DeletionPolicy, Digest, Failure, Generation, InstanceKey, IntentKind, Json, Label, NativeId,
-    OperationId, Path, RowId, StackId, StepId, Stored, TargetName, Timestamp, TypeName,
+    OperationId, Path, RowId, RowStatus, StackId, StepId, Stored, TargetName, Timestamp, TypeName,
 };
+use formwork_rules::Law;
 use serde::{Deserialize, Serialize};
 
 /// The state's record of one resource. Its identity is the opaque id: label, type and native id are attributes.
@@ -44,23 +45,6 @@ pub struct Row {
     /// Why its last step failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
-}
-
-/// The lifecycle status of a resource.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum RowStatus {
-    /// Not yet provisioned.
-    #[default]
-    Pending,
-    /// Created.
-    Created,
-    /// Updated or replaced since.
-    Updated,
-    /// Gone: a tombstone.
-    Deleted,
-    /// The last step failed.
-    Failed,
 }
 
 /// An object at a provider.
@@ -201,6 +185,13 @@ pub enum UniqueValue {
 }
 
 impl Row {
+    /// Whether its object was last written without being seen to become ready. The next apply waits for it again.
+    pub fn is_unready(&self) -> bool {
+        self.current.is_some()
+            && self.failure.as_ref().is_some_and(Failure::waits_again)
+            && Law::Unread.is_enforced()
+    }
+
     /// A row of a resource that does not exist yet.
     pub fn new(id: RowId, stack: StackId, label: Label, type_name: TypeName, position: u32) -> Self {
         Self {
