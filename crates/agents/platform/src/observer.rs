@@ -19,7 +19,14 @@ impl WriteObserver for Observer {
         actor: &ActorId,
     ) -> Result<StoredObject, DomainError> {
         if object.type_name == "task" {
-            return task::place(tx, catalog, key, &object, None, &Mover::plain(None, actor, &object));
+            return task::place(
+                tx,
+                catalog,
+                key,
+                &object,
+                None,
+                &Mover::without_runtime(None, actor, &object),
+            );
         }
         lifecycle::created(tx, catalog, key, &object)?;
         Ok(object)

@@ -54,7 +54,7 @@ pub(crate) async fn download(web: &Web, at: &Endpoint) -> Result<Download, Insta
         content: web.archive(&url).await?,
         url,
         published: hashes,
-        of_platforms: Vec::new(),
+        platform_checksums: Vec::new(),
         signer: None,
     })
 }

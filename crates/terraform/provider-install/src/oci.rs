@@ -193,7 +193,7 @@ pub(crate) async fn download(web: &Web, api: &Endpoint, version: &Version) -> Re
         content: web.blob(&blob).await?,
         url: blob.url,
         published: vec![format!("{OF_ARCHIVE}{digest}")],
-        of_platforms: Vec::new(),
+        platform_checksums: Vec::new(),
         signer: None,
     })
 }

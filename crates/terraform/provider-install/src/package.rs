@@ -85,7 +85,7 @@ pub(crate) struct Download {
     /// The checksums that its source has for it.
     pub(crate) published: Vec<String>,
     /// The checksums of all platforms' archives that may be locked.
-    pub(crate) of_platforms: Vec<String>,
+    pub(crate) platform_checksums: Vec<String>,
     pub(crate) signer: Option<Signer>,
 }
 
@@ -153,9 +153,9 @@ impl ProviderRelease {
                 }
             };
             let mut package = self.hash(files, directory)?;
-            if let Some(Download { published, of_platforms, signer, .. }) = download {
+            if let Some(Download { published, platform_checksums, signer, .. }) = download {
                 self.check_published(&published, OF_FILES, &package.hash)?;
-                package.hashes.extend(of_platforms);
+                package.hashes.extend(platform_checksums);
                 if let Some(signer) = signer {
                     package.signed_by = Some(signer.fingerprint);
                     package.is_key_expired = signer.is_expired;

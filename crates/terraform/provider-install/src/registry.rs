@@ -64,9 +64,9 @@ impl VersionEntry {
     /// Whether it runs here. A registry need not list protocols or platforms.
     fn is_usable(&self) -> bool {
         let is_known = |protocol: &String| matches!(protocol.split('.').next(), Some("5" | "6"));
-        let is_this = |listed: &Platform| format!("{}_{}", listed.os, listed.arch) == platform();
+        let is_this_platform = |listed: &Platform| format!("{}_{}", listed.os, listed.arch) == platform();
         self.protocols.as_ref().is_none_or(|all| all.is_empty() || all.iter().any(is_known))
-            && self.platforms.as_ref().is_none_or(|all| all.is_empty() || all.iter().any(is_this))
+            && self.platforms.as_ref().is_none_or(|all| all.is_empty() || all.iter().any(is_this_platform))
     }
 }
 
@@ -139,23 +139,35 @@ pub(crate) async fn download(
     let archives: Vec<(String, &str)> = sums.lines().filter_map(archive_line).collect();
     // The name ties the signed checksum to a version and a platform, so that no other release passes for this one.
     let suffix = format!("{}_{}.zip", found.version, platform());
-    let is_named_so = release.filename.strip_suffix(&suffix).is_some_and(|start| start.ends_with(['_', 'v']));
-    let own = archives.iter().find(|(_, name)| is_named_so && *name == release.filename);
+    let has_expected_name =
+        release.filename.strip_suffix(&suffix).is_some_and(|start| start.ends_with(['_', 'v']));
+    let entry = archives.iter().find(|(_, name)| has_expected_name && *name == release.filename);
     let missing = || web::invalid(&sums_url, format!("it has no checksum of {found} for {}", platform()));
-    let (own, _) = own.ok_or_else(missing)?;
+    let (checksum, _) = entry.ok_or_else(missing)?;
     let listed = format!("{OF_ARCHIVE}{}", release.shasum.to_ascii_lowercase());
-    if *own != listed {
+    if *checksum != listed {
         let provider = found.to_string();
         let publisher = "its list of checksums";
-        return Err(InstallError::Checksum { provider, publisher, expected: own.clone(), found: listed });
+        return Err(InstallError::Checksum {
+            provider,
+            publisher,
+            expected: checksum.clone(),
+            found: listed,
+        });
     }
     let url = web::join(&base, &release.download_url)?;
-    let mut of_platforms: Vec<String> = archives.into_iter().map(|(hash, _)| hash).collect();
+    let mut platform_checksums: Vec<String> = archives.into_iter().map(|(hash, _)| hash).collect();
     if signer.is_none() && !trust.allow_unsigned {
         // Only the user can vouch for unsigned checksums that the lock does not have.
-        of_platforms.retain(|hash| trust.locked.iter().any(|(_, locked)| locked.contains(hash)));
+        platform_checksums.retain(|hash| trust.locked.iter().any(|(_, locked)| locked.contains(hash)));
     }
-    Ok(Download { content: web.archive(&url).await?, url, published: vec![listed], of_platforms, signer })
+    Ok(Download {
+        content: web.archive(&url).await?,
+        url,
+        published: vec![listed],
+        platform_checksums,
+        signer,
+    })
 }
 
 /// The `zh:` checksum and the name in a line of `sha256sum`'s output, if it is that of an archive.

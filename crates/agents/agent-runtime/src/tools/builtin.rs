@@ -51,8 +51,29 @@ struct Documented {
     operation_id: String,
     summary: String,
     parameters: Vec<Parameter>,
-    request_body: Json,
+    request_body: RequestBody,
     security: Option<Json>,
+}
+
+/// The body of a documented operation.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct RequestBody {
+    /// By media type.
+    content: BTreeMap<String, MediaType>,
+}
+
+#[derive(Deserialize)]
+struct MediaType {
+    #[serde(default)]
+    schema: Json,
+}
+
+impl RequestBody {
+    /// Its schema; null if the operation accepts no JSON.
+    fn json_schema(&self) -> &Json {
+        self.content.get("application/json").map_or(&Json::Null, |media| &media.schema)
+    }
 }
 
 #[derive(Deserialize)]
@@ -119,7 +140,7 @@ impl Operation {
     /// Merges an operation's body fields and parameters into one input schema, without the fields that models may not
     /// set.
     fn of(document: &Json, name: &str, method: &str, path: &str, operation: Documented) -> Self {
-        let body = inlined(document, &operation.request_body["content"]["application/json"]["schema"], 3);
+        let body = inlined(document, operation.request_body.json_schema(), 3);
         let mut properties = body["properties"].as_object().cloned().unwrap_or_default();
         let mut required = Vec::<String>::deserialize(&body["required"]).unwrap_or_default();
         let mut query = Vec::new();

@@ -7,9 +7,9 @@ use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::Map;
 
 pub use crate::types::task::{
-    Action, ActionSecrets, ActiveDispatch, Attempt, Automation, Cause, Dispatch, Gate, Move, Moved, Mover,
-    Placement, Principal, Retry, Route, Status, Target, TaskState, Work, WorkflowVersion, awaiting,
-    has_ended, is_held, task_data,
+    Action, ActionSecrets, ActiveDispatch, Attempt, Automation, Cause, Dispatch, EncodedCaller, Gate, Move,
+    Moved, Mover, Placement, Principal, Retry, Route, Status, Target, TaskState, Work, WorkflowVersion,
+    awaiting, has_ended, is_held, task_data,
 };
 
 /// Creates a task from the body of a request, in a state of its workflow or else in the initial one.

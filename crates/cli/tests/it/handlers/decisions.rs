@@ -60,7 +60,7 @@ fn a_discarded_create_comes_again_under_its_key_and_finds_what_it_made() {
 }
 
 #[test]
-fn an_adopted_object_is_the_resources_from_then_on() {
+fn later_deploys_update_an_adopted_object() {
     let (world, id) = in_doubt(true);
     let update = ["update-formation", "--formation-id", &id, "--adopt", "Chan=chan_1"];
     let formation = decide(&world, &update).json();

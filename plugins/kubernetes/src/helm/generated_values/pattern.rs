@@ -20,10 +20,12 @@ const MARK_END: &str = "FWEND";
 const HASH_START: &str = "$2a$10$";
 const HASH_COST: u32 = 10;
 const HASH_LENGTH: usize = 53;
-/// The fewest random letters, random digits and other generated characters that two fields do not share by chance. The
-/// last is more than a timestamp without colons and spaces has.
+/// The length from which two fields are unlikely to have the same random letters by coincidence.
 const DISTINCTIVE_LETTERS: usize = 4;
+/// The same length for random digits.
 const DISTINCTIVE_DIGITS: usize = 6;
+/// The same length for any other generated text. It excludes timestamps such as `20060102T150405Z`, which unrelated
+/// fields often share.
 const DISTINCTIVE_OTHERS: usize = 24;
 
 /// The shape of a field's values.

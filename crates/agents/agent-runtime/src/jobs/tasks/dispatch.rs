@@ -21,7 +21,7 @@ const MOST_OF_MESSAGES: usize = 256 << 10;
 /// An attempt to make.
 pub(super) struct Job {
     pub(super) task: Record,
-    pub(super) standing: TaskState,
+    pub(super) task_state: TaskState,
     pub(super) dispatch: Dispatch,
     pub(super) secrets: Option<ActionSecrets>,
     /// The idempotency key. It is the same when a crash repeats the attempt.
@@ -41,8 +41,8 @@ pub(super) enum Step {
 }
 
 /// The data of a task's expressions.
-pub(super) fn data(task: &Record, standing: &TaskState) -> Json {
-    json!({ "task": task_data(&task.id, &task.doc["properties"], standing) })
+pub(super) fn data(task: &Record, task_state: &TaskState) -> Json {
+    json!({ "task": task_data(&task.id, &task.doc["properties"], task_state) })
 }
 
 /// The value of each member of a mapping, which may be null.
@@ -52,8 +52,8 @@ pub(super) fn mapped(mapping: &Json, data: &Json) -> Result<Map<String, Json>> {
 
 /// Runs the action, or checks on the approvals that an earlier call of its agent is waiting for.
 pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
-    let Job { task, standing, dispatch, secrets, key } = job;
-    if !standing.approvals.is_empty() {
+    let Job { task, task_state, dispatch, secrets, key } = job;
+    if !task_state.approvals.is_empty() {
         return after_approvals(runtime, job).await;
     }
     let is_tool = matches!(dispatch.target, Target::Tool { .. });
@@ -64,7 +64,7 @@ pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
         ));
     }
     let caller = caller(runtime, job).await?;
-    let input = Json::Object(mapped(&dispatch.input_mapping, &data(task, standing))?);
+    let input = Json::Object(mapped(&dispatch.input_mapping, &data(task, task_state))?);
     match &dispatch.target {
         Target::Agent { agent_id } => {
             let agent = runtime.get(&task.project, "agent", agent_id).await?;
@@ -92,7 +92,7 @@ pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
             let permit = authorise_work(runtime, &caller, runs::START, &orchestration).await?;
             runs::check_input(runtime, &orchestration, &input)?;
             // The run's id was stored before this attempt, so a repeated attempt starts no second run.
-            let id = standing.awaited_run().unwrap_or_default().to_owned();
+            let id = task_state.awaited_run().unwrap_or_default().to_owned();
             let new = runs::NewRun { id, properties: json!({ "input": input }), parent: None, permit };
             runs::start(runtime, &caller, &orchestration, new).await?;
             Ok(Step::Started)
@@ -101,9 +101,9 @@ pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
 }
 
 /// The caller who last moved the task, with the permissions of this moment and the task's tool context.
-async fn caller(runtime: &Runtime, Job { task, standing, .. }: &Job) -> Result<Caller> {
-    let mut caller = runtime.restore(&task.parse::<StoredCaller>(&standing.caller)?).await?;
-    let context = standing.open_tool_context(&runtime.key, &task.id).ok_or_else(|| {
+async fn caller(runtime: &Runtime, Job { task, task_state, .. }: &Job) -> Result<Caller> {
+    let mut caller = runtime.restore(&task.parse::<StoredCaller>(&task_state.caller.0)?).await?;
+    let context = task_state.open_tool_context(&runtime.key, &task.id).ok_or_else(|| {
         let message = "The task's tool context cannot be decrypted. Move the task with a new `tool_context`.";
         Error::wire(WireCode::SecretNotDecryptable, message)
     })?;
@@ -148,14 +148,14 @@ fn step_from_outcome(outcome: Outcome) -> Result<Step> {
 }
 
 /// Checks on the approvals of the agent's calls. The task waits until they are decided and the agent has finished.
-async fn after_approvals(runtime: &Runtime, Job { task, standing, .. }: &Job) -> Result<Step> {
+async fn after_approvals(runtime: &Runtime, Job { task, task_state, .. }: &Job) -> Result<Step> {
     let waits = |pending: Vec<String>| {
-        let generation_id = standing.active_dispatch.as_ref().and_then(|dispatch| dispatch.id.clone());
-        let new = pending.into_iter().filter(|id| !standing.approvals.contains(id));
-        let approvals = standing.approvals.iter().cloned().chain(new).collect();
+        let generation_id = task_state.active_dispatch.as_ref().and_then(|dispatch| dispatch.id.clone());
+        let new = pending.into_iter().filter(|id| !task_state.approvals.contains(id));
+        let approvals = task_state.approvals.iter().cloned().chain(new).collect();
         Ok(Step::Waits { generation_id, approvals, pause: APPROVAL_POLL_INTERVAL })
     };
-    match generation::after_approvals(runtime, &task.project, &standing.approvals).await? {
+    match generation::after_approvals(runtime, &task.project, &task_state.approvals).await? {
         ApprovalProgress::Running => waits(Vec::new()),
         // The task keeps those that a follow-up asked for too, to withdraw them when it leaves the state.
         ApprovalProgress::Undecided(pending) => waits(pending),

@@ -4,7 +4,6 @@
 //! result and takes the next transition in one transaction.
 //!
 //! A task moves through the states of a workflow. It stalls if it stays in one state beyond that state's time limit.
-//! Its `standing` is its stored workflow state.
 
 mod dispatch;
 mod moves;
@@ -27,18 +26,18 @@ pub(super) async fn advance(runtime: &Runtime, lease: &Lease) -> Result<()> {
     let Some(job) = lease.write(runtime, begin).await? else { return Ok(()) };
     let step = tokio::select! {
         step = Box::pin(dispatch::perform(runtime, &job)) => step,
-        fault = stall_meanwhile(runtime, lease, job.standing.stalls_at) => return fault,
+        fault = stall_meanwhile(runtime, lease, job.task_state.stalls_at) => return fault,
     };
     let step = match step {
         Err(_) if runtime.stopping.is_triggered() => return lease.release(runtime).await,
         // A fault of the store says nothing about the attempt, which is made again when the lease has run out.
         Err(error) if error.transient && error.code == WireCode::InternalError.as_str() => return Err(error),
         // After an approval a call may have run, so the failure is not retried.
-        Err(error) => Step::Failed { error, is_final: !job.standing.approvals.is_empty() },
+        Err(error) => Step::Failed { error, is_final: !job.task_state.approvals.is_empty() },
         Ok(step) => step,
     };
     let settled = lease.write(runtime, move |tx, task| outcome::settle(tx, &task, step)).await;
-    match (settled, job.standing.awaited_run()) {
+    match (settled, job.task_state.awaited_run()) {
         // The task may have moved on before its run existed, and so without cancelling it.
         (Err(error), Some(run)) if error.is(Code::LeaseLost) => {
             let run = run.to_owned();
@@ -58,40 +57,40 @@ fn begin(tx: &mut Tx<'_>, task: Record) -> Result<Option<Job>> {
     let now = tx.now()?;
     let task =
         if TaskState::of(&task)?.stalls_at.is_some_and(|due| due <= now) { stall(tx, &task)? } else { task };
-    let mut standing = TaskState::of(&task)?;
+    let mut task_state = TaskState::of(&task)?;
     // The action's run exists already, so only its state needs checking.
-    if standing.awaited_run().map(|run| tx.raw.get(run)).transpose()?.flatten().is_some() {
+    if task_state.awaited_run().map(|run| tx.raw.get(run)).transpose()?.flatten().is_some() {
         return outcome::settle(tx, &task, Step::Started).map(|()| None);
     }
     let machine = WorkflowVersion::of(tx.raw, tx.key, &task)?;
     let is_due =
-        standing.awaited_run().is_some() || standing.attempt.is_some_and(|attempt| attempt.due <= now);
-    let due_attempt = if is_due { standing.attempt } else { None };
-    let (Some(attempt), Ok(Some(action))) = (due_attempt, machine.action(&standing.state)) else {
-        standing.schedule(tx.raw, &task.id)?;
+        task_state.awaited_run().is_some() || task_state.attempt.is_some_and(|attempt| attempt.due <= now);
+    let due_attempt = if is_due { task_state.attempt } else { None };
+    let (Some(attempt), Ok(Some(action))) = (due_attempt, machine.action(&task_state.state)) else {
+        task_state.schedule(tx.raw, &task.id)?;
         return Ok(None);
     };
-    let key = format!("{}:{}:{}", task.id, standing.visits, attempt.number);
+    let key = format!("{}:{}:{}", task.id, task_state.visits, attempt.number);
     let mut task = task;
     // A task that only checks on its approvals keeps the dispatch that asked for them.
-    if standing.approvals.is_empty() {
+    if task_state.approvals.is_empty() {
         let kind = action.dispatch.target.work();
         // The run's id is stored before the run, so that a move can cancel it and a takeover finds it.
         let id = (kind == Work::OrchestrationRun).then(|| derived_id(tx.key, "orch_run", &key));
-        let id = standing.awaited_run().map(str::to_owned).or(id);
+        let id = task_state.awaited_run().map(str::to_owned).or(id);
         let attempt = action.retry.map(|_| attempt.number);
-        standing.active_dispatch = Some(ActiveDispatch { kind, id, status: Automation::Running, attempt });
-        task.object = standing.save(tx.raw, tx.key, &task)?;
+        task_state.active_dispatch = Some(ActiveDispatch { kind, id, status: Automation::Running, attempt });
+        task.object = task_state.save(tx.raw, tx.key, &task)?;
     }
-    let secrets = machine.secrets_of(&standing.state);
-    Ok(Some(Job { task, standing, dispatch: action.dispatch, secrets, key }))
+    let secrets = machine.secrets_of(&task_state.state);
+    Ok(Some(Job { task, task_state, dispatch: action.dispatch, secrets, key }))
 }
 
 /// Sends `tasks.stalled`, once for each stay in a state.
 fn stall(tx: &mut Tx<'_>, task: &Record) -> Result<Record> {
-    let standing = TaskState { stalls_at: None, ..TaskState::of(task)? };
-    let object = standing.save(tx.raw, tx.key, task)?;
-    tasks::announce(tx.raw, tx.key, &object, "stalled", json!({ "state": standing.state }))?;
+    let task_state = TaskState { stalls_at: None, ..TaskState::of(task)? };
+    let object = task_state.save(tx.raw, tx.key, task)?;
+    tasks::announce(tx.raw, tx.key, &object, "stalled", json!({ "state": task_state.state }))?;
     tx.wake();
     Ok(Record { object, project: task.project.clone() })
 }

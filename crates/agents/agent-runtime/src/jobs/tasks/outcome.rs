@@ -39,21 +39,21 @@ struct Failure {
 /// A task whose attempt has an outcome to store.
 struct Settling {
     task: Record,
-    standing: TaskState,
+    task_state: TaskState,
     action: Action,
     cause: Cause,
 }
 
 /// Stores the outcome of an attempt, and then waits, retries or takes a transition. This ends the claim on the task.
 pub(super) fn settle(tx: &mut Tx<'_>, task: &Record, step: Step) -> Result<()> {
-    let standing = TaskState::of(task)?;
-    let action = WorkflowVersion::of(tx.raw, tx.key, task)?.action(&standing.state).ok().flatten();
+    let task_state = TaskState::of(task)?;
+    let action = WorkflowVersion::of(tx.raw, tx.key, task)?.action(&task_state.state).ok().flatten();
     let action =
         action.ok_or_else(|| Error::internal(format!("the state of '{}' has no action", task.id)))?;
     let tool_id =
         if let Target::Tool { tool_id, .. } = &action.dispatch.target { Some(tool_id.clone()) } else { None };
     let mut settling =
-        Settling { task: task.clone(), standing, action, cause: Cause { tool_id, ..Cause::default() } };
+        Settling { task: task.clone(), task_state, action, cause: Cause { tool_id, ..Cause::default() } };
     tx.wake();
     match step {
         Step::Done { result, generation_id } => {
@@ -63,13 +63,13 @@ pub(super) fn settle(tx: &mut Tx<'_>, task: &Record, step: Step) -> Result<()> {
         Step::Started => settling.follow_run(tx),
         Step::Waits { generation_id, approvals, pause } => {
             settling.cause.generation_id = generation_id;
-            settling.standing.approvals = approvals;
+            settling.task_state.approvals = approvals;
             settling.wait(tx, pause)
         }
         Step::Failed { error, is_final } => {
             // A failure after approvals may name no generation, so fall back to the one that asked for them.
             let waited = if is_final {
-                settling.standing.active_dispatch.as_ref().and_then(|dispatch| dispatch.id.clone())
+                settling.task_state.active_dispatch.as_ref().and_then(|dispatch| dispatch.id.clone())
             } else {
                 None
             };
@@ -88,7 +88,7 @@ fn unless_internal(error: Error) -> Result<Error> {
 impl Settling {
     /// Checks the action's orchestration run, and keeps waiting, completes or fails accordingly.
     fn follow_run(mut self, tx: &mut Tx<'_>) -> Result<()> {
-        let id = self.standing.awaited_run().unwrap_or_default().to_owned();
+        let id = self.task_state.awaited_run().unwrap_or_default().to_owned();
         let run = tx.find(&self.task.project, "orchestration_run", &id)?;
         self.cause.orchestration_run_id = Some(id.clone());
         let (status, why) = match run {
@@ -108,24 +108,24 @@ impl Settling {
         self.fail(tx, &error.with("orchestration_run_id", id), status != "failed")
     }
 
-    /// Stores the standing, with this status of the latest attempt. Any claim ends.
+    /// Stores the task's state, with this status of the latest attempt. Any claim ends.
     fn save(&mut self, tx: &mut Tx<'_>, status: Automation) -> Result<()> {
-        if let Some(dispatch) = &mut self.standing.active_dispatch {
+        if let Some(dispatch) = &mut self.task_state.active_dispatch {
             dispatch.status = status;
             dispatch.id =
                 self.cause.generation_id.clone().or_else(|| self.cause.orchestration_run_id.clone());
         }
         if status != Automation::Running {
-            self.standing.approvals.clear();
+            self.task_state.approvals.clear();
         }
-        self.task.object = self.standing.save(tx.raw, tx.key, &self.task)?;
-        Ok(self.standing.schedule(tx.raw, &self.task.id)?)
+        self.task.object = self.task_state.save(tx.raw, tx.key, &self.task)?;
+        Ok(self.task_state.schedule(tx.raw, &self.task.id)?)
     }
 
     /// Keeps the attempt running, and checks it again after `pause`.
     fn wait(mut self, tx: &mut Tx<'_>, pause: Duration) -> Result<()> {
         let due = after(tx.now()?, pause);
-        self.standing.attempt = self.standing.attempt.map(|attempt| Attempt { due, ..attempt });
+        self.task_state.attempt = self.task_state.attempt.map(|attempt| Attempt { due, ..attempt });
         self.save(tx, Automation::Running)
     }
 
@@ -136,13 +136,13 @@ impl Settling {
 
     /// Records a failed attempt. Schedules a retry if one is allowed, and otherwise takes the `on_failure` transition.
     fn fail(mut self, tx: &mut Tx<'_>, error: &Error, is_final: bool) -> Result<()> {
-        let number = self.standing.attempt.map_or(1, |attempt| attempt.number);
+        let number = self.task_state.attempt.map_or(1, |attempt| attempt.number);
         let shown = error.to_json();
         let message = shown["message"].as_str().unwrap_or_default().to_owned();
-        self.standing.automation_error = shown;
+        self.task_state.automation_error = shown;
         let retry = if is_final { None } else { self.action.retry };
         if let Some((retry, pause)) = retry.and_then(|retry| Some((retry, retry.pause_after(number)?))) {
-            self.standing.attempt = Some(Attempt { number: number + 1, due: after(tx.now()?, pause) });
+            self.task_state.attempt = Some(Attempt { number: number + 1, due: after(tx.now()?, pause) });
             self.save(tx, Automation::Failed)?;
             let Cause { generation_id, orchestration_run_id, .. } = &self.cause;
             let more = json!({
@@ -151,8 +151,8 @@ impl Settling {
             });
             return self.announce(tx, "automation_retrying", more);
         }
-        self.standing.attempt = None;
-        self.standing.automation_status = Some(Automation::Failed);
+        self.task_state.attempt = None;
+        self.task_state.automation_status = Some(Automation::Failed);
         self.save(tx, Automation::Failed)?;
         let Some(transition) = self.action.on_failure().map(str::to_owned) else { return Ok(()) };
         // The next state clears `automation_error`, so the history keeps it.
@@ -165,13 +165,13 @@ impl Settling {
     /// Stores the result, and takes the matching `on_complete` transition. The action has succeeded, so an error here
     /// is neither retried nor routed to `on_failure`.
     fn complete(mut self, tx: &mut Tx<'_>, result: Json) -> Result<()> {
-        let mut data = data(&self.task, &self.standing);
+        let mut data = data(&self.task, &self.task_state);
         let fits = depth(&result) <= DEEPEST && result.to_string().len() <= LARGEST;
         data["result"] = if fits { result } else { abridged(result) };
-        self.standing.last_result = data["result"].clone();
-        self.standing.automation_error = Json::Null;
-        self.standing.attempt = None;
-        self.standing.automation_status = Some(Automation::Completed);
+        self.task_state.last_result = data["result"].clone();
+        self.task_state.automation_error = Json::Null;
+        self.task_state.attempt = None;
+        self.task_state.automation_status = Some(Automation::Completed);
         self.save(tx, Automation::Completed)?;
         let message = format!(
             "The result has more than {LARGEST} bytes or {DEEPEST} levels, so no transition was taken."
@@ -187,8 +187,8 @@ impl Settling {
             Err(error) => (None, unless_internal(error)?),
         };
         // No transition could be taken, so the task stays in its state with the reason.
-        self.standing.automation_status = Some(Automation::Unrouted);
-        self.standing.automation_error = error.to_json();
+        self.task_state.automation_status = Some(Automation::Unrouted);
+        self.task_state.automation_error = error.to_json();
         self.save(tx, Automation::Completed)?;
         let more = json!({ "result": data["result"], "transition": transition, "errorCode": error.code });
         self.announce(tx, "automation_rejected", more)
@@ -214,11 +214,11 @@ impl Settling {
 
     /// The author of an automated move: the task's stored caller, marked as automation.
     fn mover(&self) -> Result<Mover> {
-        let StoredCaller { actor, .. } = self.task.parse(&self.standing.caller)?;
+        let StoredCaller { actor, .. } = self.task.parse(&self.task_state.caller.0)?;
         Ok(Mover {
             kind: Some(Principal::Automation),
             actor,
-            caller: None,
+            runs_as: None,
             tool_context: None,
             is_machine: true,
         })

@@ -8,7 +8,9 @@ use crate::{Caller, Code, Error, Lineage, Record, Result, Runtime, StoredCaller,
 use formwork_http::Method;
 use formwork_model::{Json, ProjectId, Secret, WireCode};
 use formwork_platform::records::iso;
-use formwork_platform::work::tasks::{self, Cause, Move, Mover, Principal, TaskState, WorkflowVersion};
+use formwork_platform::work::tasks::{
+    self, Cause, EncodedCaller, Move, Mover, Principal, TaskState, WorkflowVersion,
+};
 use serde::Deserialize;
 use serde_json::{Map, json};
 use std::sync::Arc;
@@ -82,7 +84,7 @@ fn mover(call: &Call, caller: &Caller, kept: &StoredCaller, context: Option<&Jso
     Ok(Mover {
         kind: Some(if is_user { Principal::User } else { Principal::ApiKey }),
         actor: caller.actor().clone(),
-        caller: Some(json!(kept)),
+        runs_as: Some(EncodedCaller(json!(kept))),
         tool_context: context.transpose()?.map(|context| Secret::new(json!(context))),
         is_machine: call.is_from_tool(),
     })
@@ -162,7 +164,7 @@ async fn transition(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::invalid("`note` is another name for `comment`: send only one of them"));
     }
     let mut kept = kept(&caller, &task.project);
-    if let Ok(earlier) = task.parse::<StoredCaller>(&TaskState::of(&task)?.caller)
+    if let Ok(earlier) = task.parse::<StoredCaller>(&TaskState::of(&task)?.caller.0)
         && call.is_from_tool()
     {
         // A move by a tool uses up no call depth, because the limit on consecutive automated moves covers it. The depth

@@ -1,6 +1,6 @@
 //! The `on_enter` of a workflow state: the work that starts when a task enters it, its retries and its transitions.
 
-use super::standing::Work;
+use super::state::Work;
 use formwork_core_model::Json;
 use serde::Deserialize;
 use std::time::Duration;

@@ -2,8 +2,9 @@
 //! `TaskState` is the server's record of its state and automation, and a `WorkflowVersion` is its workflow.
 
 use super::machine::WorkflowVersion;
-use super::standing::{
-    ActiveDispatch, Attempt, Automation, Placement, Principal, Status, TaskState, announce, sealed,
+use super::state::{
+    ActiveDispatch, Attempt, Automation, EncodedCaller, Placement, Principal, Status, TaskState, announce,
+    sealed,
 };
 use super::{AWAITS, transition::Mover};
 use crate::automation::{
@@ -58,7 +59,7 @@ pub(crate) fn place(
     by: &Mover,
 ) -> Result<StoredObject, DomainError> {
     let machine = WorkflowVersion::of(tx, key, task)?;
-    let mut standing = TaskState::of(task)?;
+    let mut task_state = TaskState::of(task)?;
     // Otherwise creating a task in a state would bypass the guards that lead to it.
     if let Some(state) = state.filter(|state| machine.is_guarded(state)) {
         let message = format!(
@@ -68,9 +69,9 @@ pub(crate) fn place(
         return Err(crate::findings::Refusal::new(WireCode::TaskTransitionConflict, message).into());
     }
     let state = state.map_or_else(|| machine.initial(), Ok)?;
-    standing.placement =
+    task_state.placement =
         Some(Placement { state: state.to_owned(), principal_kind: by.kind, principal_id: by.id().cloned() });
-    let task = enter(tx, catalog, key, task, standing, &machine, state, by)?;
+    let task = enter(tx, catalog, key, task, task_state, &machine, state, by)?;
     announce(tx, catalog, key, &task, "created", json!({}))?;
     if machine.is_terminal(state) {
         announce(tx, catalog, key, &task, "closed", json!({}))?;
@@ -98,7 +99,7 @@ pub(super) fn enter(
     let is_open = !machine.is_terminal(state);
     // The progress of the old state's action is reset. Only the members that are listed below carry over.
     let context = by.tool_context.as_ref().map(|context| sealed(key, &task.id, context));
-    let mut standing = TaskState {
+    let mut task_state = TaskState {
         state: state.to_owned(),
         status: if is_open { Status::Open } else { Status::Closed },
         open_in: if is_open {
@@ -114,7 +115,7 @@ pub(super) fn enter(
         } else {
             None
         },
-        caller: by.caller.clone().unwrap_or(left.caller),
+        caller: by.runs_as.clone().unwrap_or(left.caller),
         tool_context: if is_open { context.unwrap_or(left.tool_context) } else { Json::Null },
         workflow_version: left.workflow_version,
         placement: left.placement,
@@ -123,22 +124,22 @@ pub(super) fn enter(
     };
     // A workflow that an upgrade has paused starts no action, and the task says why.
     if machine.acts {
-        begin(&mut standing, machine, now);
+        begin(&mut task_state, machine, now);
     } else if machine.has_on_enter(state) {
         let message = format!(
             "An earlier version stored this workflow, so its actions are paused. Run `formwork resume-automation` to \
              start them for later moves, and `formwork resume-automation --ids '[\"{}\"]'` to run this one.",
             task.id
         );
-        standing.automation_error = json!({ "code": "AUTOMATION_PAUSED", "message": message });
+        task_state.automation_error = json!({ "code": "AUTOMATION_PAUSED", "message": message });
     }
     let entered = rewrite(tx, catalog, key, task, |document| {
-        standing.write_into(&mut document.system);
+        task_state.write_into(&mut document.system);
         document.system.insert(CHANGED_BY.to_owned(), json!(by.actor));
     })?;
     // The entry is removed first, since a pause after a restore applied only to the old state's work.
     queue::remove(tx, &task.id)?;
-    standing.schedule(tx, &task.id)?;
+    task_state.schedule(tx, &task.id)?;
     // The run and the approvals of the old state end.
     run.map_or(Ok(()), |run| cancel_run(tx, catalog, key, &run, &by.actor))?;
     left.approvals
@@ -148,21 +149,21 @@ pub(super) fn enter(
 }
 
 /// Makes the first attempt of the state's action due, if it has one.
-fn begin(standing: &mut TaskState, machine: &WorkflowVersion, now: Timestamp) {
-    match machine.action(&standing.state) {
+fn begin(task_state: &mut TaskState, machine: &WorkflowVersion, now: Timestamp) {
+    match machine.action(&task_state.state) {
         Ok(None) => {}
         Ok(Some(action)) => {
             let kind = action.dispatch.target.work();
             let status = Automation::Running;
-            standing.automation_error = Json::Null;
-            standing.automation_status = Some(status);
-            standing.active_dispatch =
+            task_state.automation_error = Json::Null;
+            task_state.automation_status = Some(status);
+            task_state.active_dispatch =
                 Some(ActiveDispatch { kind, id: None, status, attempt: action.retry.map(|_| 1) });
-            standing.attempt = Some(Attempt { number: 1, due: now });
+            task_state.attempt = Some(Attempt { number: 1, due: now });
         }
         Err(message) => {
-            standing.automation_status = Some(Automation::Failed);
-            standing.automation_error =
+            task_state.automation_status = Some(Automation::Failed);
+            task_state.automation_error =
                 json!({ "code": WireCode::WorkflowValidationFailed.as_str(), "message": message });
         }
     }
@@ -170,8 +171,9 @@ fn begin(standing: &mut TaskState, machine: &WorkflowVersion, now: Timestamp) {
 
 /// Whether a task is in a state whose action an earlier version, or the pause after it, did not run.
 pub fn is_held(task: &StoredObject) -> bool {
-    TaskState::of(task)
-        .is_ok_and(|standing| standing.automation_status.is_none() && !standing.automation_error.is_null())
+    TaskState::of(task).is_ok_and(|task_state| {
+        task_state.automation_status.is_none() && !task_state.automation_error.is_null()
+    })
 }
 
 /// Starts the action of a task that [`is_held`], as this caller.
@@ -183,10 +185,10 @@ pub(crate) fn start_held(
     caller: Json,
 ) -> Result<StoredObject, DomainError> {
     let machine = WorkflowVersion::of(tx, key, task)?;
-    let mut standing = TaskState { caller, ..TaskState::of(task)? };
-    begin(&mut standing, &machine, tx.now()?);
-    standing.schedule(tx, &task.id)?;
-    standing.store(tx, catalog, key, task)
+    let mut task_state = TaskState { caller: EncodedCaller(caller), ..TaskState::of(task)? };
+    begin(&mut task_state, &machine, tx.now()?);
+    task_state.schedule(tx, &task.id)?;
+    task_state.store(tx, catalog, key, task)
 }
 
 /// Whether an orchestration run has ended.
@@ -244,12 +246,12 @@ pub(crate) fn abandon(
     key: &InstanceKey,
     task: &StoredObject,
 ) -> Result<(), DomainError> {
-    let standing = TaskState::of(task)?;
+    let task_state = TaskState::of(task)?;
     queue::remove(tx, &task.id)?;
-    standing
+    task_state
         .awaited_run()
         .map_or(Ok(()), |run| cancel_run(tx, catalog, key, run, &ActorId::from(&*task.id)))?;
-    let mut approvals = standing.approvals.into_iter().chain(standing.gate.map(|gate| gate.approval_id));
+    let mut approvals = task_state.approvals.into_iter().chain(task_state.gate.map(|gate| gate.approval_id));
     approvals.try_for_each(|id| withdraw(tx, catalog, key, &id, "Its task was deleted."))
 }
 
@@ -286,16 +288,16 @@ pub(crate) fn discard(
     error: Json,
     actor: &ActorId,
 ) -> Result<(), DomainError> {
-    let mut standing = TaskState { stalls_at: None, approvals: Vec::new(), ..TaskState::of(task)? };
-    let run = standing.awaited_run().map(str::to_owned);
-    if standing.attempt.take().is_some() {
-        standing.automation_status = Some(Automation::Failed);
-        standing.automation_error = error;
-        if let Some(dispatch) = &mut standing.active_dispatch {
+    let mut task_state = TaskState { stalls_at: None, approvals: Vec::new(), ..TaskState::of(task)? };
+    let run = task_state.awaited_run().map(str::to_owned);
+    if task_state.attempt.take().is_some() {
+        task_state.automation_status = Some(Automation::Failed);
+        task_state.automation_error = error;
+        if let Some(dispatch) = &mut task_state.active_dispatch {
             dispatch.status = Automation::Failed;
         }
     }
-    standing.store(tx, catalog, key, task)?;
+    task_state.store(tx, catalog, key, task)?;
     queue::remove(tx, &task.id)?;
     run.map_or(Ok(()), |run| cancel_run(tx, catalog, key, &run, actor))
 }

@@ -1,6 +1,6 @@
 //! The data that a guard reads. A guard is the JSON Logic condition of a task's transition.
 
-use super::standing::TaskState;
+use super::state::TaskState;
 use super::transition::Move;
 use crate::json_logic;
 use crate::node::Node;
@@ -17,23 +17,23 @@ const ROOTS: [(&str, Option<&[&str]>); 5] = [
 ];
 
 /// The `task` that guards and the expressions of actions read.
-pub fn task_data(id: &str, properties: &Json, standing: &TaskState) -> Json {
+pub fn task_data(id: &str, properties: &Json, task_state: &TaskState) -> Json {
     json!({
         "id": id,
         "title": properties["name"],
         "name": properties["name"],
-        "state": standing.state,
-        "status": standing.status,
+        "state": task_state.state,
+        "status": task_state.status,
         "assignee": properties["assignee"],
         "payload": properties["payload"],
-        "last_result": standing.last_result,
+        "last_result": task_state.last_result,
     })
 }
 
 /// The data for an open task with these properties that is about to leave its state.
-pub(super) fn of(id: &str, properties: &Json, standing: &TaskState, request: &Move) -> Json {
+pub(super) fn of(id: &str, properties: &Json, task_state: &TaskState, request: &Move) -> Json {
     json!({
-        "task": task_data(id, properties, standing),
+        "task": task_data(id, properties, task_state),
         "transition": { "name": request.transition },
         "principal": { "kind": request.by.kind, "id": request.by.id() },
         "payload": properties["payload"],

@@ -196,16 +196,21 @@ impl WorkflowVersion {
     /// state that no transition leads to.
     pub(super) fn is_guarded(&self, state: &str) -> bool {
         let names = |list| self.list(list).filter_map(|item| item["name"].as_str());
-        let ways: Vec<_> = names("transitions").filter_map(|name| self.transition(name)).collect();
+        let transitions: Vec<_> = names("transitions").filter_map(|name| self.transition(name)).collect();
         let initial = self.initial().ok();
-        let is_entry = |name: &&str| initial == Some(*name) || ways.iter().all(|way| way.to != *name);
+        let is_entry = |name: &&str| {
+            initial == Some(*name) || transitions.iter().all(|transition| transition.to != *name)
+        };
         let is_reached = |with_checks: bool| {
             let mut open: Vec<&str> = names("states").filter(is_entry).collect();
             let mut reached: BTreeSet<&str> = open.iter().copied().collect();
             while let Some(from) = open.pop() {
-                let usable =
-                    ways.iter().filter(|way| with_checks || !way.requires_approval && way.guard.is_none());
-                let next = usable.filter(|way| way.from.contains(&from)).map(|way| way.to);
+                let usable = transitions.iter().filter(|transition| {
+                    with_checks || !transition.requires_approval && transition.guard.is_none()
+                });
+                let next = usable
+                    .filter(|transition| transition.from.contains(&from))
+                    .map(|transition| transition.to);
                 open.extend(next.filter(|to| reached.insert(*to)));
             }
             reached.contains(state)

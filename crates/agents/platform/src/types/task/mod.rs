@@ -6,7 +6,7 @@ mod entering;
 mod guard_context;
 mod history;
 mod machine;
-mod standing;
+mod state;
 mod transition;
 
 pub use action::{Action, Dispatch, Retry, Route, Target};
@@ -14,15 +14,15 @@ pub use entering::{awaiting, has_ended, is_held};
 pub use guard_context::task_data;
 pub use history::Cause;
 pub use machine::{ActionSecrets, WorkflowVersion};
-pub use standing::{
-    ActiveDispatch, Attempt, Automation, Gate, Placement, Principal, Status, TaskState, Work,
+pub use state::{
+    ActiveDispatch, Attempt, Automation, EncodedCaller, Gate, Placement, Principal, Status, TaskState, Work,
 };
 pub use transition::{Move, Moved, Mover};
 
 pub(crate) use entering::{abandon, cancel_run, create, discard, place, start_held, wake_those_awaiting};
 pub(super) use guard_context::unknown_reads;
 pub(crate) use history::TaskTransition;
-pub(crate) use standing::announce;
+pub(crate) use state::announce;
 pub(crate) use transition::{approve, hold, release, transition, write_payload};
 
 use crate::definition::{

@@ -2,7 +2,7 @@
 
 use super::entering::enter;
 use super::machine::WorkflowVersion;
-use super::standing::{Gate, Principal, Status, TaskState, announce, sealed};
+use super::state::{EncodedCaller, Gate, Principal, Status, TaskState, announce, sealed};
 use super::{guard_context, history, resolve_alias};
 use crate::bag::Completeness;
 use crate::definition::{Act, PlatformCatalog};
@@ -41,7 +41,7 @@ pub struct Mover {
     /// The user or key; for an action, the one that it ran as.
     pub actor: ActorId,
     /// Who later actions run as. `None` keeps the task's.
-    pub caller: Option<Json>,
+    pub runs_as: Option<EncodedCaller>,
     /// The tool context of later actions. `None` keeps the task's.
     pub tool_context: Option<Secret<Json>>,
     /// Whether an action or a tool makes the move, which lengthens the task's chain.
@@ -50,9 +50,9 @@ pub struct Mover {
 
 impl Mover {
     /// A caller of a server without the runtime.
-    pub(crate) fn plain(kind: Option<Principal>, actor: &ActorId, task: &StoredObject) -> Self {
-        let caller = Some(json!({ "actor": actor, "project": task.project }));
-        Self { kind, actor: actor.clone(), caller, tool_context: None, is_machine: false }
+    pub(crate) fn without_runtime(kind: Option<Principal>, actor: &ActorId, task: &StoredObject) -> Self {
+        let runs_as = Some(EncodedCaller(json!({ "actor": actor, "project": task.project })));
+        Self { kind, actor: actor.clone(), runs_as, tool_context: None, is_machine: false }
     }
 
     /// The `principal.id` of guards. An action has none, so it never passes for the user whom it runs as.
@@ -94,7 +94,7 @@ pub(super) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
         transition: text("transition").unwrap_or_default(),
         payload: body.get("payload").and_then(Json::as_object).cloned(),
         comment: text("comment"),
-        by: Mover::plain(Some(act.actor_kind.into()), act.actor, &act.object),
+        by: Mover::without_runtime(Some(act.actor_kind.into()), act.actor, &act.object),
         cause: history::Cause::default(),
     };
     if let Moved::Done(task) = transition(tx, act.catalog, act.key, &act.object, &request)? {
@@ -108,10 +108,10 @@ pub(super) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
 }
 
 /// The refusal of a transition, with the task's state and the transitions that are possible from it.
-fn conflict(machine: &WorkflowVersion, standing: &TaskState, message: String) -> DomainError {
-    let can_move = standing.status == Status::Open && standing.gate.is_none();
-    let possible = if can_move { machine.leading_from(&standing.state) } else { Vec::new() };
-    let meta = json!({ "state": standing.state, "possible": possible });
+fn conflict(machine: &WorkflowVersion, task_state: &TaskState, message: String) -> DomainError {
+    let can_move = task_state.status == Status::Open && task_state.gate.is_none();
+    let possible = if can_move { machine.leading_from(&task_state.state) } else { Vec::new() };
+    let meta = json!({ "state": task_state.state, "possible": possible });
     Refusal::new(WireCode::TaskTransitionConflict, message).meta(meta).into()
 }
 
@@ -124,26 +124,26 @@ pub(crate) fn transition(
     request: &Move,
 ) -> Result<Moved, DomainError> {
     let machine = WorkflowVersion::of(tx, key, task)?;
-    let standing = TaskState::of(task)?;
+    let task_state = TaskState::of(task)?;
     let id = &task.id;
     let name = &*request.transition;
-    let from = standing.state.clone();
-    let Some(way) = machine.transition(name) else {
+    let from = task_state.state.clone();
+    let Some(definition) = machine.transition(name) else {
         let workflow = task.doc["properties"]["workflow_id"].as_str().unwrap_or_default();
         let message =
             format!("Workflow '{workflow}' has no transition '{name}' at version {}.", machine.version());
         return Err(Refusal::new(WireCode::TaskTransitionNotFound, message).into());
     };
     // The task must be open, wait for no approval (its gate), and be in a state that the transition leaves.
-    let problem = match &standing.gate {
-        _ if standing.status == Status::Closed => Some(format!("Task '{id}' is closed, in state '{from}'.")),
+    let problem = match &task_state.gate {
+        _ if task_state.status == Status::Closed => Some(format!("Task '{id}' is closed, in state '{from}'.")),
         Some(Gate { transition, approval_id, .. }) => Some(format!(
             "Task '{id}' waits for the approval of '{transition}'. Approve or reject '{approval_id}' first."
         )),
-        None if !way.from.contains(&&*from) => {
+        None if !definition.from.contains(&&*from) => {
             Some(format!("Task '{id}' is in state '{from}', which '{name}' does not lead from."))
         }
-        None => (way.requires_approval && !machine.acts).then(|| {
+        None => (definition.requires_approval && !machine.acts).then(|| {
             format!(
                 "Transition '{name}' requires approval, and an earlier version stored its workflow. Run `formwork \
                  resume-automation` to enable its approvals."
@@ -151,7 +151,7 @@ pub(crate) fn transition(
         }),
     };
     if let Some(message) = problem {
-        return Err(conflict(&machine, &standing, message));
+        return Err(conflict(&machine, &task_state, message));
     }
     history::check_comment(request.comment.as_deref())?;
     let mut properties = Document::of(task)?.open_whole(key, &task.id)?.properties.expose().clone();
@@ -161,12 +161,12 @@ pub(crate) fn transition(
         machine.check_payload(&properties["payload"])?;
     }
     // The guard is not evaluated yet: `approve` comes through here again, and it is evaluated then.
-    if way.requires_approval && request.by.kind != Some(Principal::Approval) {
-        return Ok(Moved::NeedsApproval(way.to.to_owned()));
+    if definition.requires_approval && request.by.kind != Some(Principal::Approval) {
+        return Ok(Moved::NeedsApproval(definition.to.to_owned()));
     }
-    let verdict = way
+    let verdict = definition
         .guard
-        .map(|guard| json_logic::holds(guard, &guard_context::of(id, &properties, &standing, request)));
+        .map(|guard| json_logic::holds(guard, &guard_context::of(id, &properties, &task_state, request)));
     let problem = match verdict {
         None | Some(Ok(true)) => None,
         Some(Ok(false)) => Some("does not hold".to_owned()),
@@ -181,11 +181,11 @@ pub(crate) fn transition(
         Some(changes) => &write_payload(tx, catalog, key, task, changes, &request.by.actor)?,
         None => task,
     };
-    let task = enter(tx, catalog, key, task, standing, &machine, way.to, &request.by)?;
-    let entry = history::Entry { transition: Some(name), from_state: &from, to_state: way.to };
+    let task = enter(tx, catalog, key, task, task_state, &machine, definition.to, &request.by)?;
+    let entry = history::Entry { transition: Some(name), from_state: &from, to_state: definition.to };
     entry.write(tx, catalog, key, &task, request.comment.as_deref(), &request.by, &request.cause)?;
     announce(tx, catalog, key, &task, "transitioned", json!({ "transition": name, "fromState": from }))?;
-    if machine.is_terminal(way.to) {
+    if machine.is_terminal(definition.to) {
         announce(tx, catalog, key, &task, "closed", json!({}))?;
     }
     Ok(Moved::Done(task))
@@ -221,23 +221,23 @@ pub(crate) fn hold(
     request: Move,
     approval_id: String,
 ) -> Result<StoredObject, DomainError> {
-    let standing = TaskState::of(task)?;
+    let task_state = TaskState::of(task)?;
     let Move { transition, payload, by, .. } = request;
     let context = by.tool_context.map(|context| sealed(key, &task.id, &context));
     let gate = Gate {
         approval_id,
         transition,
         payload,
-        caller: by.caller.unwrap_or_else(|| standing.caller.clone()),
-        tool_context: context.unwrap_or_else(|| standing.tool_context.clone()),
+        caller: by.runs_as.unwrap_or_else(|| task_state.caller.clone()),
+        tool_context: context.unwrap_or_else(|| task_state.tool_context.clone()),
     };
-    TaskState { gate: Some(gate), ..standing }.store(tx, catalog, key, task)
+    TaskState { gate: Some(gate), ..task_state }.store(tx, catalog, key, task)
 }
 
 /// The mover for a decision on an approval.
 fn decider(actor: &ActorId) -> Mover {
     let kind = Some(Principal::Approval);
-    Mover { kind, actor: actor.clone(), caller: None, tool_context: None, is_machine: false }
+    Mover { kind, actor: actor.clone(), runs_as: None, tool_context: None, is_machine: false }
 }
 
 /// Takes the transition that a task waits with. Later actions run as whoever asked for it, not as the
@@ -249,16 +249,17 @@ pub(crate) fn approve(
     task: &StoredObject,
     approver: &ActorId,
 ) -> Result<(), DomainError> {
-    let mut standing = TaskState::of(task)?;
+    let mut task_state = TaskState::of(task)?;
     // The wait is cleared and stored first, because `transition` refuses a task that waits.
-    let Some(gate) = standing.gate.take() else { return Ok(()) };
-    let task = standing.store(tx, catalog, key, task)?;
-    let context = TaskState { tool_context: gate.tool_context, ..standing }.open_tool_context(key, &task.id);
+    let Some(gate) = task_state.gate.take() else { return Ok(()) };
+    let task = task_state.store(tx, catalog, key, task)?;
+    let context =
+        TaskState { tool_context: gate.tool_context, ..task_state }.open_tool_context(key, &task.id);
     let request = Move {
         transition: gate.transition,
         payload: gate.payload,
         comment: Some(format!("Approved with {}.", gate.approval_id)),
-        by: Mover { caller: Some(gate.caller), tool_context: context, ..decider(approver) },
+        by: Mover { runs_as: Some(gate.caller), tool_context: context, ..decider(approver) },
         cause: history::Cause::default(),
     };
     let Err(error) = transition(tx, catalog, key, &task, &request) else { return Ok(()) };
@@ -290,9 +291,10 @@ pub(crate) fn release(
     why: &str,
     actor: &ActorId,
 ) -> Result<(), DomainError> {
-    let standing = TaskState { gate: None, ..TaskState::of(task)? };
-    let task = standing.store(tx, catalog, key, task)?;
+    let task_state = TaskState { gate: None, ..TaskState::of(task)? };
+    let task = task_state.store(tx, catalog, key, task)?;
     let why: String = why.chars().take(history::LONGEST_COMMENT).collect();
-    let entry = history::Entry { transition: None, from_state: &standing.state, to_state: &standing.state };
+    let entry =
+        history::Entry { transition: None, from_state: &task_state.state, to_state: &task_state.state };
     entry.write(tx, catalog, key, &task, Some(&why), &decider(actor), &history::Cause::default())
 }

@@ -57,7 +57,7 @@ async fn a_plugin_without_the_scope_call_has_the_empty_scope() {
 }
 
 #[tokio::test]
-async fn who_calls_is_told_but_for_the_lease() {
+async fn a_plugin_receives_the_call_context_without_the_fence() {
     let world = World::with("");
     let plugins = world.load().await;
     let told = create(&*hosted(&plugins), json!({"Do": "context"}), LONG).await.expect("made");

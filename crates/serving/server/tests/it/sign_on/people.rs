@@ -28,17 +28,32 @@ async fn a_person_with_500_groups_signs_in_through_two_servers() {
     company.admit_developers().await;
     let groups: Vec<_> =
         (1..500).map(|number| format!("group-{number:030}")).chain(["dev".to_owned()]).collect();
-    company.set("person", json!({ "email": "<b>ada</b>@example.com", "groups": groups }));
+    company.set("person", json!({ "email": "ada@example.com", "groups": groups }));
     let mut browser = company.browser();
     let callback = browser.until_callback("/auth/start?return_to=/ui/stacks", "ada").await;
     browser.server = company.second.bearing("");
     let back = browser.send(&format!("{callback}&session_state=unknown"), None).await;
     assert_eq!(location(&back), format!("{SITE}/ui/stacks"));
     assert!(back.headers["set-cookie"].len() < 200, "the cookie holds no claims");
-    assert!(browser.open("/auth/signed-in").await.text.contains("&#60;b&#62;ada"));
     let caller = browser.open("/api/v1/whoami").await.body;
     assert_eq!((&caller["groups"], &caller["rules"]), (&json!(groups), &json!(["developers"])));
+}
 
+#[tokio::test]
+async fn a_page_escapes_the_name_of_a_person() {
+    let Some(mut company) = Company::new().await else { return };
+    company.admit_developers().await;
+    company.set("person", json!({ "email": "<b>ada</b>@example.com", "groups": ["dev"] }));
+    let mut browser = company.browser();
+    browser.sign_in("/auth/start", "ada").await;
+    assert!(browser.open("/auth/signed-in").await.text.contains("&#60;b&#62;ada"));
+}
+
+#[tokio::test]
+async fn a_person_is_identified_by_subject_and_not_by_email() {
+    let Some(mut company) = Company::new().await else { return };
+    company.admit_developers().await;
+    let caller = company.signed_in("ada").await.get("/whoami").await.body;
     company.set("person", json!({ "email": "renamed@example.com", "groups": ["dev"] }));
     assert_eq!(company.signed_in("ada").await.get("/whoami").await.body["actor"], caller["actor"]);
     assert_ne!(
@@ -46,25 +61,40 @@ async fn a_person_with_500_groups_signs_in_through_two_servers() {
         caller["actor"],
         "the same email"
     );
+}
+
+#[tokio::test]
+async fn a_login_expires_after_twelve_hours() {
+    let Some(company) = Company::new().await else { return };
+    company.admit_developers().await;
+    let mut browser = company.browser();
+    browser.sign_in("/auth/start", "ada").await;
+    browser.server = company.second.bearing("");
+    assert_eq!(browser.open("/api/v1/whoami").await.status, 200);
     company.advance(12 * 60);
     assert_eq!(browser.open("/api/v1/whoami").await.status, 401);
+}
+
+/// Starts a terminal's sign-in. Returns the form that a person submits, and the code with which the terminal polls.
+async fn start_terminal(company: &Company) -> (String, Secret<String>) {
+    let client = company.first.bearing("").client();
+    let started = client.start_device_sign_in().await.expect("started");
+    assert_eq!(started.verification_uri, format!("{SITE}/auth/activate"));
+    (format!("user_code={}", started.user_code), Secret::new(started.device_code))
+}
+
+/// The error that a terminal gets when it polls the second server.
+async fn poll_refusal(company: &Company, code: &Secret<String>) -> String {
+    let client = company.second.bearing("").client();
+    client.poll_device_sign_in(code).await.expect_err("refused").to_string()
 }
 
 #[tokio::test]
 async fn a_terminal_gets_its_login_once_after_a_person_has_confirmed_its_code() {
     let Some(company) = Company::new().await else { return };
     company.admit_developers().await;
-    let first = company.first.bearing("").client();
     let second = company.second.bearing("").client();
-    let begin = async || {
-        let started = first.start_device_sign_in().await.expect("started");
-        assert_eq!(started.verification_uri, format!("{SITE}/auth/activate"));
-        (format!("user_code={}", started.user_code), Secret::new(started.device_code))
-    };
-    let refusal = async |code: &Secret<String>| {
-        second.poll_device_sign_in(code).await.expect_err("refused").to_string()
-    };
-    let (typed, code) = begin().await;
+    let (typed, code) = start_terminal(&company).await;
     let mut browser = company.browser();
     let confirmed = format!("{typed}&decision=confirm");
     browser.sign_in("/auth/start", "ada").await;
@@ -85,14 +115,26 @@ async fn a_terminal_gets_its_login_once_after_a_person_has_confirmed_its_code() 
     let Ok(DevicePoll::Done(login)) = second.poll_device_sign_in(&code).await else { panic!("no login") };
     assert_eq!((login.name.as_str(), login.expires_in), ("ada@example.com", 12 * 3_600));
     assert_eq!(create_memory(&company.first.bearing(&login.access_token), None).await, 201);
-    assert!(refusal(&code).await.contains("has been used"));
+    assert!(poll_refusal(&company, &code).await.contains("has been used"));
+}
 
-    let (typed, code) = begin().await;
+#[tokio::test]
+async fn a_terminal_gets_no_login_if_its_code_is_declined() {
+    let Some(company) = Company::new().await else { return };
+    company.admit_developers().await;
+    let mut browser = company.browser();
+    let (typed, code) = start_terminal(&company).await;
     browser.sign_in("/auth/activate", "ada").await;
     browser.send("/auth/activate", Some(&format!("{typed}&decision=decline"))).await;
-    assert!(refusal(&code).await.contains("declined"));
+    assert!(poll_refusal(&company, &code).await.contains("declined"));
+}
 
-    let (typed, code) = begin().await;
+#[tokio::test]
+async fn ten_wrong_codes_block_the_right_one_which_then_expires() {
+    let Some(company) = Company::new().await else { return };
+    company.admit_developers().await;
+    let mut browser = company.browser();
+    let (typed, code) = start_terminal(&company).await;
     browser.sign_in("/auth/activate", "ada").await;
     for _ in 0..10 {
         assert!(
@@ -101,7 +143,7 @@ async fn a_terminal_gets_its_login_once_after_a_person_has_confirmed_its_code() 
     }
     assert_eq!(browser.send("/auth/activate", Some(&typed)).await.status, 429);
     company.advance(10);
-    assert!(refusal(&code).await.contains("has expired"));
+    assert!(poll_refusal(&company, &code).await.contains("has expired"));
 }
 
 async fn assert_refused(browser: &mut Browser, callback: &str, reason: &str) {

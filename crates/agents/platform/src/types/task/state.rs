@@ -76,6 +76,11 @@ pub struct Attempt {
     pub due: Timestamp,
 }
 
+/// The caller as whom a task's actions run. Only the agent runtime decodes it, as its `StoredCaller`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct EncodedCaller(pub Json);
+
 /// A transition that waits for an approval, with what its request brought.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Gate {
@@ -83,7 +88,7 @@ pub struct Gate {
     pub approval_id: String,
     pub(super) transition: String,
     pub(super) payload: Option<Map<String, Json>>,
-    pub(super) caller: Json,
+    pub(super) caller: EncodedCaller,
     pub(super) tool_context: Json,
 }
 
@@ -149,7 +154,7 @@ pub struct TaskState {
     /// The transition that waits for an approval.
     pub gate: Option<Gate>,
     /// Who its actions run as, in the form that the runtime stores callers in.
-    pub caller: Json,
+    pub caller: EncodedCaller,
     /// The encrypted tool context, or null.
     pub tool_context: Json,
 }
