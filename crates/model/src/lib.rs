@@ -28,6 +28,7 @@ mod codes;
 mod depth;
 mod diagnostic_parts;
 mod event;
+mod finding;
 mod formula;
 mod ids;
 mod json;
@@ -59,6 +60,7 @@ pub use codes::{DiagnosticCode, OperationErrorCode, WireCode};
 pub use depth::{INPUT_DEPTH, STORED_DEPTH, Unreadable, depth, is_storable, read_stored};
 pub use diagnostic_parts::{Related, Severity};
 pub use event::{Event, EventAction, EventStatus, EventSubject};
+pub use finding::FindingCode;
 pub use formula::{Formula, FormulaError, Function, Operand, Term};
 pub use ids::{
     ActorId, ClientToken, Fence, FormationName, Generation, Label, NativeId, NotHex, OperationId, OwnerId,

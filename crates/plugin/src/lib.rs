@@ -42,13 +42,13 @@ pub use contents::{Contents, ContentsRequest, DeleteReplacedRequest, Fate, Manag
 pub use context::CallContext;
 pub use data::{DataRequest, DataResult};
 pub use error::PluginError;
-pub use formwork_model::{OperationErrorCode, TypeAbilities};
+pub use formwork_model::{FindingCode, OperationErrorCode, TypeAbilities};
 pub use host_paths::HostPaths;
 pub use identity::{
     AttributeRole, EXISTED, IdentifyRequest, IdentifyingAttribute, ObjectIdentity, ResourceProperties,
 };
 pub use import::{ImportRequest, ImportSource, Imported};
-pub use opinion::{Opinion, PlanChangeRequest, PropertyChange};
+pub use opinion::{Finding, Opinion, PlanChangeRequest, PropertyChange};
 pub use private::{Private, WithPrivate};
 pub use receipts::{CancelRequest, Receipts};
 pub use request::{

@@ -2,7 +2,7 @@
 //! is called an *opinion*.
 
 use crate::{Private, PropertyProblem};
-use formwork_model::{Json, NativeId, Path, Secret, TypeName};
+use formwork_model::{FindingCode, Json, NativeId, Path, Secret, TypeName};
 
 /// Asks what sending these properties would change. Answering must change nothing.
 #[derive(Clone, Debug)]
@@ -70,6 +70,8 @@ pub struct Opinion {
     /// The problems are dropped if the same plan creates or changes a resource of one of these types, such as the
     /// namespace whose absence they report.
     pub unless_changed: Vec<TypeName>,
+    /// The facts that Formwork acts on, at most one for each code. The plan shows a warning for each.
+    pub findings: Vec<Finding>,
 }
 
 impl Opinion {
@@ -98,6 +100,38 @@ impl Opinion {
     #[must_use]
     pub fn warn(mut self, message: impl Into<String>) -> Self {
         self.warnings.push(message.into());
+        self
+    }
+
+    /// Adds a finding.
+    #[must_use]
+    pub fn finding(mut self, finding: Finding) -> Self {
+        self.findings.push(finding);
+        self
+    }
+}
+
+/// A fact about a planned resource that Formwork acts on. Unlike a warning, it is never left out of a long list, and
+/// redaction cannot change its meaning.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Finding {
+    /// The kind of fact.
+    pub code: FindingCode,
+    /// The thing that it is about, such as a file. It is only shown, with secrets redacted.
+    pub subject: Option<String>,
+}
+
+impl Finding {
+    /// A finding without a subject.
+    pub fn new(code: FindingCode) -> Self {
+        Self { code, subject: None }
+    }
+
+    /// Sets the subject.
+    #[must_use]
+    pub fn about(mut self, subject: impl Into<String>) -> Self {
+        self.subject = Some(subject.into());
         self
     }
 }

@@ -29,6 +29,7 @@
 
 mod change;
 mod check;
+mod findings;
 mod graph;
 mod moves;
 mod object_name;
@@ -51,6 +52,7 @@ pub use change::{
 pub use change::{appeared, shared_elements, unset_properties, with_appeared, without_shared};
 pub use change::{with_foreign, without_foreign, without_system_members};
 pub use check::{PlanFault, check};
+pub use findings::PluginFindings;
 pub use graph::{GraphEdge, GraphNode, Order, order};
 pub use moves::{
     LabelDecisions, Move, MoveFacts, decide_new_labels, matched_rows, possible_moves, referred_operand,

@@ -3,11 +3,12 @@
 
 use crate::change::{View, hint, is_private};
 use formwork_core_model::{
-    Digest, Json, Label, NativeId, Path, Planned, Ref, RefPath, RowId, Schema, Secret, Segment, SlotId,
-    StackId, Stored, TargetName, TypeAbilities, TypeCapabilities, TypeName, Visibility, fingerprint,
+    Digest, FindingCode, Json, Label, NativeId, Path, Planned, Ref, RefPath, RowId, Schema, Secret, Segment,
+    SlotId, StackId, Stored, TargetName, TypeAbilities, TypeCapabilities, TypeName, Visibility, fingerprint,
     omits_secret, omitted_secrets, secret_paths_of,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A hash of everything that a question's answer depends on. It is valid only across the rounds of one plan.
@@ -130,6 +131,8 @@ pub struct Opinion {
     pub unless_changed: Vec<TypeName>,
     /// Warnings for the user.
     pub warnings: Vec<String>,
+    /// The facts that other code acts on. Each also has a warning.
+    pub findings: BTreeSet<FindingCode>,
     /// Why there is no answer.
     pub failure: Option<String>,
     /// The reads that a group's changes were planned with.

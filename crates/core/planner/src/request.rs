@@ -147,6 +147,8 @@ pub struct PlanOutput {
     pub handover: Handover,
     /// Warnings for the user.
     pub warnings: Diagnostics,
+    /// The facts that plugins have reported about its resources.
+    pub findings: crate::PluginFindings,
     /// The strings that can be shown in part, in the order of their rows.
     pub partial_texts: Vec<crate::PartialText>,
     /// The values that providers plan beyond the declarations, for steps without a patch, in the order of their rows.

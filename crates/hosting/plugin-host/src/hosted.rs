@@ -23,7 +23,7 @@ use formwork_core_model::{
     ClientToken, InstanceKey, Json, NativeId, OperationErrorCode, Secret, Timestamp, TypeAbilities, TypeName,
     WireCode,
 };
-use formwork_plugin::wire::{Announcement, Description, LARGEST_MESSAGE, TRACEPARENT, pb};
+use formwork_plugin::wire::{Announcement, Description, LARGEST_MESSAGE, TRACEPARENT, findings, pb};
 use formwork_plugin::{
     CallContext, CallLimits, CancelRequest, Contents, ContentsRequest, CreateRequest, DataRequest,
     DataResult, DeleteBlocker, DeleteReplacedRequest, DeleteRequest, IdentifyRequest, ImportRequest,
@@ -604,10 +604,17 @@ impl ResourcePlugin for Hosted {
         let _code = self.attach_code(context, named_in, &mut request.target_config).await?;
         self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
         let message = pb::PlanChangeRequest::from((context, request));
-        let answered =
-            self.call(context, message, async |mut client, request| client.plan_change(request).await).await;
-        let (answer, millis) = answered.map_err(CallError::into_error)?;
-        answer.into_outcome(&self.plugin_name(), millis)
+        let send = async |mut client: Client, request: Request<pb::PlanChangeRequest>| {
+            client.plan_change(request).await.map(|response| {
+                let found = findings::read(response.metadata());
+                response.map(|answer| (answer, found))
+            })
+        };
+        let ((answer, found), millis) =
+            self.call(context, message, send).await.map_err(CallError::into_error)?;
+        let mut opinion = answer.into_outcome(&self.plugin_name(), millis)?;
+        opinion.findings = found.ok_or_else(|| self.nonsense("its findings cannot be decoded".to_owned()))?;
+        Ok(opinion)
     }
 
     async fn import(

@@ -2,7 +2,9 @@
 //! same name, and encodes the result.
 
 use super::About;
-use crate::wire::{Announcement, Description, PROTOCOL, TIMEOUT_OF_EACH, TRACEPARENT, WireError, pb};
+use crate::wire::{
+    Announcement, Description, PROTOCOL, TIMEOUT_OF_EACH, TRACEPARENT, WireError, findings, pb,
+};
 use crate::{CallContext, PluginError, Private, ResourcePlugin, ValidateRequest};
 use formwork_model::Secret;
 use futures_util::FutureExt as _;
@@ -10,7 +12,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tonic::metadata::MetadataValue;
+use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Response, Status};
 
 /// A plugin as a service.
@@ -269,7 +271,14 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::PlanChangeRequest>,
     ) -> Result<Response<pb::PlanChangeResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.plan_change(&context, request)).await.into()))
+        let answer = self.outcome(self.plugin.plan_change(&context, request)).await;
+        let mut metadata = MetadataMap::new();
+        if let Ok(opinion) = &answer {
+            findings::write(&opinion.findings, &mut metadata);
+        }
+        let mut response = Response::new(pb::PlanChangeResponse::from(answer));
+        *response.metadata_mut() = metadata;
+        Ok(response)
     }
 
     async fn import(

@@ -12,6 +12,7 @@ mod announcement;
 mod contents;
 mod context;
 mod description;
+pub mod findings;
 mod identity;
 mod import;
 mod opinion;

@@ -87,6 +87,8 @@ impl TryFrom<pb::Opinion> for Opinion {
             problems: pb::PropertyProblemList { problems: message.problems }.try_into()?,
             warnings: message.warnings,
             unless_changed: message.unless_changed.into_iter().map(Into::into).collect(),
+            // They are in the metadata of the response.
+            findings: Vec::new(),
         })
     }
 }

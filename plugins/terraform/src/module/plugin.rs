@@ -25,10 +25,11 @@ use formwork_model::{
     ClientToken, Json, LookupRule, NativeId, Path, RetryRule, TypeCapabilities, TypeName, sha256_hex,
 };
 use formwork_plugin::{
-    CallContext, CallLimits, CancelRequest, CreateRequest, DeleteRequest, IdentifyRequest, ImportRequest,
-    ImportSource, Imported, ObjectIdentity, Operation, Opinion, PlanChangeRequest, PluginError, PluginType,
-    Private, ProgressResult, PropertyChange, ReadRequest, ReadResult, Receipts, ResourcePlugin, Scope,
-    ScopeRequest, StatusRequest, TypeAbilities, UpdateRequest, WithPrivate,
+    CallContext, CallLimits, CancelRequest, CreateRequest, DeleteRequest, Finding, FindingCode,
+    IdentifyRequest, ImportRequest, ImportSource, Imported, ObjectIdentity, Operation, Opinion,
+    PlanChangeRequest, PluginError, PluginType, Private, ProgressResult, PropertyChange, ReadRequest,
+    ReadResult, Receipts, ResourcePlugin, Scope, ScopeRequest, StatusRequest, TypeAbilities, UpdateRequest,
+    WithPrivate,
 };
 use formwork_secret::{hex, random_bytes};
 use std::time::Duration;
@@ -132,20 +133,20 @@ impl Runner {
             opinion.warnings.extend(self.edited_files(&resolved, &call));
             opinion.warnings.extend(planned.warnings.iter().cloned());
         }
-        opinion.warnings.extend(other_file);
+        opinion.findings.extend(other_file);
         if request.native_id.is_none()
             && let Some(name) = call.workspace()
             && as_is::other_state::exists(&self.module(&resolved, &call)?, resolved.checkout.as_deref(), name)
         {
-            opinion.warnings.push(as_is::other_state::WARNING.to_owned());
+            opinion.findings.push(Finding::new(FindingCode::StateElsewhere));
         }
         Ok(opinion)
     }
 
-    /// The warning for a root whose checkout does not have the files of the declared version.
-    fn other_file_in_checkout(&self, resolved: &ResolvedCall, call: &Call) -> Option<String> {
+    /// The finding for a root whose checkout does not have the files of the declared version.
+    fn other_file_in_checkout(&self, resolved: &ResolvedCall, call: &Call) -> Option<Finding> {
         let checkout = resolved.checkout.as_deref().filter(|_| call.workspace().is_some())?;
-        as_is::checkout::warning(&self.module(resolved, call).ok()?, checkout, &resolved.stored)
+        as_is::checkout::finding(&self.module(resolved, call).ok()?, checkout, &resolved.stored)
     }
 
     /// Fails if a call that may read files in the server's directory loses it, by becoming sent code or with its grant.

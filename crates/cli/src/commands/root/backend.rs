@@ -78,7 +78,8 @@ impl fmt::Display for Backend {
     }
 }
 
-/// Refuses to create a root that has a backend, and warns of the settings for Terraform that a root does not follow.
+/// Warns of the settings for Terraform that a root does not follow, and refuses to create a root that has a state file,
+/// which a remote server cannot see. The server refuses to create one whose code has a backend.
 pub(crate) async fn check_backends(
     session: &Session,
     arguments: &FormaApply,
@@ -103,6 +104,9 @@ pub(crate) async fn check_backends(
                     "{backend} is not read or written. Delete the block once that backend is retired"
                 ));
             }
+            continue;
+        }
+        if matches!(backend, Backend::Block { .. }) {
             continue;
         }
         let [source, out] = [&root.directory, &project].map(|path| {

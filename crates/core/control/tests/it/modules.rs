@@ -2,6 +2,7 @@
 //!
 //! The plugin has two types: the released one, which declares nothing, and one that declares that it groups objects.
 
+mod findings;
 mod objects;
 mod sent_code;
 
@@ -150,6 +151,9 @@ impl ResourcePlugin for Runner {
     async fn plan_change(&self, _: &CallContext, request: PlanChangeRequest) -> Result<Opinion, PluginError> {
         self.calls().runs.push(Json::Null);
         let name = &request.properties.expose()["name"];
+        if name == findings::ELSEWHERE {
+            return Ok(findings::opinion());
+        }
         let bucket = Path::of([RESOURCES, BUCKET]);
         let prior = request.prior_properties.clone().unwrap_or_default();
         let action = match &prior[RESOURCES][BUCKET]["name"] {

@@ -19,7 +19,7 @@ use formwork_core_model::{
     Action, Diagnostic, Handover, InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId,
     Secret, SecretSlots, SlotId, WireCode,
 };
-use formwork_planner::{PartialText, PlanOutput, ProviderValue};
+use formwork_planner::{PartialText, PlanOutput, PluginFindings, ProviderValue};
 use formwork_services::error::ControlError;
 use formwork_store_core::{ObjectChange, ObjectWrite};
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,6 +53,8 @@ pub struct PreparedPlan {
     pub is_incomplete: bool,
     /// The warnings of planning.
     pub warnings: Vec<Diagnostic>,
+    /// The facts that plugins have reported about its resources.
+    pub findings: PluginFindings,
     /// The strings that can be shown in part, in the order of their rows.
     pub partial_texts: Vec<PartialText>,
     /// The values that providers plan beyond the declarations, for steps without a patch, in the order of their rows.
@@ -105,6 +107,7 @@ impl PreparedPlan {
             saved_provider_versions: None,
             is_incomplete: false,
             warnings: Vec::new(),
+            findings: PluginFindings::default(),
             partial_texts: Vec::new(),
             provider_values: Vec::new(),
             records: Vec::new(),
@@ -143,7 +146,8 @@ impl Assessor {
     /// # Errors
     /// `SECRET_NOT_DECRYPTABLE`.
     pub async fn prepare(&self, output: PlanOutput, rows: Vec<Row>) -> Result<PreparedPlan, ControlError> {
-        let PlanOutput { plan, mut secrets, handover, warnings, partial_texts, provider_values } = output;
+        let PlanOutput { plan, mut secrets, handover, warnings, findings, partial_texts, provider_values } =
+            output;
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().collect();
@@ -151,6 +155,7 @@ impl Assessor {
             secrets,
             handover,
             warnings,
+            findings,
             partial_texts,
             provider_values,
             ..PreparedPlan::new(Arc::new(plan), hash, rows)

@@ -18,7 +18,9 @@ use formwork_core_model::{
     Segment, StepHooks, TargetName, WireCode, depth, group,
 };
 use formwork_planner::{GroupReads, Opinion, ProviderChange, Question, QuestionKey, SecretOutputs, data_id};
-use formwork_plugin::{CallContext, DataRequest, PlanChangeRequest, PropertyChange, PropertyProblem};
+use formwork_plugin::{
+    CallContext, DataRequest, Finding, PlanChangeRequest, PropertyChange, PropertyProblem,
+};
 use futures_util::FutureExt as _;
 use secrets::SecretResolver;
 use std::collections::{BTreeMap, HashMap};
@@ -202,18 +204,22 @@ impl Observer {
         };
         let texts = answer.problems.iter().map(|problem| problem.message.as_str());
         let texts = texts.chain(answer.warnings.iter().map(String::as_str)).take(MAX_MESSAGES);
+        let texts = texts.chain(answer.findings.iter().filter_map(|finding| finding.subject.as_deref()));
         let of_source = resolver
             .request
             .desired
             .map(|desired| redactor.with_names(desired, resolver.request.rows, texts));
-        Ok(Opinion {
+        let of_messages = of_source.as_deref().unwrap_or(&redactor);
+        let mut opinion = Opinion {
             changes: changes.into_iter().map(shown).collect(),
             replace_paths: answer.replace_paths,
             unless_changed: answer.unless_changed,
             reads,
             secret_outputs,
-            ..messages(&answer.problems, &answer.warnings, of_source.as_deref().unwrap_or(&redactor))
-        })
+            ..messages(&answer.problems, &answer.warnings, of_messages)
+        };
+        add_findings(&mut opinion, &answer.findings, of_messages);
+        Ok(opinion)
     }
 }
 
@@ -262,6 +268,17 @@ fn messages(problems: &[PropertyProblem], warnings: &[String], redactor: &Operat
     Opinion { problems: problems.collect(), warnings: warnings.collect(), ..Opinion::default() }
 }
 
+/// Adds the codes of findings, and a warning for each. Only their subjects are redacted: a gap in a fixed sentence would
+/// reveal the secret that spells the missing word.
+fn add_findings(opinion: &mut Opinion, findings: &[Finding], redactor: &OperationRedactor) {
+    for finding in findings {
+        if opinion.findings.insert(finding.code) {
+            let subject = finding.subject.as_deref().map(|subject| redactor.text(subject));
+            opinion.warnings.push(finding.code.message(subject.as_deref()));
+        }
+    }
+}
+
 /// Drops both values of a change if either may contain a secret, even one that the provider does not mark.
 fn concealed(change: PropertyChange, places: &SecretPlaces, redactor: &OperationRedactor) -> ProviderChange {
     let PropertyChange { path, before, after, unknown, secret, .. } = change;
@@ -297,7 +314,24 @@ fn may_overlap(left: &Path, right: &Path) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use formwork_core_model::FindingCode;
     use serde_json::json;
+
+    #[test]
+    fn only_the_subject_of_a_finding_is_redacted() {
+        let redactor = OperationRedactor::new(&[("s".into(), Secret::new(json!("checkout")))].into());
+        let mut opinion = Opinion::default();
+        add_findings(
+            &mut opinion,
+            &[Finding::new(FindingCode::CheckoutDiffers).about("checkout")],
+            &redactor,
+        );
+        assert!(opinion.findings.contains(&FindingCode::CheckoutDiffers));
+        assert_eq!(
+            opinion.warnings,
+            ["the root reads its checkout, which has another version of `(secret)`"]
+        );
+    }
 
     #[test]
     fn a_change_is_secret_by_its_place_or_by_its_text() {

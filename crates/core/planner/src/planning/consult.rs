@@ -10,9 +10,9 @@ use super::links::for_each_ref;
 use super::marking::SecrecyChanges;
 use super::request_index::Referent;
 use super::resolve::{Resolver, SecretSource, Sources};
-use crate::ProviderValue;
 use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, grown, provider};
 use crate::opinion::{Opinion, Opinions, Piece, Question, QuestionKey, QuestionTarget, QuestionValue};
+use crate::{PluginFindings, ProviderValue};
 use formwork_core_model::{
     Action, Certainty, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Handover, Json,
     NativeId, Ownership, Patch, PatchOp, Path, Planned, PlannedLeaf, RefPath, Row, RowRef, Segment, StackId,
@@ -512,6 +512,17 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
             handover.group_reads.insert(group, reads.0.clone());
         }
         handover
+    }
+
+    /// The findings in the answers that the plan relies on.
+    pub(crate) fn plugin_findings(&self) -> PluginFindings {
+        let mut findings = PluginFindings::default();
+        for (index, opinion) in &self.consultation.relied_on {
+            for code in &opinion.findings {
+                findings.add(*code, self.world.node(*index).name.clone());
+            }
+        }
+        findings
     }
 
     /// The hooks that the dry runs which the plan relies on have announced, by row.

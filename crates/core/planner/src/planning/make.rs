@@ -59,6 +59,7 @@ pub(crate) fn make(
     }
     questions.append(&mut draft.consultation.questions);
     draft.report_opinions();
+    let findings = draft.plugin_findings();
     let handover = draft.handover();
     // Add the deletes, and the waits that depend on all steps.
     draft.delete_unresolved_children();
@@ -92,7 +93,15 @@ pub(crate) fn make(
         restore: None,
     };
     add_hooks(&world, &mut plan, &announced);
-    Ok(PlanOutput { plan, secrets: slots.secrets, handover, warnings: found, partial_texts, provider_values })
+    Ok(PlanOutput {
+        plan,
+        secrets: slots.secrets,
+        handover,
+        warnings: found,
+        findings,
+        partial_texts,
+        provider_values,
+    })
 }
 
 /// The stacks in id order, with their outputs and metadata.

@@ -981,6 +981,24 @@ pub struct Opinion {
     #[prost(string, repeated, tag = "5")]
     pub unless_changed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
+/// The facts about a planned resource that Formwork acts on. It never acts on the words of a warning.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FindingList {
+    /// At most one for each code.
+    #[prost(message, repeated, tag = "1")]
+    pub findings: ::prost::alloc::vec::Vec<Finding>,
+}
+/// One such fact. Formwork writes the warning for it, and ignores a code that it does not know.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Finding {
+    /// `state-elsewhere` if a new root module has a state outside Formwork, or `checkout-differs` if a root module would
+    /// read a file that is not as in its declared version.
+    #[prost(string, tag = "1")]
+    pub code: ::prost::alloc::string::String,
+    /// The thing that it is about, such as a file, in at most 1024 bytes. It is only shown, with secrets redacted.
+    #[prost(string, optional, tag = "2")]
+    pub subject: ::core::option::Option<::prost::alloc::string::String>,
+}
 /// The change of one value. It never contains a secret.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PropertyChange {
@@ -2333,6 +2351,7 @@ pub mod plugin_client {
         }
         /// Says what a declaration would change, and must change nothing. A type that `plans` is asked about every declared
         /// resource while planning, and again before an update. A type with `dry_runs` is asked about planned creates and updates.
+        /// The metadata `formwork-findings-bin` in the headers of the response may have a `FindingList`.
         pub async fn plan_change(
             &mut self,
             request: impl tonic::IntoRequest<super::PlanChangeRequest>,
@@ -2731,6 +2750,7 @@ pub mod plugin_server {
         }
         /// Says what a declaration would change, and must change nothing. A type that `plans` is asked about every declared
         /// resource while planning, and again before an update. A type with `dry_runs` is asked about planned creates and updates.
+        /// The metadata `formwork-findings-bin` in the headers of the response may have a `FindingList`.
         async fn plan_change(
             &self,
             request: tonic::Request<super::PlanChangeRequest>,

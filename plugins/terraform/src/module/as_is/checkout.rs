@@ -8,14 +8,12 @@ use crate::module::root::Module;
 use crate::module::stored::CallState;
 use crate::module::workspace::is_configuration;
 use crate::provider::printable;
+use formwork_plugin::{Finding, FindingCode};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The words by which the host recognises that a rollback is incomplete.
-const OTHER_FILE: &str = "the root reads its checkout, which has another version of";
-
-/// The warning that a run would read a file that is not as in the package.
-pub(in crate::module) fn warning(module: &Module, checkout: &Path, stored: &CallState) -> Option<String> {
+/// The finding that a run would read a file that is not as in the package.
+pub(in crate::module) fn finding(module: &Module, checkout: &Path, stored: &CallState) -> Option<Finding> {
     let top = checkout.join("../".repeat(module.manifest.directory.matches('/').count()));
     let mut paths: Vec<String> = digests(module).into_keys().filter(|path| is_data(path)).collect();
     // A file that was added since matters only to code that lists a directory above it.
@@ -30,7 +28,7 @@ pub(in crate::module) fn warning(module: &Module, checkout: &Path, stored: &Call
         let is_written = written.contains(&cleaned(&live));
         !is_written && fs::read(live).ok() != fs::read(module.files.join("main").join(path)).ok()
     })?;
-    Some(format!("{OTHER_FILE} `{}`", printable(edited)))
+    Some(Finding::new(FindingCode::CheckoutDiffers).about(printable(edited)))
 }
 
 fn is_data(path: &str) -> bool {

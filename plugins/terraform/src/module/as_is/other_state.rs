@@ -5,9 +5,6 @@ use crate::module::root::Module;
 use crate::state_file::StateFile;
 use std::path::Path;
 
-/// The warning by which the host recognises such a root.
-pub(in crate::module) const WARNING: &str = "the root has a backend or a local state outside Formwork";
-
 /// Whether a root has a backend, or a state with objects in its checkout.
 pub(in crate::module) fn exists(module: &Module, checkout: Option<&Path>, workspace: &str) -> bool {
     let directory = module.files.join(&module.manifest.directory);

@@ -68,8 +68,16 @@ struct Checkout {
 
 impl Checkout {
     fn new(program: Program, root: &str) -> Option<Self> {
+        Self::with_environment(program, root, Vec::new())
+    }
+
+    fn with_environment(
+        program: Program,
+        root: &str,
+        mut variables: Vec<(&'static str, String)>,
+    ) -> Option<Self> {
         let terraform = or_skip(Terraform::preferring(program))?;
-        let variables = [("FORMWORK_TERRAFORM", terraform.program().display().to_string())];
+        variables.push(("FORMWORK_TERRAFORM", terraform.program().display().to_string()));
         let project =
             Project::new(Path::new(env!("CARGO_BIN_EXE_formwork")), &["local", "random"], &variables);
         let checkout = Self { life: Life(or_skip(project)?), terraform };
@@ -293,8 +301,13 @@ fn a_newer_state_is_imported_only_after_the_root_is_forgotten() {
 
 #[test]
 fn a_rollback_is_incomplete_only_if_files_or_variables_stay() {
-    let root = "variable \"size\" {}\noutput \"note\" { value = [1, var.size, file(\"note.txt\")] }\n";
-    let Some(checkout) = Checkout::new(Program::OpenTofu, root) else { return };
+    let root = r#"variable "size" {}
+variable "team" { sensitive = true }
+output "note" { value = [1, var.size, file("note.txt")] }
+"#;
+    // The secret is also a word of the warning about the files.
+    let secret = vec![("TF_VAR_team", "checkout".to_owned())];
+    let Some(checkout) = Checkout::with_environment(Program::OpenTofu, root, secret) else { return };
     let life = &checkout.life;
     checkout.write("infra/prod/note.txt", "old");
     checkout.write("infra/prod/terraform.tfvars", "size = 1\n");
@@ -313,6 +326,7 @@ fn a_rollback_is_incomplete_only_if_files_or_variables_stay() {
     checkout.write("infra/prod/note.txt", "new");
     let said = apply_and_roll_back(1);
     assert!(said.contains("files that it reads are not rolled back"), "{said}");
+    assert!(said.contains("reads its checkout, which has another version of `note.txt`"), "{said}");
 
     checkout.write("infra/prod/note.txt", "old");
     checkout.write("infra/prod/terraform.tfvars", "size = 2\n");
@@ -345,7 +359,7 @@ fn a_root_with_a_backend_is_not_created_from_an_evaluated_forma() {
     checkout.write("infra/prod/backend.tf", "terraform {\n  backend \"local\" {}\n}\n");
     let evaluated = life.0.command("eval --output-consumer machine").output().expect("it runs");
     checkout.write("evaluated.json", &String::from_utf8_lossy(&evaluated.stdout));
-    // Without the directory, the client cannot see the backend.
+    // The backend is found in the package, even without the directory.
     fs::remove_dir_all(life.0.directory().join("infra")).expect("removed");
     fails(life, "apply evaluated.json --yes", "would create its objects again");
 }

@@ -25,9 +25,9 @@ use crate::forma::AppliedForma;
 use defaults::Overridden;
 use formwork_access::stacks::APPLY;
 use formwork_core_model::{
-    Action, Catalog as _, DeletionPolicy, Desired, Diagnostic, DiagnosticCode, ErrorCode, Label, Matching,
-    Mode, OperationId, OperationKind, Ownership, Path, Plan, PlanOverrides, ProjectId, ResourceDesired, Row,
-    RowId, StackDesired, StackKey, stricter,
+    Action, Catalog as _, DeletionPolicy, Desired, Diagnostic, DiagnosticCode, ErrorCode, FindingCode, Label,
+    Matching, Mode, OperationId, OperationKind, Ownership, Path, Plan, PlanOverrides, ProjectId,
+    ResourceDesired, Row, RowId, StackDesired, StackKey, stricter,
 };
 use formwork_deploy::assess::AssessRequest;
 use formwork_deploy::assess::assessment::Intent;
@@ -43,9 +43,6 @@ use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// The words of a plugin's warning that a root would not read the files of its declared version.
-const OTHER_FILE: &str = "the root reads its checkout, which has another version of";
 
 /// A request to return a stack's resources to their declarations after an earlier operation.
 #[derive(Clone, Debug)]
@@ -169,7 +166,7 @@ impl Formae {
         warnings.extend(overridden.iter().filter_map(|default| default.remainder(&planned.output.plan)));
         let groups = undone.iter().filter(|resource| self.catalog.is_group(&resource.row().type_name));
         warnings.extend(groups.filter_map(|group| group_defaults::warning(group, &planned.output.plan)));
-        warnings.extend(undone.iter().filter_map(|resource| root_files_stay(resource, &planned.output)));
+        warnings.extend(root_files_stay(&undone, &planned.output));
         if !planned.output.plan.is_no_op() {
             warnings.push(source_differs(request));
         }
@@ -369,16 +366,24 @@ fn source_differs(request: &RollBack) -> Diagnostic {
         .hint(hint)
 }
 
-/// The warning for a root module whose files have changed. In its checkout, only its code comes from the earlier package.
-fn root_files_stay(resource: &Undone, output: &PlanOutput) -> Option<Diagnostic> {
-    let label = resource.then.as_ref()?.label.as_str();
-    let words = format!("`{label}`: {OTHER_FILE}");
-    if !output.warnings.iter().any(|warning| warning.message.contains(&words)) {
-        return None;
+/// The warnings for root modules whose files have changed. In a checkout, only the code comes from the earlier package.
+fn root_files_stay(undone: &[Undone], output: &PlanOutput) -> Vec<Diagnostic> {
+    let steps =
+        output.plan.steps.iter().filter(|step| output.findings.has(step, FindingCode::CheckoutDiffers));
+    let differing: BTreeSet<&str> = steps.map(|step| step.label.as_str()).collect();
+    let mut warnings = Vec::new();
+    for earlier in undone.iter().filter_map(|resource| resource.then.as_ref()) {
+        let label = earlier.label.as_str();
+        if differing.contains(label) {
+            let message =
+                format!("`{label}` runs in a checkout, so the files that it reads are not rolled back");
+            let warning =
+                Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message);
+            warnings
+                .push(warning.refined(ErrorCode::CannotRollBack).hint("apply the source of that operation"));
+        }
     }
-    let message = format!("`{label}` runs in a checkout, so the files that it reads are not rolled back");
-    let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message);
-    Some(warning.refined(ErrorCode::CannotRollBack).hint("apply the source of that operation"))
+    warnings
 }
 
 /// The warning that a property gets its earlier value, and not the present one of its reference.

@@ -1,0 +1,39 @@
+//! The codes of the facts that a plugin can report about a planned resource.
+
+/// The code of a *finding*: a fact about a planned resource that Formwork acts on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum FindingCode {
+    /// A root module that would be created has a state outside Formwork. An apply is refused.
+    StateElsewhere,
+    /// A root module would read a file of its checkout that is not as in its declared version. A rollback is incomplete.
+    CheckoutDiffers,
+}
+
+impl FindingCode {
+    const ALL: [Self; 2] = [Self::StateElsewhere, Self::CheckoutDiffers];
+
+    /// Its spelling in the plugin protocol.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::StateElsewhere => "state-elsewhere",
+            Self::CheckoutDiffers => "checkout-differs",
+        }
+    }
+
+    /// The code with this spelling; `None` for one that only a newer version knows.
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|code| code.as_str() == text)
+    }
+
+    /// The warning that a plan shows. The caller has removed any secrets from the finding's `subject`.
+    pub fn message(self, subject: Option<&str>) -> String {
+        match self {
+            Self::StateElsewhere => "the root has a backend or a local state outside Formwork".to_owned(),
+            Self::CheckoutDiffers => {
+                let file = subject.map_or_else(|| "a file".to_owned(), |path| format!("`{path}`"));
+                format!("the root reads its checkout, which has another version of {file}")
+            }
+        }
+    }
+}
