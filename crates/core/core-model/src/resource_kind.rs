@@ -88,7 +88,7 @@ mod tests {
         let kind = |name: TypeName| ResourceKind::of(&name, TypeAbilities::default());
         assert_eq!(kind(TARGET_TYPE.into()), ResourceKind::Target);
         assert_eq!(kind(generator::PASSWORD.into()), ResourceKind::Generator);
-        assert_eq!(kind(group::borrowing_type()), ResourceKind::Group);
+        assert_eq!(kind(group::module_call_type()), ResourceKind::Group);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use crate::secrets::redact::OperationRedactor;
 use crate::secrets::renew::Renewed;
 use crate::slots::open_row_slots;
 use crate::versions::VersionChoice;
-use formwork_core_model::group::{EDIT, PARCEL, REQUESTED, may_borrow_target};
+use formwork_core_model::group::{EDIT, PARCEL, REQUESTED, is_module_call};
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
     Failure, Json, Path, Ref, Row, RowId, Secret, SecretSlots, SlotId, StackId, StepHooks, Stored,
@@ -184,7 +184,7 @@ impl Config {
         for secret in self.secrets.values() {
             plugin.conceal(secret);
         }
-        let runs_modules = || plugin.types().iter().any(|served| may_borrow_target(&served.name));
+        let runs_modules = || plugin.types().iter().any(|served| is_module_call(&served.name));
         // A module call may be on a provider's own target. It gets that in the form of a target with several providers.
         let mut config = if !self.namespace.eq_ignore_ascii_case(plugin.namespace()) && runs_modules() {
             let target = serde_json::json!({ "Namespace": &*self.namespace, "Config": self.value.expose() });

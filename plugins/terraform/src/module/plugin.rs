@@ -10,7 +10,7 @@ use super::journal::Journal;
 use super::parts::Part;
 use super::proxy::{self, Sharing};
 use super::root::{Module, working_directory};
-use super::runner::{LONGEST_CALL, ModulePlan, PARTLY_APPLIED, ResolvedCall, Runner};
+use super::runner::{LONGEST_CALL, ModulePlan, ResolvedCall, Runner};
 use super::stored::CallState;
 use super::{LONGEST_RUN, TYPE, as_is, edited_files, identity, workspace};
 use crate::directory::Directory;
@@ -19,6 +19,7 @@ use crate::local_files::UNWRITTEN;
 use crate::naming::WORKING_DIRECTORY_KEY;
 use crate::provider::orphans;
 use async_trait::async_trait;
+use formwork_core_model::group::PARTLY_APPLIED;
 use formwork_model::module_call::{NAMESPACE, PLANNED, READS, SECRET_MARKS, UNSAVED};
 use formwork_model::module_edit::EDIT;
 use formwork_model::{

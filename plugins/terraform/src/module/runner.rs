@@ -28,6 +28,7 @@ use crate::naming::WORKING_DIRECTORY_KEY;
 use crate::options::{ModuleLimits, duration};
 use crate::provider::pool::lock;
 use crate::state_file::ProviderConfig;
+use formwork_core_model::group::PARTLY_APPLIED;
 use formwork_model::module_call::{ON_DESTROY, READS, RESOURCES};
 use formwork_model::{Json, NativeId, Secret, canonical_bytes, sha256_hex};
 use formwork_plugin::{HostPaths, Private};
@@ -49,8 +50,6 @@ const MIN_TURNS: usize = 4;
 const MAX_TURNS: usize = 8;
 /// The property that marks a call whose plan follows from its declaration and its objects alone.
 const SELF_CONTAINED: &str = "$selfContained";
-/// The property that tells the host that the last run was limited to some objects.
-pub(super) const PARTLY_APPLIED: &str = "partlyApplied";
 /// The property by which the host recognises a later version of an imported state.
 const IMPORTED_SERIAL: &str = "$importedSerial";
 /// The member of a call's target in which the host passes its command's `--parallelism`.

@@ -3,19 +3,21 @@
 //! A type declares that with [`TypeAbilities::groups_objects`]. A group's objects are the members of its property
 //! [`RESOURCES`], by address. Its plugin plans and changes them, and [`GroupChanges`] has what a step does to each.
 
+mod call;
 mod changes;
 mod partial;
 mod released;
 #[cfg(test)]
 mod tests;
 
+pub use call::{CallView, PARTLY_APPLIED, is_root_variable};
 pub use changes::{
     ApprovedChange, AttributeChange, GroupChanges, ObjectChange, destroyed_objects, inner_addresses,
     is_declaration, is_inner_change, is_unplanned,
 };
 pub use partial::{keep_unselected, mark_partial};
 pub(crate) use released::pinned_abilities;
-pub use released::{borrowing_type, may_borrow_target, secret_marks_property};
+pub use released::{is_module_call, may_borrow_target, module_call_type, secret_marks_property};
 
 // The part of the contract with plugins that is read outside a step's patch.
 pub use formwork_model::module_call::{
@@ -31,7 +33,7 @@ const SELF_CONTAINED: &str = "$selfContained";
 
 /// Whether the resources of a type are groups. Pass the default abilities for a type whose plugin is missing.
 pub fn is_group(type_name: &TypeName, abilities: TypeAbilities) -> bool {
-    abilities.plans && abilities.groups_objects || released::is_implied_group(type_name)
+    abilities.plans && abilities.groups_objects || is_module_call(type_name)
 }
 
 /// Whether a group can have changes although neither its declaration nor its objects have, as when it has data sources or

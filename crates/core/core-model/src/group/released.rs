@@ -10,25 +10,25 @@
 use crate::{TypeAbilities, TypeName};
 use formwork_model::module_call::{MODULE_TYPE, SECRET_MARKS};
 
-/// Whether a type is a group without saying so.
-pub(super) fn is_implied_group(type_name: &TypeName) -> bool {
+/// Whether a type is that of the calls of Terraform modules and roots. It is a group without saying so.
+pub fn is_module_call(type_name: &TypeName) -> bool {
     type_name.as_str() == MODULE_TYPE
 }
 
 /// Whether a type may be on the target of another plugin, whose credentials its own plugin then gets. No plugin can
 /// declare that for itself.
 pub fn may_borrow_target(type_name: &TypeName) -> bool {
-    is_implied_group(type_name)
+    is_module_call(type_name)
 }
 
-/// The type that [may borrow a target](may_borrow_target). Only its objects can be those of plain resources too.
-pub fn borrowing_type() -> TypeName {
+/// The type of [module calls](is_module_call). Only its objects can be those of plain resources too.
+pub fn module_call_type() -> TypeName {
     MODULE_TYPE.into()
 }
 
 /// The abilities that a plan pins for a type: all but the one that its name implies.
 pub(crate) fn pinned_abilities(type_name: &TypeName, mut abilities: TypeAbilities) -> TypeAbilities {
-    if is_implied_group(type_name) {
+    if is_module_call(type_name) {
         abilities.groups_objects = false;
     }
     abilities
@@ -39,5 +39,5 @@ pub(crate) fn pinned_abilities(type_name: &TypeName, mut abilities: TypeAbilitie
 /// For every other type it has a reserved name. So the planner and the engine agree about a referenced row, although a plan
 /// does not pin that row's type.
 pub fn secret_marks_property(type_name: &TypeName) -> &'static str {
-    if is_implied_group(type_name) { SECRET_MARKS } else { "$secretMarks" }
+    if is_module_call(type_name) { SECRET_MARKS } else { "$secretMarks" }
 }

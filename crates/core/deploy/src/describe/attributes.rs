@@ -19,7 +19,7 @@ pub fn shown_attributes(object: &Object, catalog: &TypeCatalog) -> Json {
         members.shift_remove(UNDECLARABLE);
         members.shift_remove(formwork_planner::APPLIED_CONTENT);
         members.shift_remove(TargetAddress::OUTPUT);
-        if formwork_core_model::group::may_borrow_target(&object.type_name) {
+        if formwork_core_model::group::is_module_call(&object.type_name) {
             // These keys of a module's call are marks for the planner.
             members.retain(|name, _| !name.starts_with('$'));
             if let Some(Json::Object(objects)) = members.get_mut(RESOURCES) {

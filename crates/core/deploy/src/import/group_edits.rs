@@ -4,7 +4,7 @@
 use super::stand_in;
 use crate::effects::{Clearance, Effects};
 use crate::stages::Importer;
-use formwork_core_model::group::borrowing_type;
+use formwork_core_model::group::module_call_type;
 use formwork_core_model::{
     Failure, Json, Observation, ProjectId, Row, Secret, SecretSlots, SlotId, Stored, StoredLeaf, TargetName,
     WireCode, digest_of, read_stored,
@@ -40,7 +40,7 @@ impl Importer {
         context: EditContext<'_>,
         target: &TargetName,
     ) -> Result<(), ControlError> {
-        let type_name = borrowing_type();
+        let type_name = module_call_type();
         self.host.check_host_for_modules(context.clearance, context.project, vec![(&type_name, target)]).await
     }
 

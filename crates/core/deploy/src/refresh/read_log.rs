@@ -6,7 +6,7 @@
 use super::target_of;
 use crate::assess::prepared::PreparedPlan;
 use crate::stages::Starter;
-use formwork_core_model::group::may_borrow_target;
+use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
     Action, Catalog as _, Json, Observation, OperationId, OperationKind, OperationStatus, PinnedType,
     Planned, Row, RowId, StackId, Step, Timestamp, TypeName, canonical_bytes, is_target_stack, same,
@@ -57,7 +57,7 @@ impl PlanningBasis {
         config: &Json,
     ) -> Option<Self> {
         let rules = catalog.get(type_name).filter(|rules| rules.abilities().plans)?;
-        if may_borrow_target(type_name) {
+        if is_module_call(type_name) {
             // A call of a module may run any installed provider.
             return Some(Self::new(type_name, Some(&catalog.provider_versions()), target, config));
         }
@@ -247,12 +247,12 @@ impl<'a> StackPlan<'a> {
     /// The basis on which the plan was made. A provider may have been upgraded since it was saved.
     fn basis(&self, type_name: &TypeName, target: &str, config: &Json) -> Option<PlanningBasis> {
         // A plan pins no provider for a call of a module.
-        if may_borrow_target(type_name)
+        if is_module_call(type_name)
             && let Some(versions) = &self.prepared.saved_provider_versions
         {
             return Some(PlanningBasis::new(type_name, Some(versions), target, config));
         }
-        let pinned = if may_borrow_target(type_name) { None } else { self.pinned(type_name) };
+        let pinned = if is_module_call(type_name) { None } else { self.pinned(type_name) };
         let Some(pinned) = pinned else {
             return PlanningBasis::of(&self.starter.catalog, type_name, target, config);
         };

@@ -2,19 +2,14 @@
 
 use crate::locate::scopes::is_target_named;
 use crate::stages::SentCode;
-use formwork_core_model::group::may_borrow_target;
-use formwork_core_model::{Action, Desired, Path, Plan, Planned, ProjectId, Row, StackId, Step, Stored};
+use formwork_core_model::group::{CallView, is_module_call};
+use formwork_core_model::{Action, Desired, Plan, ProjectId, Row, StackId, Step, Stored};
 use formwork_engine::ImportQuestion;
 use formwork_identity::Principal;
 use formwork_planner::Question;
 use formwork_plugin::ImportSource;
 use formwork_services::error::ControlError;
 use formwork_services::host::host_config::Config;
-
-/// The property of a call that names its code.
-const CHECKSUM: &str = "checksum";
-/// The property that only the call of a root module has.
-const WORKSPACE: &str = "workspace";
 
 /// One call of a module.
 pub(crate) struct CodeUse<'a> {
@@ -31,7 +26,7 @@ impl<'a> CodeUse<'a> {
     /// The calls that a plan creates, changes or imports.
     pub(crate) fn in_plan(plan: &'a Plan) -> Vec<Self> {
         let mut uses = Vec::new();
-        for step in plan.steps.iter().filter(|step| may_borrow_target(&step.type_name)) {
+        for step in plan.steps.iter().filter(|step| is_module_call(&step.type_name)) {
             if !step.action.has_effect() && !records_import(plan, step) {
                 continue;
             }
@@ -39,9 +34,10 @@ impl<'a> CodeUse<'a> {
             let target = step.target.name.as_str();
             let configures_it = |other: &&Step| other.configures_target() && other.label.as_str() == target;
             let declared = plan.steps.iter().find(configures_it).and_then(|other| other.after.as_ref());
+            let call = CallView::of(after);
             uses.push(Self {
-                checksum: planned_checksum(after),
-                is_root: declares_root(after),
+                checksum: call.checksum().map(str::to_owned),
+                is_root: call.is_root(),
                 stack: &step.stack,
                 target,
                 declared: declared.map(Config::planned),
@@ -60,10 +56,11 @@ impl SentCode {
         questions: &[Question],
     ) -> Result<(), ControlError> {
         let mut uses = Vec::new();
-        for question in questions.iter().filter(|question| may_borrow_target(&question.type_name)) {
+        for question in questions.iter().filter(|question| is_module_call(&question.type_name)) {
+            let call = CallView::of(&question.properties.planned);
             uses.push(CodeUse {
-                checksum: planned_checksum(&question.properties.planned),
-                is_root: declares_root(&question.properties.planned),
+                checksum: call.checksum().map(str::to_owned),
+                is_root: call.is_root(),
                 stack: &question.stack,
                 target: question.target.name.as_str(),
                 declared: question
@@ -85,14 +82,16 @@ impl SentCode {
         targets: &[Row],
     ) -> Result<(), ControlError> {
         let mut uses = Vec::new();
-        for (row, question) in asked.iter().filter(|(row, _)| may_borrow_target(&row.type_name)) {
+        for (row, question) in asked.iter().filter(|(row, _)| is_module_call(&row.type_name)) {
             let ImportSource::TerraformState(instance) = &question.source else { continue };
-            let Some(checksum) = instance.expose()["call"]["properties"][CHECKSUM].as_str() else { continue };
+            let properties = Stored::Plain(instance.expose()["call"]["properties"].clone());
+            let call = CallView::of(&properties);
+            let Some(checksum) = call.checksum() else { continue };
             let target = row.target().map_or("", |name| name.as_str());
             let object =
                 targets.iter().find(|row| is_target_named(row, target)).and_then(|row| row.current.as_ref());
             let declared = object.map(|object| Config::stored(&object.sent));
-            let is_root = !instance.expose()["call"]["properties"][WORKSPACE].is_null();
+            let is_root = call.sent_workspace().is_some();
             uses.push(CodeUse {
                 checksum: Some(checksum.to_owned()),
                 is_root,
@@ -109,31 +108,23 @@ impl SentCode {
 fn records_import(plan: &Plan, step: &Step) -> bool {
     let adopts_it = |other: &Step| matches!(other.action, Action::Adopt { .. }) && other.row == step.row;
     step.action == Action::Record
-        && step.after.as_ref().and_then(planned_checksum).is_some()
+        && step.after.as_ref().is_some_and(|after| CallView::of(after).checksum().is_some())
         && plan.steps.iter().any(adopts_it)
-}
-
-fn declares_root(properties: &Planned) -> bool {
-    properties.at(&Path::of([WORKSPACE])).is_some()
 }
 
 /// The checksum of the root module that a row has, if it has one.
 pub(super) fn root_checksum(row: &Row) -> Option<String> {
-    let object = row.current.as_ref().filter(|_| row.is_live() && may_borrow_target(&row.type_name))?;
-    let sent = Config::stored(&object.sent);
-    sent.text(&[WORKSPACE]).and(sent.text(&[CHECKSUM]))
-}
-
-fn planned_checksum(properties: &Planned) -> Option<String> {
-    Some(properties.at(&Path::of([CHECKSUM]))?.as_plain()?.as_str()?.to_owned())
+    let object = row.current.as_ref().filter(|_| row.is_live() && is_module_call(&row.type_name))?;
+    let call = CallView::of(&object.sent);
+    call.sent_workspace().and(call.sent_checksum())
 }
 
 /// The checksums of the modules that some rows have run, or are running.
 pub(super) fn stored_checksums(rows: &[Row]) -> Vec<String> {
     let mut all: Vec<&Stored> = Vec::new();
-    for row in rows.iter().filter(|row| row.is_live() && may_borrow_target(&row.type_name)) {
+    for row in rows.iter().filter(|row| row.is_live() && is_module_call(&row.type_name)) {
         all.extend(row.current.iter().chain(&row.deposed).map(|object| &object.sent));
         all.extend(row.intent.iter().map(|intent| &intent.sent));
     }
-    all.into_iter().filter_map(|sent| Config::stored(sent).text(&[CHECKSUM])).collect()
+    all.into_iter().filter_map(|sent| CallView::of(sent).sent_checksum()).collect()
 }

@@ -2,7 +2,7 @@
 
 use crate::forma::state::address::{Address, destination, find, is_named};
 use crate::forma::state::{ListedRow, address};
-use formwork_core_model::group::borrowing_type;
+use formwork_core_model::group::module_call_type;
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
 
@@ -40,7 +40,7 @@ impl<'r> KnownNames<'_, 'r> {
         }
         // No existing group has the name, so the text may name a new one.
         let Some((call, address)) = splits.into_iter().next() else { return Ok(None) };
-        let group_type = borrowing_type();
+        let group_type = module_call_type();
         let names_other_type = call.contains("::") && !call.contains(group_type.as_str());
         if self.stacks.contains(&call) || names_other_type || call.ends_with('/') {
             return Ok(None);
@@ -87,7 +87,7 @@ mod tests {
 
     fn read(text: &str) -> Option<String> {
         let call =
-            ("shop".to_owned(), Row::new("row".into(), "id".into(), "net".into(), borrowing_type(), 0));
+            ("shop".to_owned(), Row::new("row".into(), "id".into(), "net".into(), module_call_type(), 0));
         let names = KnownNames { groups: &[&call], stacks: &["shop", "data"], own_stack: "shop" };
         let found = names.in_group(text).ok()??;
         let age = if found.row.is_some() { "old" } else { "new" };

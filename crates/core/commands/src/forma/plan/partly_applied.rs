@@ -1,14 +1,11 @@
 //! `--only ADDRESS` stores a call's whole declaration. Policies, rotations and restores must not apply the rest, which no plan showed.
 
-use formwork_core_model::group::{GroupChanges, may_borrow_target};
+use formwork_core_model::group::{CallView, GroupChanges, is_module_call};
 use formwork_core_model::restore::RestoreRole;
-use formwork_core_model::{Action, Path, Row};
+use formwork_core_model::{Action, Row};
 use formwork_deploy::assess::GuardContext;
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_services::error::ControlError;
-
-/// The property that a plugin reports for a call whose last run was limited to some objects.
-const PARTLY_APPLIED: &str = "partlyApplied";
 
 /// Refuses each step that changes objects of a partly applied call.
 pub(super) fn check(context: &GuardContext<'_>, assessment: &mut Assessment) {
@@ -46,6 +43,6 @@ pub(super) fn check_restore(context: &GuardContext<'_>, assessment: &mut Assessm
 }
 
 fn is_partly_applied(row: &Row) -> bool {
-    may_borrow_target(&row.type_name)
-        && row.current.as_ref().is_some_and(|object| object.echo.at(&Path::of([PARTLY_APPLIED])).is_some())
+    is_module_call(&row.type_name)
+        && row.current.as_ref().is_some_and(|object| CallView::of(&object.echo).is_partly_applied())
 }

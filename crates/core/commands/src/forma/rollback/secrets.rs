@@ -3,7 +3,7 @@
 
 use super::past::Undone;
 use crate::forma::generators::keep_settings;
-use formwork_core_model::group::may_borrow_target;
+use formwork_core_model::group::{is_module_call, is_root_variable};
 use formwork_core_model::{
     Catalog as _, Diagnostic, DiagnosticCode, Digest, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Path,
     ResourceDesired, Row, RowId, Segment, Stored, StoredLeaf, digest_of,
@@ -15,9 +15,6 @@ use formwork_deploy::secrets::kept_write_only::{keep_present, undeclared_write_o
 use formwork_forma_model::{Annotations, secret};
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeMap;
-
-/// The properties with a root module's variables. They are stored as secrets, whatever they contain.
-const ROOT_VARIABLES: [&str; 3] = ["variableFiles", "environmentInputs", "secretEnvironmentInputs"];
 
 /// The secrets of a stack as they are before a rollback.
 pub(in crate::forma) struct PresentSecrets {
@@ -125,8 +122,7 @@ impl PresentSecrets {
                 // On a target, only a string that is built from references is stored as a bare digest.
                 let is_text = resource.target.is_some()
                     && matches!(versions.earlier.at(path), Some(Stored::Leaf(StoredLeaf::Digest(_))));
-                let is_variable = may_borrow_target(&resource.type_name)
-                    && ROOT_VARIABLES.into_iter().any(|name| Path::of([name]).contains(path));
+                let is_variable = is_module_call(&resource.type_name) && is_root_variable(path);
                 warnings.push(if is_variable {
                     variables_not_rolled_back(resource, path)
                 } else if is_text {

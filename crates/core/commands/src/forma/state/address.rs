@@ -1,6 +1,6 @@
 //! How a user names one resource: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
 
-use formwork_core_model::group::borrowing_type;
+use formwork_core_model::group::module_call_type;
 use formwork_core_model::{Suggest, name_problem};
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
@@ -51,7 +51,7 @@ pub fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize, Contr
         [] => {
             // Terraform joins a call and an address in it with a dot.
             let in_call =
-                all.iter().filter(|call| call.type_name == borrowing_type().as_str()).find_map(|call| {
+                all.iter().filter(|call| call.type_name == module_call_type().as_str()).find_map(|call| {
                     let rest = name
                         .strip_prefix(call.label)
                         .or_else(|| name.strip_prefix("module.")?.strip_prefix(call.label));
@@ -87,7 +87,7 @@ fn by_terraform_name(name: &str, all: &[Address<'_>]) -> Option<String> {
     let labels = [folded(label), folded(label) + folded(key).as_str()];
     // An object's address that ends like a call's label is still in that call.
     let is_possible =
-        |address: &&Address<'_>| kind == "module" || address.type_name != borrowing_type().as_str();
+        |address: &&Address<'_>| kind == "module" || address.type_name != module_call_type().as_str();
     let named = all.iter().filter(is_possible).filter(|address| labels.contains(&folded(address.label)));
     let meant =
         named.max_by_key(|address| (folded(address.type_name).ends_with(&kind), address.label.len()))?;
@@ -98,7 +98,7 @@ fn by_terraform_name(name: &str, all: &[Address<'_>]) -> Option<String> {
 /// The name as `CALL/ADDRESS`, if it is an object's address and all calls have one label.
 fn in_only_call(name: &str, all: &[Address<'_>]) -> Option<String> {
     let address = ObjectAddress::parse(name)?;
-    let mut calls = all.iter().filter(|call| call.type_name == borrowing_type().as_str());
+    let mut calls = all.iter().filter(|call| call.type_name == module_call_type().as_str());
     let label = calls.next()?.label;
     calls.all(|call| call.label == label).then(|| format!("{label}/{address}"))
 }

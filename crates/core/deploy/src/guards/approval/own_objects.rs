@@ -11,7 +11,7 @@ use crate::approval::{GuardedPlace, Roots};
 use crate::guards::contents::parents::{Container, containers, dotted};
 use crate::history::leaves;
 use crate::stages::Assessor;
-use formwork_core_model::group::borrowing_type;
+use formwork_core_model::group::module_call_type;
 use formwork_core_model::{ActorId, Catalog as _, Json, Object, Path, ProjectId, TypeName};
 use formwork_planner::ObjectName;
 use formwork_plugin::{AttributeRole, ObjectIdentity, ResourceProperties};
@@ -285,7 +285,7 @@ async fn identify(
             .get(&object.type_name)
             .is_none_or(|rules| rules.unavailable().is_some() || rules.abilities().plans)
         {
-            by_group_type.entry(borrowing_type()).or_default().push(index);
+            by_group_type.entry(module_call_type()).or_default().push(index);
         }
     }
     let actor = ActorId::from(ACTOR);

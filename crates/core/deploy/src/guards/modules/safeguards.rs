@@ -1,16 +1,14 @@
 //! Enforces `protect` and `retain` on a module call, and `prevent_destroy` inside its module. No I/O.
 
 use crate::assess::prepared::PreparedPlan;
-use formwork_core_model::group::{GroupChanges, inner_addresses};
+use formwork_core_model::group::{CallView, GroupChanges, inner_addresses};
 use formwork_core_model::{
-    Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Expr, Json, Object, Observation, Path,
-    Planned, RowRef, Step, Tree, same,
+    Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Expr, Object, Observation, Path,
+    Planned, RowRef, Step, same,
 };
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
-/// The property of a call with the addresses, without keys, of the resources that have `prevent_destroy`.
-const PROTECTED: &str = "protectedInModule";
 /// The most objects that a message names.
 const MAX_NAMED: usize = 5;
 
@@ -64,10 +62,11 @@ pub(super) fn violations(prepared: &PreparedPlan) -> Vec<Diagnostic> {
     }
     let mut reported = BTreeSet::new();
     let violation = |call: ModuleCall<'_>| {
-        let declared = || call.prevent_destroy_error(&protected(call.step.after.as_ref()?));
+        let declared =
+            || call.prevent_destroy_error(&CallView::of(call.step.after.as_ref()?).protected_resources());
         let found = call
             .safeguard_error()
-            .or_else(|| call.prevent_destroy_error(&protected(&call.object.sent)))
+            .or_else(|| call.prevent_destroy_error(&CallView::of(&call.object.sent).protected_resources()))
             .or_else(declared)?;
         reported.insert(call.step.row.clone()).then_some(found)
     };
@@ -84,21 +83,15 @@ pub fn check_declared_protection<'d>(
     declared: impl Fn(&Step) -> Option<&'d Expr>,
 ) -> Result<(), ControlError> {
     let mut found = Diagnostics::default();
-    found.extend(
-        calls(prepared).filter_map(|call| call.prevent_destroy_error(&protected(declared(call.step)?))),
-    );
+    found.extend(calls(prepared).filter_map(|call| {
+        call.prevent_destroy_error(&CallView::of(declared(call.step)?).protected_resources())
+    }));
     if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
 }
 
 /// Whether the module of a call, as it was last applied, sets `prevent_destroy` on the object at an address.
 pub fn prevents_destroy(call: &Object, address: &str) -> bool {
-    protected(&call.sent).contains(&without_keys(address).into())
-}
-
-/// The addresses of the module's resources that have `prevent_destroy`.
-fn protected<L: formwork_core_model::Leaf>(properties: &Tree<L>) -> Vec<Json> {
-    let listed = properties.at(&Path::of([PROTECTED])).and_then(Tree::into_plain);
-    listed.and_then(|listed| listed.as_array().cloned()).unwrap_or_default()
+    CallView::of(&call.sent).protected_resources().contains(&without_keys(address).as_str())
 }
 
 impl ModuleCall<'_> {
@@ -130,8 +123,8 @@ impl ModuleCall<'_> {
     }
 
     /// The error if the step deletes the whole call, including an object of one of the protected `resources`.
-    fn prevent_destroy_error(&self, resources: &[Json]) -> Option<Diagnostic> {
-        let is_kept = |address: &&str| resources.contains(&without_keys(address).into());
+    fn prevent_destroy_error(&self, resources: &[&str]) -> Option<Diagnostic> {
+        let is_kept = |address: &&str| resources.contains(&without_keys(address).as_str());
         let names = listed(self.all.iter().copied().filter(is_kept))?;
         let hint = "first apply a version of the module without `prevent_destroy`, or keep the objects and run \
                     `formwork state rm`";

@@ -6,7 +6,7 @@ use super::ObjectMove;
 use crate::forma::objects::destination::InGroup;
 use crate::forma::objects::settled_object;
 use crate::forma::objects::steps::{EditedRow, edited_group};
-use formwork_core_model::group::{Edit, InnerAction, ObjectChange, RESOURCES, borrowing_type};
+use formwork_core_model::group::{Edit, InnerAction, ObjectChange, RESOURCES, module_call_type};
 use formwork_core_model::{
     EditRole, Label, Object, Patch, PatchOp, Path, Row, RowId, RowRef, TARGET_STACK, WireCode,
 };
@@ -46,7 +46,7 @@ impl ObjectMove<'_> {
 
         let label = Label::from(to.label.as_str());
         // A new group has no stored object yet, so start from a placeholder.
-        let new = stand_in("".into(), &"".into(), &borrowing_type(), &label, &target, self.seed()).current;
+        let new = stand_in("".into(), &"".into(), &module_call_type(), &label, &target, self.seed()).current;
         let new = new.map(|group| Object { deletion_policy: self.policy_of_new_call(taken), ..group });
         let group = existing.or(new.as_ref()).unwrap_or(self.object);
         let outcome = edited_group(group, &answer, self.address.is_some().then_some(&self.object.echo))?;

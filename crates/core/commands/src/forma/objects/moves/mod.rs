@@ -17,7 +17,7 @@ use crate::forma::state::address::{Address, destination};
 use crate::forma::state::state_move::MoveResource;
 use crate::forma::state::{ListedRow, find_row};
 use crate::forma::{AppliedForma, State};
-use formwork_core_model::group::{Edit, InnerAction, ObjectChange, borrowing_type};
+use formwork_core_model::group::{Edit, InnerAction, ObjectChange, module_call_type};
 use formwork_core_model::{
     Catalog as _, Certainty, EditRole, EditSource, Failure, Json, Label, Mode, NativeId, Object,
     OperationKind, PLAN_FORMAT, Patch, Plan, ProjectId, ResourceKind, Row, RowRef, Secret, TargetName,
@@ -206,7 +206,7 @@ impl ObjectMove<'_> {
         question: EditQuestion<'_>,
     ) -> Result<Result<EditAnswer, Failure>, ControlError> {
         let own = &self.source.1;
-        let type_name = if self.address.is_some() { own.type_name.clone() } else { borrowing_type() };
+        let type_name = if self.address.is_some() { own.type_name.clone() } else { module_call_type() };
         let holder = question.row.unwrap_or(own);
         let group = stand_in(holder.id.clone(), &holder.stack, &type_name, &holder.label, target, id.clone());
         self.state.pipeline.importer.edit_group(self.context, group, question).await

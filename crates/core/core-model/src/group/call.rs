@@ -1,0 +1,108 @@
+//! The properties of a Terraform module's call that the core reads.
+
+use crate::{Json, Path, Segment, Stored, StoredLeaf, Tree};
+
+/// The property that names the call's code.
+const CHECKSUM: &str = "checksum";
+/// The property that only the call of a root module has.
+const WORKSPACE: &str = "workspace";
+/// The property with the resources that have `prevent_destroy`.
+const PROTECTED: &str = "protectedInModule";
+/// The properties with a root module's variables.
+const ROOT_VARIABLES: [&str; 3] = ["variableFiles", "environmentInputs", "secretEnvironmentInputs"];
+
+/// The property that the plugin reports for a call whose last run was limited to some objects.
+pub const PARTLY_APPLIED: &str = "partlyApplied";
+
+/// The declared, planned, stored or reported properties of a [call](super::is_module_call).
+#[derive(Debug)]
+pub struct CallView<'a, L>(&'a Tree<L>);
+
+impl<'a, L: Clone> CallView<'a, L> {
+    /// A view of these properties.
+    pub fn of(properties: &'a Tree<L>) -> Self {
+        Self(properties)
+    }
+
+    /// The checksum of its code, if that is a plain string.
+    pub fn checksum(&self) -> Option<&'a str> {
+        self.plain(CHECKSUM)?.as_str()
+    }
+
+    /// Whether it calls a root module.
+    pub fn is_root(&self) -> bool {
+        self.has(WORKSPACE)
+    }
+
+    /// The addresses, without keys, of the module's resources that have `prevent_destroy`.
+    pub fn protected_resources(&self) -> Vec<&'a str> {
+        let listed = self.plain(PROTECTED).and_then(Json::as_array);
+        listed.into_iter().flatten().filter_map(Json::as_str).collect()
+    }
+
+    /// Whether its last run was limited to some objects. Only the properties that its plugin reports say so.
+    pub fn is_partly_applied(&self) -> bool {
+        self.has(PARTLY_APPLIED)
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self.0.at(&Path::of([name])).is_some()
+    }
+
+    fn plain(&self, name: &str) -> Option<&'a Json> {
+        match self.0 {
+            Tree::Plain(properties) => properties.get(name),
+            Tree::Object(properties) => properties.get(name)?.as_plain(),
+            Tree::Leaf(_) | Tree::Array(_) => None,
+        }
+    }
+}
+
+impl CallView<'_, StoredLeaf> {
+    /// The checksum that was sent, even if it came from a reference.
+    pub fn sent_checksum(&self) -> Option<String> {
+        self.sent_text(CHECKSUM)
+    }
+
+    /// The workspace that was sent for a root module, even if it came from a reference.
+    pub fn sent_workspace(&self) -> Option<String> {
+        self.sent_text(WORKSPACE)
+    }
+
+    fn sent_text(&self, name: &str) -> Option<String> {
+        match self.0.at(&Path::of([name]))? {
+            Stored::Plain(sent) | Stored::Leaf(StoredLeaf::Resolved { sent, .. }) => {
+                sent.as_str().map(str::to_owned)
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Whether a path in a call's properties lies in a root module's variables. Those are stored as secrets, whatever they contain.
+pub fn is_root_variable(path: &Path) -> bool {
+    matches!(path.segments().first(), Some(Segment::Key(name)) if ROOT_VARIABLES.contains(&&**name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_root_is_a_call_with_a_workspace() {
+        let root = Stored::Plain(json!({ "checksum": "abc", "workspace": "default" }));
+        assert!(CallView::of(&root).is_root());
+        assert_eq!(CallView::of(&root).sent_workspace().as_deref(), Some("default"));
+
+        let module = Stored::Plain(json!({ "checksum": "abc" }));
+        assert!(!CallView::of(&module).is_root());
+        assert_eq!(CallView::of(&module).checksum(), Some("abc"));
+    }
+
+    #[test]
+    fn an_input_is_not_a_variable_of_a_root() {
+        assert!(is_root_variable(&Path::of(["variableFiles", "terraform.tfvars"])));
+        assert!(!is_root_variable(&Path::of(["inputs", "variableFiles"])));
+    }
+}
