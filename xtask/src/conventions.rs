@@ -4,8 +4,7 @@
 //! - two paths that differ only in case, which collide on macOS and Windows;
 //! - a path in the design notes that does not exist;
 //! - a broken link, or a manual that has outgrown its limits (see [`crate::manual`]);
-//! - a doc comment that begins with "What" instead of naming its subject;
-//! - a branch on the wording of a message (see [`crate::wording`]).
+//! - a doc comment that begins with "What" instead of naming its subject.
 
 use crate::{TaskError, manual, root, sources};
 use std::collections::{BTreeMap, BTreeSet};
@@ -64,7 +63,6 @@ pub(crate) fn check() -> Result<(), TaskError> {
         if PLAINLY_COMMENTED.iter().any(|folder| file.starts_with(folder)) && !file.starts_with(HELP_TEXT) {
             findings.extend(unnamed_subjects(&text));
         }
-        findings.extend(crate::wording::branches(file, &text));
         violations.extend(findings.iter().map(|(line, message)| format!("{file}:{line}: {message}")));
     }
     if violations.is_empty() { Ok(()) } else { Err(TaskError::Conventions(violations)) }

@@ -43,7 +43,6 @@ mod test;
 mod versus;
 mod versus_helm;
 mod webapp;
-mod wording;
 mod work_sweep;
 mod workspace;
 

@@ -49,6 +49,12 @@ impl OperationEvent {
         self.action == EventAction::Delete
             && self.note.as_ref().is_some_and(|note| note.starts_with(Event::FORGOTTEN))
     }
+
+    /// The note of a delete, cleanup or rollback that was planned but not sent, as when another resource has the object.
+    pub fn unsent_delete_note(&self) -> Option<&str> {
+        // Events are released structs, which cannot gain a field. The beginning of the note is part of their format.
+        self.note.as_deref().filter(|note| note.starts_with(Event::SHARED))
+    }
 }
 
 /// A page of events after a cursor.

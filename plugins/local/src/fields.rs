@@ -112,7 +112,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// Everything that is wrong with an object's members.
+/// Everything that is wrong with an object's members. Each message names its member.
 pub(crate) fn problems<'a, T>(
     value: &'a Json,
     extent: Extent,
@@ -120,7 +120,11 @@ pub(crate) fn problems<'a, T>(
 ) -> Vec<PropertyProblem> {
     let mut fields = Fields::new(value, Path::root(), extent);
     let _ = read(&mut fields);
-    fields.finish()
+    let mut problems = fields.finish();
+    for problem in problems.iter_mut().filter(|problem| !problem.path.is_root()) {
+        problem.message = format!("`{}` {}", problem.path, problem.message);
+    }
+    problems
 }
 
 /// Parses a complete declaration, or fails with all its problems.

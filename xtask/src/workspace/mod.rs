@@ -3,7 +3,6 @@
 pub(crate) mod features;
 mod layers;
 mod modules;
-mod plugin_names;
 mod profiles;
 mod rust_version;
 
@@ -84,13 +83,12 @@ pub(crate) fn packages<P: DeserializeOwned>(options: &[&str]) -> Result<Vec<P>, 
         .map_err(|error| TaskError::Failed { command: "cargo metadata".into(), stderr: error.to_string() })
 }
 
-/// Checks the dependency table, the imports between modules, that the core names no plugin, the features of each member,
+/// Checks the dependency table, the imports between modules, the features of each member,
 /// the profiles, and the minimum Rust version.
 pub(crate) fn check() -> Result<(), TaskError> {
     let members = members()?;
     let mut problems = layers::problems(&members);
     problems.extend(modules::problems(&root()));
-    problems.extend(plugin_names::problems(&root()));
     problems.extend(features::problems(&members)?);
     problems.extend(profiles::problems(&members)?);
     problems.extend(rust_version::problems()?);

@@ -1,7 +1,6 @@
 //! Formats the report of a restore.
 
 use formwork_api::{RestoreReport, RestoredResource};
-use formwork_core_model::restore::NOT_UNDONE;
 use formwork_diagnostics::clean;
 
 /// The verdict, and a line for each resource. Those that are not restored come last, where they are seen.
@@ -14,10 +13,7 @@ pub(crate) fn render(report: &RestoreReport) -> String {
     let is_all_read = restored.iter().all(|resource| resource.not_checked.is_empty());
     let state =
         if others.iter().all(|resource| resource.outcome == "not_checked") { "checked" } else { "restored" };
-    let has_lasting_effect = restored
-        .iter()
-        .filter_map(|resource| resource.reason.as_ref())
-        .any(|reason| reason.contains(NOT_UNDONE));
+    let has_lasting_effect = restored.iter().any(|resource| resource.has_lasting_effect());
     let verdict = match others.len() {
         0 if report.status == "restored" && has_lasting_effect => {
             "restore: everything is restored, except the effects that are marked \"not undone\"".to_owned()

@@ -102,6 +102,3 @@ impl LastSteps {
         step.wave > 0 && self.stacks.contains(&step.stack)
     }
 }
-
-/// The start of a clause in a report about an effect that lasts, such as that of a migration.
-pub const NOT_UNDONE: &str = "not undone: ";

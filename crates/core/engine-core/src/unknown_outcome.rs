@@ -20,7 +20,8 @@ use formwork_core_model::{
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The text between the label and the cause in the message of an unknown create.
+/// The text between the label and the cause in the message of an unknown create. Released rows store the cause only in
+/// this form, so the text must not change.
 const NOT_KNOWN: &str = " was created is not known: ";
 
 impl Operation {
@@ -446,4 +447,16 @@ fn is_generic(code: &str) -> bool {
     ];
     own.iter().any(|own| own.as_str() == code)
         || OperationErrorCode::ALL.iter().any(|own| own.as_str() == code)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Failure, WireCode, original_cause};
+
+    #[test]
+    fn the_cause_is_read_from_the_failure_that_a_release_stored() {
+        let stored =
+            Failure::new(WireCode::OutcomeUnknown, "Whether `logs` was created is not known: it timed out");
+        assert_eq!(original_cause(&stored), Some(Failure::new(WireCode::OutcomeUnknown, "it timed out")));
+    }
 }

@@ -258,9 +258,8 @@ impl Progress {
                     _ => self.count_done(event),
                 }
                 let id = clean(&object_id::short(event.physical_resource_id.as_deref().unwrap_or_default()));
-                let shared =
-                    event.note.as_deref().filter(|note| note.starts_with(formwork_core_model::Event::SHARED));
-                let why = shared.map(|note| format!("  {}", clean(note))).unwrap_or_default();
+                let why =
+                    event.unsent_delete_note().map(|note| format!("  {}", clean(note))).unwrap_or_default();
                 self.print_progress_line("✓", self.style.done, &format!("{subject}  {id}{took}{why}"));
             }
             (EventStatus::Skipped, _) => {

@@ -168,12 +168,7 @@ impl<'r> Validation<'r> {
     /// Converts one problem to a diagnostic at the property's path, with secrets redacted.
     fn diagnostic(&self, problem: &PropertyProblem, source: &SourceMap) -> Diagnostic {
         let path = self.resource.properties_path.join(&problem.path);
-        // Plugins leave out the subject. The messages of custom types are passed on unchanged.
-        let lacks_subject = self.resource.target.is_some()
-            && !problem.path.is_root()
-            && ["must ", "is "].iter().any(|verb| problem.message.starts_with(verb));
-        let subject = if lacks_subject { format!("`{}` ", problem.path) } else { String::new() };
-        let message = display_message(&format!("{subject}{}", problem.message), &self.redactor);
+        let message = display_message(&problem.message, &self.redactor);
         let hint = self.quoting_hint(problem, &path, source);
         Diagnostic { hint, ..Diagnostic::error(DiagnosticCode::InvalidValue, path, message) }
     }
@@ -182,6 +177,7 @@ impl<'r> Validation<'r> {
     /// not know, so the hint shows the value as it is written, if the schema says that it is not a secret.
     fn quoting_hint(&self, problem: &PropertyProblem, path: &Path, source: &SourceMap) -> Option<String> {
         let value = self.resource.properties.at(&problem.path)?;
+        // The released form of a problem has no code, and a plugin's schema does not have the types of its properties.
         if !problem.message.ends_with("must be a string")
             || !matches!(value, Expr::Plain(Json::Number(_) | Json::Bool(_)))
         {

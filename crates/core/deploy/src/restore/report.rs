@@ -67,6 +67,9 @@ pub struct RestoredResource {
     /// The properties that the apply has changed, and that no read shows.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_checked: Vec<String>,
+    /// Whether the apply had an effect that no restore undoes, such as that of a migration.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lasting_effect: bool,
 }
 
 impl RestoredResource {

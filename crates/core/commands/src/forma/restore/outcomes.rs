@@ -9,7 +9,6 @@ use super::planning::Declaration;
 use super::survey::Survey;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::group::{GroupChanges, InnerAction};
-use formwork_core_model::restore::NOT_UNDONE;
 use formwork_core_model::{Action, DeletionPolicy, Plan, Row, RowId, Step};
 use formwork_deploy::approval::changes_state;
 use formwork_deploy::assess::overwrite::stack_name;
@@ -66,6 +65,7 @@ pub(super) fn intended_report(
             outcome,
             reason: (!reasons.is_empty()).then(|| reasons.join("; ")),
             not_checked: Vec::new(),
+            lasting_effect: !losses.is_empty() || !change.runs.is_empty(),
         };
         let entry = (!steps.is_empty() || !reasons.is_empty()).then_some(entries.len());
         if entry.is_some() {
@@ -135,7 +135,7 @@ fn steps_by_row<'a>(
 /// The effects of the apply that last, whatever a read shows.
 fn notes(change: &ChangedResource, losses: &[String]) -> Vec<String> {
     let mut notes: Vec<String> =
-        losses.iter().chain(&change.runs).map(|effect| format!("{NOT_UNDONE}{effect}")).collect();
+        losses.iter().chain(&change.runs).map(|effect| format!("not undone: {effect}")).collect();
     let is_better_guarded =
         |then| gains_safeguard(then, policy_of(&change.now), change.now.declared_metadata());
     if change.reinstatement().is_none() && change.then.as_ref().is_some_and(is_better_guarded) {
