@@ -5,17 +5,12 @@ use crate::directory::Directory;
 use crate::object::StoredObject;
 use crate::object_names::{FILENAME, usual_type};
 use base64::prelude::{BASE64_STANDARD, Engine};
+use formwork_core_model::reserved::{MAY_BE_STALE, REMAINS, UNWRITTEN};
 use formwork_model::{Json, OMITTED_SECRETS, sha256_hex};
 use serde_json::json;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-/// The member of a read's prior properties that asks what is left of an object, and of the response that says so.
-pub(crate) const REMAINS: &str = "$remains";
-/// The output that marks a difference as nobody's change.
-pub(crate) const UNWRITTEN: &str = "$unwritten";
-/// The output that marks a file as a copy which the last write may not have reached.
-const MAY_BE_STALE: &str = "$mayBeStale";
 /// The largest file that is read, in bytes.
 const MAX_BYTES: u64 = 1 << 20;
 

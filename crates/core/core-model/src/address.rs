@@ -3,6 +3,7 @@
 //! It is the evidence about a place where a plugin reports no scope. No schema marks these settings, so they are
 //! recognised by their whole names. One that is missed leaves a doubt, which the source can settle.
 
+use crate::reserved::TARGET_ADDRESS;
 use crate::setting_names::{AddressPart, OTHER_BLOCKS};
 use crate::sha256_hex;
 use crate::{Json, is_digest};
@@ -17,9 +18,6 @@ const DIGITS: usize = 16;
 pub struct TargetAddress(BTreeMap<AddressPart, BTreeSet<String>>);
 
 impl TargetAddress {
-    /// The output in which a plugin reports the address in its variables, with each object that it writes or reads.
-    pub const OUTPUT: &'static str = "$address";
-
     /// The address in a target's configuration.
     pub fn of_config(config: &Json) -> Self {
         let mut address = Self::default();
@@ -44,7 +42,7 @@ impl TargetAddress {
 
     /// The address that a plugin has reported among an object's properties; empty if there is none.
     pub fn reported_in(properties: &Json) -> Self {
-        Self::deserialize(&properties[Self::OUTPUT]).unwrap_or_default()
+        Self::deserialize(&properties[TARGET_ADDRESS]).unwrap_or_default()
     }
 
     /// This address, with the parts that it lacks taken from the variables.

@@ -4,6 +4,7 @@
 //! operations and saved plans store them as encrypted slots beside their secrets. Only this file knows that form.
 
 use crate::group::{Decided, Requested};
+use crate::reserved::PARALLELISM;
 use crate::{
     Json, Label, Object, RowId, Secret, SecretSlots, SlotId, StackId, StepId, TypeName, read_stored,
 };
@@ -12,8 +13,6 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::num::NonZeroU16;
-
-const PARALLELISM: &str = "$parallelism";
 
 /// The facts that planning and the request hand over to an operation.
 #[derive(Clone, Default)]

@@ -35,14 +35,6 @@ pub struct StepHooks {
     pub warning: Option<String>,
 }
 
-impl StepHooks {
-    /// The path of the change in which a dry run says which hooks its write would run.
-    pub const ANNOUNCED: &'static str = "$hooks";
-    /// The member of a target's configuration that tells a delete of [`leaves_objects`](Self::leaves_objects). A delete has no
-    /// properties to carry that.
-    pub const LEAVES_OBJECTS: &'static str = "$leaves_objects";
-}
-
 /// The facts from which a type finds the hooks of a step.
 #[derive(Clone, Copy, Debug)]
 pub struct HookQuery<'a> {
@@ -54,6 +46,6 @@ pub struct HookQuery<'a> {
     pub step: &'a Step,
     /// The object of the step's row, as it was read.
     pub observed: Option<&'a Stored>,
-    /// The value that the step's dry run has [announced](StepHooks::ANNOUNCED).
+    /// The value that the step's dry run has [announced](crate::reserved::ANNOUNCED_HOOKS).
     pub announced: Option<&'a Json>,
 }

@@ -37,6 +37,7 @@ mod omitted_secrets;
 mod pinned_type;
 mod plan;
 mod recorded;
+pub mod reserved;
 mod resource_kind;
 pub mod restore;
 mod row;

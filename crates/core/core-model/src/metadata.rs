@@ -6,6 +6,7 @@
 //!
 //! *Annotations* are free-form JSON, and the *options* are `dependsOn` and `ignoreChanges`.
 
+use crate::reserved::{DEPENDS_ON, DISTINCT, FIRST_TARGET, IGNORE_CHANGES, PROVISIONAL};
 use crate::{Digest, Json, Lifecycle, PathPattern, RefTarget, SlotId, TargetName};
 use serde::ser::SerializeMap as _;
 use serde::{Deserialize, Serialize, Serializer};
@@ -13,11 +14,6 @@ use serde_json::json;
 
 /// Released rows and plan hashes have this member without a dollar sign.
 const TEXTS: &str = "SecretTexts";
-const DEPENDS_ON: &str = "$depends_on";
-const IGNORE_CHANGES: &str = "$ignore_changes";
-const DISTINCT: &str = "$distinct";
-const FIRST_TARGET: &str = "$first_target";
-const PROVISIONAL: &str = "$provisional";
 
 /// The annotations and options of a declaration.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]

@@ -5,15 +5,11 @@
 //! The abilities and tiers of a type are stored as the last property of its schema, under a name that no property has.
 
 use crate::group::pinned_abilities;
+use crate::reserved::{PROVIDER, TIERS};
 use crate::{Kind, PropertySchema, Schema, TypeAbilities, TypeCapabilities, TypeName, TypeRules};
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize, Serializer};
 use std::sync::Arc;
-
-/// The stored property whose default is the type's abilities, and whose doc is its provider's version.
-const PROVIDER: &str = "$provider";
-/// The stored property that says that the type's objects have tiers.
-const TIERS: &str = "$tiers";
 
 /// A type as it was when the plan was made.
 #[derive(Clone, Debug, PartialEq, Deserialize)]

@@ -199,10 +199,6 @@ pub struct Step {
 }
 
 impl Step {
-    /// The first key of a change in which a dry run says that its write would leave the rest of the path as it is: a secret
-    /// output, or a property whose new declaration needs no write.
-    pub const UNCHANGED: &'static str = "$unchanged";
-
     /// Whether it changes nothing but the deletion policy in the state. Any other guarded record has inputs.
     pub fn records_only_policy(&self) -> bool {
         self.action == Action::Record && self.guard != Guard::None && !self.has_inputs()

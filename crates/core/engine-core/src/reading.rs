@@ -8,15 +8,13 @@ use crate::operation::Operation;
 use crate::step::{adopted, drifted};
 use crate::step_properties::ResolvedProperties;
 use crate::{Act, ReadAnswer, Timer, TimerKey};
+use formwork_core_model::reserved::EXISTED;
 use formwork_core_model::{
     Action, Attempt, Entry, Event, Failure, Guard, NativeId, OperationErrorCode as Code, Outcome, Path, Plan,
     RetryRule, Step, StepId, Stored, Timestamp, WireCode,
 };
 use formwork_planner::{ContentChange, Reread};
 use std::sync::Arc;
-
-/// The output by which a plugin says that its create took over an object.
-const EXISTED: &str = "$existed";
 
 impl Operation {
     /// Passes the result of a read to the handler that is waiting for it: the review of an unanswered delete or update,

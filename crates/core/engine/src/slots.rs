@@ -5,6 +5,7 @@
 //!
 //! To *seal* is to encrypt, and to *open* is to decrypt.
 
+use formwork_core_model::reserved::PLAN_SLOT;
 use formwork_core_model::{
     Failure, InstanceKey, Json, OperationId, Plan, Row, RowId, Sealed, Secret, SecretSlots, SlotId, Stored,
     StoredLeaf, WireCode, read_stored,
@@ -12,9 +13,6 @@ use formwork_core_model::{
 use formwork_secret::OpenError;
 use formwork_store_core::{RowSlot, Store};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The slot with the plan that an operation runs, if the stored one conceals live values.
-const PLAN: &str = "$plan";
 
 /// A sealed slot that can't be opened.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -48,7 +46,7 @@ pub(crate) fn seal_all(
 
 /// Encrypts an operation's plan as one of its slots.
 pub(crate) fn seal_plan(key: &InstanceKey, operation: &OperationId, plan: &Plan) -> (SlotId, Sealed) {
-    let slot = SlotId::from(PLAN);
+    let slot = SlotId::from(PLAN_SLOT);
     // As text, the plan may be nested as deeply as in the store.
     let text = Secret::new(Json::from(serde_json::json!(plan).to_string()));
     let sealed = seal(key, &of_operation(operation, &slot), &text);
@@ -61,7 +59,9 @@ pub(crate) fn open_plan(
     operation: &OperationId,
     sealed: &[(SlotId, Sealed)],
 ) -> Result<Option<Plan>, SlotError> {
-    let Some((slot, sealed)) = sealed.iter().find(|(slot, _)| slot.as_str() == PLAN) else { return Ok(None) };
+    let Some((slot, sealed)) = sealed.iter().find(|(slot, _)| slot.as_str() == PLAN_SLOT) else {
+        return Ok(None);
+    };
     let text = open(key, &of_operation(operation, slot), slot, sealed)?;
     read_stored(text.expose().as_str().unwrap_or_default())
         .map(Some)
@@ -77,7 +77,7 @@ pub(crate) fn open_all(
     let open = |(slot, sealed): &(SlotId, Sealed)| {
         Ok((slot.clone(), open(key, &of_operation(operation, slot), slot, sealed)?))
     };
-    sealed.iter().filter(|(slot, _)| slot.as_str() != PLAN).map(open).collect()
+    sealed.iter().filter(|(slot, _)| slot.as_str() != PLAN_SLOT).map(open).collect()
 }
 
 /// Decrypts one slot of a row.

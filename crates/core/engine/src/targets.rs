@@ -11,10 +11,11 @@ use crate::secrets::renew::Renewed;
 use crate::slots::open_row_slots;
 use crate::versions::VersionChoice;
 use formwork_core_model::group::{EDIT, PARCEL, REQUESTED, is_module_call};
+use formwork_core_model::reserved::{CODE, LEAVES_OBJECTS, PARALLELISM, PROVIDERS, REQUEST, TARGET};
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
-    Failure, Json, Path, Ref, Row, RowId, Secret, SecretSlots, SlotId, StackId, StepHooks, Stored,
-    StoredLeaf, TargetName, TargetRev, WireCode, is_target_stack,
+    Failure, Json, Path, Ref, Row, RowId, Secret, SecretSlots, SlotId, StackId, Stored, StoredLeaf,
+    TargetName, TargetRev, WireCode, is_target_stack,
 };
 use formwork_engine_core::{SecretFill, SecretPiece};
 use formwork_plugin::ResourcePlugin;
@@ -26,17 +27,6 @@ use tokio::time::Instant;
 
 /// How long an operation uses the credentials of one read of a data source. Such tokens often last 15 minutes.
 const RENEW_AFTER: Duration = Duration::from_secs(300);
-
-/// The member of a module call's target that bounds the calls which its run makes at once.
-const PARALLELISM: &str = "$parallelism";
-/// The member that tells one request from another. Only the calls of one request share a provider's login.
-const REQUEST: &str = "$request";
-/// The member with the target's label, by which the operator grants variables and files to code that was sent.
-const TARGET: &str = "$target";
-/// The member in which the plugin host delivers such code.
-const CODE: &str = "$code";
-/// The member with the chosen versions of providers, by the names of their plugins.
-const PROVIDERS: &str = "$providers";
 
 /// The target that an object is deployed to.
 #[derive(Clone, Debug)]
@@ -200,7 +190,7 @@ impl Config {
         if let Some(members) = config.as_object_mut() {
             // Only the engine may set these, and no declaration.
             members.retain(|name, _| {
-                ![CODE, TARGET, EDIT, PARCEL, REQUESTED, StepHooks::LEAVES_OBJECTS].contains(&name.as_str())
+                ![CODE, TARGET, EDIT, PARCEL, REQUESTED, LEAVES_OBJECTS].contains(&name.as_str())
             });
         }
         // A module's run makes calls of its own, so it is told the request, its `--parallelism` and its provider

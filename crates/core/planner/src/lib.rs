@@ -42,13 +42,13 @@ mod request;
 mod secrecy;
 mod stand_in_opinion;
 
-pub use change::{APPLIED_CONTENT, ContentChange, WrittenValues, changed_attributes, keep_applied_content};
 pub use change::{
     ChangeDecision, Comparison, Derivation, DerivationOperand, IgnoredChanges, Reread, UndeclaredChanges,
     baseline, changed_inner_secrets, changed_secrets, declared_fingerprint, diff, drift, is_create_only,
     is_same, is_seen_as, newly_secret, observed_as_declared, unabsorbed, until_ready, with_declared_secrecy,
     with_fixed_secrecy, with_values,
 };
+pub use change::{ContentChange, WrittenValues, changed_attributes, keep_applied_content};
 pub use change::{appeared, shared_elements, unset_properties, with_appeared, without_shared};
 pub use change::{with_foreign, without_foreign, without_system_members};
 pub use check::{PlanFault, check};

@@ -4,6 +4,7 @@
 
 use crate::Reviews;
 use formwork_commands::forma::secret_output_names;
+use formwork_core_model::reserved::SECRET_PLACEHOLDER;
 use formwork_core_model::{Json, Path, Segment, StackId, mask, target_stack};
 use formwork_deploy::approval::ReviewRecord;
 use formwork_deploy::secrets::later_secrets::{LaterSecrets, Moment};
@@ -54,7 +55,7 @@ impl Reviews {
             if outputs.iter().any(|name| setting["name"] == *name) {
                 for side in ["before", "after"] {
                     if let Some(value) = setting.get_mut(side) {
-                        *value = json!({ "$secret": null });
+                        *value = json!({ SECRET_PLACEHOLDER: null });
                     }
                 }
             }
@@ -85,7 +86,7 @@ fn conceal(plan: &mut Json, secrets: &mut LaterSecrets) {
                 numbered.push(secret.clone());
                 numbered.len() - 1
             });
-            json!({ "$secret": FIRST_SECRET + number })
+            json!({ SECRET_PLACEHOLDER: FIRST_SECRET + number })
         });
     }
     secrets.redact_all(plan);

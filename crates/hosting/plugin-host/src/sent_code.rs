@@ -2,16 +2,13 @@
 //!
 //! Every request passes here, so any server can plan, read, recover or destroy a call, whichever one got its code.
 
+use formwork_core_model::reserved::{CODE, TARGET};
 use formwork_core_model::{Json, ProjectId};
 use formwork_plugin::{ImportSource, Private};
 use formwork_secret::Secret;
 use futures_util::future::BoxFuture;
 use serde::Deserialize;
 use tempfile::NamedTempFile;
-
-/// The members of a call's target with the target's label, and with the delivery.
-const TARGET: &str = "$target";
-const CODE: &str = "$code";
 
 /// The code that one request to the plugin needs.
 #[derive(Clone, Copy, Debug)]

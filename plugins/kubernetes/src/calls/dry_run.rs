@@ -18,7 +18,8 @@ use crate::object::{
     properties, record_helms_keys,
 };
 use crate::{kinds, schema};
-use formwork_core_model::{Json, Path, Step, TypeName};
+use formwork_core_model::reserved::UNCHANGED;
+use formwork_core_model::{Json, Path, TypeName};
 use formwork_plugin::{CallContext, Opinion, PlanChangeRequest, PropertyChange};
 use kube::core::params::PostParams;
 use serde_json::json;
@@ -112,7 +113,7 @@ pub(crate) async fn check_adoption(
     // The values of a takeover from Helm may not be known yet, but its write fails rather than change one.
     if !stored.is_empty() && is_first_write {
         for field in guarded_fields(&found.live, &manifest) {
-            opinion.changes.push(PropertyChange::new(Path::of([Step::UNCHANGED, field]), None, None));
+            opinion.changes.push(PropertyChange::new(Path::of([UNCHANGED, field]), None, None));
         }
     }
     Ok(opinion)

@@ -5,13 +5,12 @@ use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::kinds::Kind;
 use crate::object::{Identity, Secrets, Type, is_system, items, observed, text};
+use formwork_core_model::reserved::NATIVE_IDS;
 use formwork_core_model::{Json, NativeId};
 use formwork_plugin::{ListRequest, ListResult};
 use kube::core::params::ListParams;
 use std::collections::BTreeSet;
 
-/// The list parameter with which the engine names the objects that it wants to read.
-const NATIVE_IDS: &str = "$nativeIds";
 const DEFAULT_PAGE: u32 = 100;
 /// The properties in one page, in bytes. Objects beyond that are listed by id only, and read singly.
 const MAX_PAGE_BYTES: usize = 3 << 20;

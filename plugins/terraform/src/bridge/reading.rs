@@ -11,6 +11,7 @@ use crate::object::{Object, StoredObject};
 use crate::value::changes::{with_earlier_spelling, with_earlier_tags};
 use crate::value::omitted;
 use crate::value::properties::{View, render};
+use formwork_core_model::reserved::REMAINS;
 use formwork_model::{Json, OMITTED_SECRETS, Secret};
 use formwork_plugin::{DataRequest, DataResult, Private, ReadRequest};
 
@@ -23,7 +24,7 @@ impl Bridge {
     ) -> Result<Option<(Json, Private)>, Failure> {
         let mut session = self.session(self.kind(&request.resource_type)?, &request.target_config).await?;
         if let (Some(private), Some(prior)) = (private, &request.prior_properties)
-            && prior[local_files::REMAINS] == true
+            && prior[REMAINS] == true
         {
             let target = self.target(&request.target_config)?;
             let directory = self.directory(&target);

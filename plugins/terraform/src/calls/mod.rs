@@ -20,6 +20,7 @@ use crate::wire::Method;
 use crate::wire::messages::{ClientCapabilities, Encoded, Identity};
 use answers::ResponseReader;
 use formwork_core_model::TargetAddress;
+use formwork_core_model::reserved::TARGET_ADDRESS;
 use formwork_model::{Json, NativeId, Path};
 use formwork_plugin::Private;
 use prost::Message;
@@ -48,7 +49,7 @@ impl ProviderSession {
     /// Adds the address to an object's properties. Each command may have other variables, so its target does not show it.
     pub(crate) fn with_address(&self, mut properties: Json) -> Json {
         if !self.address.is_empty() {
-            properties[TargetAddress::OUTPUT] = serde_json::json!(self.address);
+            properties[TARGET_ADDRESS] = serde_json::json!(self.address);
         }
         properties
     }

@@ -15,11 +15,11 @@ use super::stored::CallState;
 use super::{LONGEST_RUN, TYPE, as_is, edited_files, identity, workspace};
 use crate::directory::Directory;
 use crate::failure::Failure;
-use crate::local_files::UNWRITTEN;
 use crate::naming::WORKING_DIRECTORY_KEY;
 use crate::provider::orphans;
 use async_trait::async_trait;
 use formwork_core_model::group::PARTLY_APPLIED;
+use formwork_core_model::reserved::UNWRITTEN;
 use formwork_model::module_call::{NAMESPACE, PLANNED, READS, SECRET_MARKS, UNSAVED};
 use formwork_model::module_edit::EDIT;
 use formwork_model::{

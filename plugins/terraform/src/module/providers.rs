@@ -12,6 +12,7 @@ use crate::options::Options;
 use crate::provider::pool::lock;
 use crate::schema::Block;
 use crate::secrets::Secrets;
+use formwork_core_model::reserved::PROVIDERS;
 use formwork_model::{Json, Secret};
 use formwork_plugin::{HostPaths, ResourcePlugin as _, Scope};
 use formwork_secret::hex;
@@ -29,8 +30,6 @@ use tokio::sync::OnceCell;
 
 /// The registries that serve the same providers: OpenTofu's default, then Terraform's.
 pub(crate) const HOSTS: [&str; 2] = ["registry.opentofu.org", "registry.terraform.io"];
-/// The member of a call's target in which the host passes the chosen versions, by the names of their plugins.
-const CHOSEN: &str = "$providers";
 
 /// A provider's address without a default host: `hashicorp/aws`.
 pub(crate) fn short(address: &str) -> String {
@@ -237,7 +236,7 @@ impl Providers {
 
     /// The same providers in the versions that the host has chosen for a call, which its target names.
     pub(super) fn for_target(&self, config: &Json) -> Self {
-        self.choosing(BTreeMap::deserialize(&config[CHOSEN]).unwrap_or_default())
+        self.choosing(BTreeMap::deserialize(&config[PROVIDERS]).unwrap_or_default())
     }
 
     /// Names the version of every plugin in a call's target, so that equal choices give equal targets.
@@ -246,8 +245,8 @@ impl Providers {
         for Settings { plugin, version, .. } in self.all() {
             all.entry(plugin).or_insert_with(|| self.chosen.get(plugin).unwrap_or(version));
         }
-        config.shift_remove(CHOSEN);
-        config.insert(CHOSEN.to_owned(), serde_json::json!(all));
+        config.shift_remove(PROVIDERS);
+        config.insert(PROVIDERS.to_owned(), serde_json::json!(all));
     }
 
     /// The same providers in these versions, by their addresses, as far as those are installed.

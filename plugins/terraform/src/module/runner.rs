@@ -12,12 +12,12 @@ use super::outside;
 use super::parts::Part;
 use super::program::{Invocation, Program, Report};
 use super::providers::{ConfiguredProvider, OfferedProvider, Providers, key, short};
-use super::proxy::{Lifetime, Proxies, REQUEST, Sharing};
+use super::proxy::{Lifetime, Proxies, Sharing};
 use super::read_arguments::{self, Exchange};
 use super::reads::{Reads, Recorder};
 use super::requests::{Requests, mark_imports};
 use super::root::{Module, PENDING, Root, RootInputs, working_directory};
-use super::sent::{CODE, SentCode};
+use super::sent::SentCode;
 use super::stored::{CallState, Output};
 use super::targeting::SkippedOutputs;
 use super::workspace::{PLAN, Workspace};
@@ -29,6 +29,7 @@ use crate::options::{ModuleLimits, duration};
 use crate::provider::pool::lock;
 use crate::state_file::ProviderConfig;
 use formwork_core_model::group::PARTLY_APPLIED;
+use formwork_core_model::reserved::{CODE, IMPORTED_SERIAL, PARALLELISM, REQUEST, SELF_CONTAINED};
 use formwork_model::module_call::{ON_DESTROY, READS, RESOURCES};
 use formwork_model::{Json, NativeId, Secret, canonical_bytes, sha256_hex};
 use formwork_plugin::{HostPaths, Private};
@@ -48,12 +49,6 @@ pub(super) const LONGEST_CALL: Duration = Duration::from_secs(600);
 /// service, and takes about 100 MB, or a gigabyte with large providers of its own.
 const MIN_TURNS: usize = 4;
 const MAX_TURNS: usize = 8;
-/// The property that marks a call whose plan follows from its declaration and its objects alone.
-const SELF_CONTAINED: &str = "$selfContained";
-/// The property by which the host recognises a later version of an imported state.
-const IMPORTED_SERIAL: &str = "$importedSerial";
-/// The member of a call's target in which the host passes its command's `--parallelism`.
-const PARALLELISM: &str = "$parallelism";
 /// How many plans are kept for their applies, and for how long.
 const KEPT_PLANS: usize = 32;
 const KEPT_FOR: Duration = Duration::from_secs(600);

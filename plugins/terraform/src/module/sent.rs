@@ -8,6 +8,7 @@ use super::manifest::{FILES, MANIFEST_FILE};
 use super::workspace::RunDirectory;
 use crate::confinement;
 use crate::failure::Failure;
+use formwork_core_model::reserved::CODE;
 use formwork_model::{Json, sha256_hex};
 use formwork_sandbox::{Grant, Sandbox};
 use serde::Deserialize;
@@ -16,9 +17,6 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
-
-/// The member of a call's target with the [`Delivery`].
-pub(super) const CODE: &str = "$code";
 
 const SYSTEM_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 

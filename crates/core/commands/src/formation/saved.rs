@@ -9,6 +9,7 @@ use super::record::{
 };
 use super::{Formations, ObservePolicy};
 use formwork_access::authorise::{self, Permit};
+use formwork_core_model::reserved::OBSERVED_SLOT;
 use formwork_core_model::{
     Diagnostic, Digest, ErrorCode, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, Sealed,
     Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of, read_stored,
@@ -31,9 +32,6 @@ use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// The name under which the observations are encrypted.
-const OBSERVED: &str = "$observed";
 
 /// A saved plan, without its secrets.
 #[derive(Clone, Debug)]
@@ -100,7 +98,8 @@ impl Formations {
             base: existing.map(|record| self.template_digest(record)).transpose()?,
             template: seal_template(&self.key, &owner, template),
             resolved_parameters: inputs.notes.resolved_parameters.clone(),
-            sealed_observed: observed.map(|observed| self.key.seal(&aad(hash, &OBSERVED.into()), &observed)),
+            sealed_observed: observed
+                .map(|observed| self.key.seal(&aad(hash, &OBSERVED_SLOT.into()), &observed)),
             environment,
             base_environment: existing.and_then(|record| record.doc.environment.clone()),
         };
@@ -130,7 +129,7 @@ impl Formations {
         let missing = |_| ControlError::not_found("Plan", &hash.to_string());
         let mut saved = Saved::<ApplyInputs>::decode(stored).map_err(missing)?;
         if let Some(sealed) = &saved.own.sealed_observed {
-            let observed = self.open_slot(hash, &OBSERVED.into(), sealed)?;
+            let observed = self.open_slot(hash, &OBSERVED_SLOT.into(), sealed)?;
             saved.inputs.observed = Vec::deserialize(observed.expose()).map_err(missing)?;
         }
         Ok(saved)

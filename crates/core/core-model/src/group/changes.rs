@@ -3,8 +3,8 @@
 //! The step's patch has them below [`RESOURCES`], with reserved keys beside each object's attributes, so
 //! the plan's hash covers them. Only this file reads those keys.
 
-use super::partial::PARTIAL;
 use super::{Declaration, InnerAction, RESOURCES, UNSAVED, data_type_in, inner_path, type_in};
+use crate::reserved::PARTIAL;
 use crate::{Action, Json, Patch, PatchOp, Path, Plan, Planned, Segment, Step, Stored, Tree};
 use formwork_model::module_call::{ACTION, DECLARED_AT, FORCED_BY, MOVED_FROM, ON_DESTROY, PLANNED};
 use formwork_model::module_edit::EXISTING;

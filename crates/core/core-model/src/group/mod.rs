@@ -26,10 +26,8 @@ pub use formwork_model::module_call::{
 };
 pub use formwork_model::module_edit::{EDIT, Edit, Edited, PARCEL, REQUESTED, Requested};
 
+use crate::reserved::SELF_CONTAINED;
 use crate::{Object, Path, TypeAbilities, TypeName};
-
-/// The property that a plugin reports as `true` for a group whose plan follows from its declaration and its objects alone.
-const SELF_CONTAINED: &str = "$selfContained";
 
 /// Whether the resources of a type are groups. Pass the default abilities for a type whose plugin is missing.
 pub fn is_group(type_name: &TypeName, abilities: TypeAbilities) -> bool {

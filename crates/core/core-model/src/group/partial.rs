@@ -4,13 +4,11 @@
 //! as they were last applied.
 
 use super::{GroupChanges, RESOURCES};
+use crate::reserved::PARTIAL;
 use crate::{Action, OMITTED_SECRETS, Patch, PatchOp, Path, Planned, Step, Stored};
 use indexmap::IndexMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// The property that the patch of such a step sets.
-pub(super) const PARTIAL: &str = "$partial";
 
 /// Marks a group's step as limited to the objects that it lists.
 pub fn mark_partial(step: &mut Step) {

@@ -7,6 +7,7 @@
 //!
 //! The type in question is the call of a Terraform module.
 
+use crate::reserved::GROUP_SECRET_MARKS;
 use crate::{TypeAbilities, TypeName};
 use formwork_model::module_call::{MODULE_TYPE, SECRET_MARKS};
 
@@ -39,5 +40,5 @@ pub(crate) fn pinned_abilities(type_name: &TypeName, mut abilities: TypeAbilitie
 /// For every other type it has a reserved name. So the planner and the engine agree about a referenced row, although a plan
 /// does not pin that row's type.
 pub fn secret_marks_property(type_name: &TypeName) -> &'static str {
-    if is_module_call(type_name) { SECRET_MARKS } else { "$secretMarks" }
+    if is_module_call(type_name) { SECRET_MARKS } else { GROUP_SECRET_MARKS }
 }

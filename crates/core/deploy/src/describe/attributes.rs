@@ -1,11 +1,9 @@
 //! The attributes of an object as users see them. No I/O.
 
-use crate::restore::UNDECLARABLE;
 use crate::secrets::clear_credentials;
 use formwork_core_model::group::RESOURCES;
-use formwork_core_model::{
-    ContentHint, Json, OMITTED_SECRETS, Object, Path, PluginHints, Stored, TargetAddress, mask,
-};
+use formwork_core_model::reserved::{APPLIED_CONTENT, TARGET_ADDRESS, UNDECLARABLE};
+use formwork_core_model::{ContentHint, Json, OMITTED_SECRETS, Object, Path, PluginHints, Stored, mask};
 use formwork_services::types::catalog::TypeCatalog;
 
 /// The provider's response for an object, with its secrets masked. So are the sizes and checksums of secret content,
@@ -17,8 +15,8 @@ pub fn shown_attributes(object: &Object, catalog: &TypeCatalog) -> Json {
     if let Some(members) = attributes.as_object_mut() {
         members.shift_remove(OMITTED_SECRETS);
         members.shift_remove(UNDECLARABLE);
-        members.shift_remove(formwork_planner::APPLIED_CONTENT);
-        members.shift_remove(TargetAddress::OUTPUT);
+        members.shift_remove(APPLIED_CONTENT);
+        members.shift_remove(TARGET_ADDRESS);
         if formwork_core_model::group::is_module_call(&object.type_name) {
             // These keys of a module's call are marks for the planner.
             members.retain(|name, _| !name.starts_with('$'));

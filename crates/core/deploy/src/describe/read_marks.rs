@@ -1,17 +1,10 @@
 //! The outputs by which a read says more about a difference than its values do.
 
+use formwork_core_model::reserved::{MAY_BE_STALE, MIXED, UNWRITTEN};
 use formwork_core_model::{
     InputLeaf, Inputs, InstanceKey, Json, OMITTED_SECRETS, Path, SecretSlots, Segment, Step, Stored,
     StoredLeaf, digest_of, sha256_hex,
 };
-
-/// Marks the differences that nobody has made, because Formwork never wrote there: a grant on all tables lacks a newer
-/// table, or a new checkout lacks a file. It is `true` for all of them, or has `true` at their paths.
-const UNWRITTEN: &str = "$unwritten";
-/// Names the parts of an object that differ from its other parts, so that the read's values hold only for some.
-const MIXED: &str = "$mixed";
-/// Marks a checkout's copy of a file that another checkout has written last.
-const MAY_BE_STALE: &str = "$mayBeStale";
 
 /// Whether a read may differ only because the last write went to another copy.
 pub(crate) fn may_be_stale(live: &Stored) -> bool {

@@ -4,6 +4,7 @@
 use super::import_calls::is_secret;
 use crate::effects::each_ref;
 use crate::stages::Importer;
+use formwork_core_model::reserved::IMPORTED_SERIAL;
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Label, Part, ProjectId, Ref, RefPath, RefTarget, Row, Secret, Segment, Stored,
     TypeName, as_text,
@@ -15,9 +16,6 @@ use formwork_services::error::ControlError;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-
-/// The property with the serial of the state that a root was imported from.
-const IMPORTED_SERIAL: &str = "$importedSerial";
 
 /// The properties of the objects that are known so far.
 type KnownProperties = BTreeMap<(TypeName, Label), Stored>;

@@ -7,15 +7,13 @@ use crate::describe::drift::DriftChange;
 use crate::effects::Clearance;
 use crate::observe::relocation::Relocations;
 use crate::stages::Observer;
+use formwork_core_model::reserved::REMAINS;
 use formwork_core_model::{Catalog, Desired, OMITTED_SECRETS, Observation, Path, Row, RowId, Stored, mask};
 use formwork_rules::without_id_suffix;
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// The member of a read's prior properties that asks for the remains, and of the response that has them.
-const REMAINS: &str = "$remains";
 
 /// The remains of the objects that have some.
 pub type Remains = BTreeMap<RowId, Stored>;

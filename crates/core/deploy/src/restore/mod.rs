@@ -8,8 +8,8 @@
 mod report;
 
 pub use report::{
-    ReportDoc, ReportEntry, RestoreOutcome, RestoreReport, RestoreStatus, RestoredResource, UNDECLARABLE,
-    report_of, succeeded_steps,
+    ReportDoc, ReportEntry, RestoreOutcome, RestoreReport, RestoreStatus, RestoredResource, report_of,
+    succeeded_steps,
 };
 
 use crate::approval::changes_state;

@@ -12,9 +12,6 @@ use formwork_store_core::{DomainTx, ObjectWrite, Reader, Record, Store};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The output in which a plugin lists, in words, the parts of an object that no declaration can bring back.
-pub const UNDECLARABLE: &str = "$undeclarable";
-
 /// The account of a failed apply's restore. Its JSON is that of the API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RestoreReport {

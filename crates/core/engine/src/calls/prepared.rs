@@ -5,7 +5,8 @@ use crate::reads::contents::Transition;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::SecretPlaces;
 use formwork_core_model::group::{APPROVED, ApprovedChange, DECIDED};
-use formwork_core_model::{Handover, Json, NativeId, RowId, Secret, StepHooks, StepId, TypeName};
+use formwork_core_model::reserved::LEAVES_OBJECTS;
+use formwork_core_model::{Handover, Json, NativeId, RowId, Secret, StepId, TypeName};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, Private, ResourcePlugin, StatusRequest, UpdateRequest,
 };
@@ -42,7 +43,7 @@ impl Prepared {
     pub(crate) fn leave_objects(&mut self) {
         if let Request::Delete(DeleteRequest { target_config, .. }) = &mut self.request {
             let mut members = target_config.expose().as_object().cloned().unwrap_or_default();
-            members.insert(StepHooks::LEAVES_OBJECTS.to_owned(), true.into());
+            members.insert(LEAVES_OBJECTS.to_owned(), true.into());
             *target_config = Secret::new(members.into());
         }
     }

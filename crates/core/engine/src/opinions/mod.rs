@@ -13,9 +13,10 @@ use crate::secrets::data::{DataSecrecy, add_declared};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{SecretPlaces, secret_places};
+use formwork_core_model::reserved::ANNOUNCED_HOOKS;
 use formwork_core_model::{
     ActorId, Catalog, Desired, Failure, INPUT_DEPTH, Json, Path, ProjectId, ResourceKind, Row, Secret,
-    Segment, StepHooks, TargetName, WireCode, depth, group,
+    Segment, TargetName, WireCode, depth, group,
 };
 use formwork_planner::{GroupReads, Opinion, ProviderChange, Question, QuestionKey, SecretOutputs, data_id};
 use formwork_plugin::{
@@ -225,7 +226,7 @@ impl Observer {
 
 /// Keeps the changes that say something about a new object: its hooks and, if its plugin plans, the provider's defaults.
 fn keep_informative_changes(changes: &mut Vec<PropertyChange>, question: &Question, plans: bool) {
-    let hooks = Path::of([StepHooks::ANNOUNCED]);
+    let hooks = Path::of([ANNOUNCED_HOOKS]);
     // A set is reported whole, with the defaults of its elements.
     let adds = |change: &PropertyChange| match &change.after {
         Some(Json::Array(items)) if items.iter().any(Json::is_object) => true,

@@ -4,7 +4,8 @@
 //! such a resource shows only its own part. Two resources that manage the whole show each other's writes.
 
 use super::evidence::without_zeros;
-use formwork_core_model::{Json, Lifecycle, Object, TargetAddress, is_digest, same};
+use formwork_core_model::reserved::TARGET_ADDRESS;
+use formwork_core_model::{Json, Lifecycle, Object, is_digest, same};
 
 /// The properties that only instruct the provider.
 const OPTIONS: [&str; 2] = [Lifecycle::PROPERTY, "timeouts"];
@@ -60,7 +61,7 @@ impl Views {
     /// Whether it is as it was written, outputs included, and has no member of its own values in common with the other.
     fn stands_apart_from(&self, other: &Self) -> bool {
         let mut keys = self.live.as_object().into_iter().flatten().map(|(key, _)| key);
-        keys.all(|key| key == TargetAddress::OUTPUT || !self.has_drifted(key))
+        keys.all(|key| key == TARGET_ADDRESS || !self.has_drifted(key))
             && self.unshared(other).all(|key| !overlap(&self.live[key], &other.live[key]))
     }
 

@@ -10,6 +10,7 @@ use crate::progress::{self, CallKind};
 use crate::reads::PAGE_SIZE;
 use crate::reads::observe::{Observer, is_unchanged};
 use crate::targets::Config;
+use formwork_core_model::reserved::NATIVE_IDS;
 use formwork_core_model::{
     Json, NativeId, Object, Observation, Row, RowId, SecretSlots, TargetName, TypeRules,
 };
@@ -19,8 +20,6 @@ use std::collections::BTreeMap;
 /// At most one page is requested for this many objects, so a list that confirms nothing adds few calls.
 const OBJECTS_PER_PAGE: usize = 8;
 
-/// The list parameter that names the wanted objects to a type that `reads_by_list`.
-const NATIVE_IDS: &str = "$nativeIds";
 /// The maximum page size requested for such a type.
 const MAX_PAGE_SIZE: u32 = 1_000;
 

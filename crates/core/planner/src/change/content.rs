@@ -5,14 +5,11 @@
 use super::declared::{is_empty, without_ignored};
 use super::{IgnoredChanges, with_values};
 use crate::opinion::overlap;
+use formwork_core_model::reserved::APPLIED_CONTENT;
 use formwork_core_model::{
     Action, Certainty, ContentAttribute, Json, Metadata, Object, Patch, Path, Planned, PluginHints, Step,
     Stored, same,
 };
-
-/// The member of a stored response that has the applied value of each drifted content attribute, by its JSON pointer.
-/// The attribute itself has the live value, since references are resolved from it.
-pub const APPLIED_CONTENT: &str = "$appliedContent";
 
 /// A content that differs from the one that Formwork wrote.
 #[derive(Debug)]

@@ -5,9 +5,9 @@
 use super::grow::property_of;
 use super::ignored::IgnoredChanges;
 use super::view::View;
+use formwork_core_model::reserved::TARGET_ADDRESS;
 use formwork_core_model::{
-    Json, Lifecycle, OMITTED_SECRETS, Object, Segment, Stored, StoredLeaf, TargetAddress, canonical_bytes,
-    same, sha256_hex,
+    Json, Lifecycle, OMITTED_SECRETS, Object, Segment, Stored, StoredLeaf, canonical_bytes, same, sha256_hex,
 };
 
 /// The fingerprint for such an object's guard. It covers the observed values of the properties that were
@@ -36,7 +36,7 @@ fn guarded(observed: &Stored, sent: &Stored) -> Json {
     // An adopted object counts its first read as sent, and its import had no stand-ins for secrets.
     if let Some(members) = literal.as_object_mut() {
         members.shift_remove(OMITTED_SECRETS);
-        members.shift_remove(TargetAddress::OUTPUT);
+        members.shift_remove(TARGET_ADDRESS);
     }
     let observed = without_ignored(observed.comparable(), &literal);
     // Drop each property that contains a resolved reference.

@@ -30,7 +30,7 @@ mod view;
 pub use absorb::unabsorbed;
 pub use changed_secrets::{changed_inner_secrets, changed_secrets};
 pub use compare_hinted::{is_same, is_seen_as};
-pub use content::{APPLIED_CONTENT, ContentChange, keep_applied_content};
+pub use content::{ContentChange, keep_applied_content};
 pub use declared::{declared_fingerprint, observed_as_declared};
 pub use drift::drift;
 pub use ignored::IgnoredChanges;

@@ -3,9 +3,8 @@
 //! It advances without a write if new objects are already as declared. That is no drift, but it must be stored, or a later
 //! change to one of them would count as nobody's.
 
+use formwork_core_model::reserved::NEWEST;
 use formwork_core_model::{Path, Stored, same};
-
-const NEWEST: &str = "$newest";
 
 /// Whether two reads differ in that output, and in nothing else.
 pub(crate) fn differ_only_in_newest(earlier: &Stored, later: &Stored) -> bool {

@@ -9,8 +9,9 @@ use super::grow::property_of;
 use super::rule::ExistingObject;
 use crate::opinion::{Opinion, ProviderChange, overlap};
 use formwork_core_model::group::OUTPUTS;
+use formwork_core_model::reserved::UNCHANGED;
 use formwork_core_model::{
-    Certainty, InstanceKey, PatchOp, Path, Planned, PlannedLeaf, Ref, Segment, Step, Stored, StoredLeaf, same,
+    Certainty, InstanceKey, PatchOp, Path, Planned, PlannedLeaf, Ref, Segment, Stored, StoredLeaf, same,
 };
 
 /// The verdict on an object, given its provider's opinion on the declared properties.
@@ -97,12 +98,10 @@ pub(crate) fn after_dry_run(mut patch: Vec<PatchOp>, opinion: &Opinion) -> Chang
     ChangeDecision::Replace { patch, because: opinion.replace_paths.clone() }
 }
 
-/// The paths that a dry run has found to stay [unchanged](Step::UNCHANGED).
+/// The paths that a dry run has found to stay [unchanged](UNCHANGED).
 pub(crate) fn unchanged(opinion: &Opinion) -> impl Iterator<Item = Path> {
     opinion.changes.iter().filter_map(|change| match change.path.segments() {
-        [Segment::Key(first), rest @ ..] if &**first == Step::UNCHANGED => {
-            Some(rest.iter().cloned().collect())
-        }
+        [Segment::Key(first), rest @ ..] if &**first == UNCHANGED => Some(rest.iter().cloned().collect()),
         _ => None,
     })
 }

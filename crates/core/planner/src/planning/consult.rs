@@ -13,10 +13,11 @@ use super::resolve::{Resolver, SecretSource, Sources};
 use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, grown, provider};
 use crate::opinion::{Opinion, Opinions, Piece, Question, QuestionKey, QuestionTarget, QuestionValue};
 use crate::{PluginFindings, ProviderValue};
+use formwork_core_model::reserved::ANNOUNCED_HOOKS;
 use formwork_core_model::{
     Action, Certainty, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Handover, Json,
     NativeId, Ownership, Patch, PatchOp, Path, Planned, PlannedLeaf, RefPath, Row, RowRef, Segment, StackId,
-    StepHooks, Stored, StoredLeaf, TargetName, TypeName, omitted_secrets, same,
+    Stored, StoredLeaf, TargetName, TypeName, omitted_secrets, same,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::Arc;
@@ -527,7 +528,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
 
     /// The hooks that the dry runs which the plan relies on have announced, by row.
     pub(crate) fn announced_hooks(&self) -> FxHashMap<RowRef, Json> {
-        let path = Path::of([StepHooks::ANNOUNCED]);
+        let path = Path::of([ANNOUNCED_HOOKS]);
         let mut announced = FxHashMap::default();
         for (index, opinion) in &self.consultation.relied_on {
             let change = opinion.changes.iter().find(|change| change.path == path);

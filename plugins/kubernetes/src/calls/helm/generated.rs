@@ -20,7 +20,8 @@ use crate::object::{DeclaredObject, Identity, Type, is_applied_by_us, is_our_dat
 use crate::schema::DECODED_DATA;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_core_model::{Json, Path, Step};
+use formwork_core_model::reserved::UNCHANGED;
+use formwork_core_model::{Json, Path};
 use formwork_plugin::{Opinion, PlanChangeRequest, PropertyChange};
 use kube::core::params::ListParams;
 use serde::de::DeserializeOwned;
@@ -73,7 +74,7 @@ pub(crate) async fn try_settle(session: &Session, declared: &mut DeclaredObject)
         }
     }
     // The chart generates new values at each rendering, so tell the planner which of them will not be written.
-    let unchanged = |path: Path| PropertyChange::new(Path::of([Step::UNCHANGED]).join(&path), None, None);
+    let unchanged = |path: Path| PropertyChange::new(Path::of([UNCHANGED]).join(&path), None, None);
     // A restore would not take back a new revision that only the state has. Release 0.2.0 had none.
     let has_revision = entries.iter().any(|entry| entry.revision.is_some())
         && known.earlier.iter().any(|old| old.pattern.is_some());

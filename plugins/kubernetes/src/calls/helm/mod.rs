@@ -26,8 +26,9 @@ use crate::helm::phase::{self, Spec, Stage};
 use crate::helm::planned::{self, Announcement, UNFINISHED, Unfinished};
 use crate::object::{DeclaredObject, Identity, Secrets, Type, items};
 use crate::sources::UNINSTALL;
+use formwork_core_model::reserved::{ANNOUNCED_HOOKS, LEAVES_OBJECTS};
 use formwork_core_model::restore::restored_apply;
-use formwork_core_model::{Json, NativeId, OperationErrorCode, Path, Secret, StepHooks};
+use formwork_core_model::{Json, NativeId, OperationErrorCode, Path, Secret};
 use formwork_plugin::{CallContext, DeleteRequest, Operation, Opinion, ProgressResult, PropertyChange};
 use formwork_secret::Redactor;
 use hooks::Progress;
@@ -94,7 +95,7 @@ pub(crate) async fn dry_run(session: &Session, properties: &Json, is_new: bool) 
     };
     let checked = checked.await;
     let change = |announced: Announcement| {
-        PropertyChange::new(Path::of([StepHooks::ANNOUNCED]), None, Some(serde_json::json!(announced)))
+        PropertyChange::new(Path::of([ANNOUNCED_HOOKS]), None, Some(serde_json::json!(announced)))
     };
     let opinion = announced.map(change).into_iter().fold(Opinion::default(), Opinion::change);
     match checked {
@@ -235,9 +236,9 @@ async fn note_left_objects(
 
 /// A target's configuration without the member that tells a delete to run no hooks; `None` if it lacks that.
 pub(crate) fn without_leave_objects_flag(config: &Secret<Json>) -> Option<Secret<Json>> {
-    config.expose().get(StepHooks::LEAVES_OBJECTS)?;
+    config.expose().get(LEAVES_OBJECTS)?;
     let mut members = config.expose().as_object()?.clone();
-    members.shift_remove(StepHooks::LEAVES_OBJECTS);
+    members.shift_remove(LEAVES_OBJECTS);
     Some(Secret::new(members.into()))
 }
 
@@ -322,7 +323,7 @@ pub(crate) async fn delete(
     }
     // If the release's objects stay, no delete hook runs. Objects that hooks have left stay too, since the others may
     // use them.
-    if request.target_config.expose()[StepHooks::LEAVES_OBJECTS] == true || record.left_objects_in.is_some() {
+    if request.target_config.expose()[LEAVES_OBJECTS] == true || record.left_objects_in.is_some() {
         if record.spec.stage == Stage::After {
             note_left_objects(session, namespace, &record.spec.release, operation).await?;
         }

@@ -25,6 +25,7 @@ use crate::provider::pool::lock;
 use crate::provider::{Launch, SocketDirectory};
 use crate::wire::Protocol;
 use attachment::Route;
+use formwork_core_model::reserved::REQUEST;
 use formwork_model::{Json, ProjectId, Secret};
 use formwork_plugin::CallContext;
 use processes::{Processes, digest};
@@ -36,9 +37,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use tokio::net::UnixListener;
 use tokio::task::JoinSet;
-
-/// The member of a call's target in which the host numbers its requests. All its background work has one number.
-pub(super) const REQUEST: &str = "$request";
 
 /// The runs with which a run may share its providers.
 #[derive(Clone)]

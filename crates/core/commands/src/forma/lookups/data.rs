@@ -5,6 +5,7 @@ use super::{LookUp, failed, too_early, values};
 use crate::forma::FormaPlanner;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::stacks::outputs::references;
+use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
     Catalog as _, Desired, Expr, ExprLeaf, Json, Mode, OnFailure, Path, ProjectId, Ref, RefTarget, Row,
@@ -17,9 +18,6 @@ use formwork_forma_model::{DesireRequest, Forma, Lookup, LookupKind, desired, st
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use serde_json::json;
-
-/// The stack in which a lookup is planned.
-const STACK: &str = "$lookup";
 
 /// A lookup of a data source, expressed as a forma with that one resource.
 pub struct DataQuestion {
@@ -50,7 +48,7 @@ impl FormaPlanner {
         let document = json!({
             "Targets": Vec::from_iter(declared.is_object().then_some(declared)),
             "Resources": [{
-                "Label": "lookup", "Type": request.name, "Stack": STACK, "Target": target, "Schema": schema,
+                "Label": "lookup", "Type": request.name, "Stack": LOOKUP_STACK, "Target": target, "Schema": schema,
                 "Properties": arguments.unwrap_or(&json!({})),
             }],
         });
@@ -127,7 +125,7 @@ impl FormaPlanner {
             }
             let mut input = FormaPlanInput::new(desired);
             (input.rows, input.known) = self.stored_rows(&input).await?;
-            let own = stack_id(project, STACK);
+            let own = stack_id(project, LOOKUP_STACK);
             input.rows.retain(|row| row.stack != own);
             // Authorise again, since the loaded rows show what the references lead to.
             clearance.authorise_lookup(&input.desired, &input.rows).await?;
@@ -240,7 +238,7 @@ const USE_A_REFERENCE: &str = "apply it first, from another forma or before you 
 fn check_references_name_stacks(asked: &Lookup, references: &[Ref]) -> Result<(), ControlError> {
     for reference in references {
         if let RefTarget::Resource { stack, label, .. } = &reference.to
-            && stack.as_ref().is_none_or(|key| &*key.name == STACK)
+            && stack.as_ref().is_none_or(|key| &*key.name == LOOKUP_STACK)
         {
             let why = format!("it depends on the resource `{label}`, which names no stack");
             let hint = format!("if `{label}` exists already, set its `stack`. If not, {USE_A_REFERENCE}");

@@ -1,6 +1,7 @@
 //! The form in which the arguments and values of a lookup leave the server: without secrets, and as nothing but data.
 
 use super::failed;
+use formwork_core_model::reserved::SECRET_PLACEHOLDER;
 use formwork_core_model::{Expr, ExprLeaf, Json, Part, Stored, StoredLeaf, Tree};
 use formwork_forma_model::references::has_frame;
 use formwork_forma_model::{Lookup, wire};
@@ -13,7 +14,7 @@ const RESERVED_KEYS: [&str; 4] = ["$res", "$gen", "$embed", "$value"];
 
 /// The marker that replaces a secret.
 fn secret() -> Json {
-    json!({ "$secret": 0 })
+    json!({ SECRET_PLACEHOLDER: 0 })
 }
 
 /// Whether a declared leaf holds a secret that its masked form would not tell from another.
@@ -49,7 +50,7 @@ pub(super) fn complete_lookup(asked: Lookup, values: &Stored) -> Result<Lookup, 
         StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) | StoredLeaf::Held { .. } => secret(),
     });
     let instead = "use a reference (`.res`), which passes the value on unread";
-    if !values.is_object() || values.get("$secret").is_some() {
+    if !values.is_object() || values.get(SECRET_PLACEHOLDER).is_some() {
         return Err(failed(&asked, "the answer has no attributes that can be shown", instead));
     }
     if imitates_reference(&values) {

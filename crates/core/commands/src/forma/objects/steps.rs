@@ -3,13 +3,14 @@
 use crate::forma::stacks::settings::planned_stack;
 use crate::forma::state::ListedRow;
 use formwork_core_model::group::RESOURCES;
+use formwork_core_model::reserved::APPLIED_CONTENT;
 use formwork_core_model::{
     Cause, EditRole, Label, OMITTED_SECRETS, Object, Path, Row, Secret, Step, Stored, WireCode,
 };
 use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::import::stand_in;
 use formwork_engine::EditAnswer;
-use formwork_planner::{APPLIED_CONTENT, RowEdit, add_edit};
+use formwork_planner::{RowEdit, add_edit};
 use formwork_plugin::Private;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;

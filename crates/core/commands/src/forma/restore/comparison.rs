@@ -5,12 +5,13 @@ use super::before::Before;
 use super::secrets::read_digest;
 use crate::forma::undo::added::{Added, added, is_blank, sendable};
 use formwork_core_model::group::RESOURCES;
+use formwork_core_model::reserved::UNDECLARABLE;
 use formwork_core_model::{
     CHANGED_SECRETS, Catalog as _, InstanceKey, Json, Label, Lifecycle, Object, OperationId, Patch, Path,
     Planned, Row, RowId, Sealed, StackId, Step, StepId, Stored, TypeRules, digest_of, same, secret_paths_of,
     with_value,
 };
-use formwork_deploy::restore::{RestoreOutcome, RestoredResource, UNDECLARABLE};
+use formwork_deploy::restore::{RestoreOutcome, RestoredResource};
 use formwork_planner::{IgnoredChanges, changed_secrets, drift, observed_as_declared};
 use formwork_services::types::catalog::TypeCatalog;
 use serde::{Deserialize, Serialize};

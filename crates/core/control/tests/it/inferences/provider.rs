@@ -2,6 +2,7 @@
 //! that group. A target's `address`, or else a variable, names the server.
 
 use async_trait::async_trait;
+use formwork_core_model::reserved::TARGET_ADDRESS;
 use formwork_core_model::{
     Catalog, Json, Kind, NativeId, Path, PropertySchema, Schema, Secret, TargetAddress, TypeAbilities,
     TypeCapabilities, TypeName, TypeRules,
@@ -42,8 +43,7 @@ impl State {
     fn shown(&self, id: &NativeId) -> Json {
         let mut properties = self.made[id].clone();
         if let Some(server) = self.variable {
-            properties[TargetAddress::OUTPUT] =
-                json!(TargetAddress::of_variables([("ADDR", server)].into_iter()));
+            properties[TARGET_ADDRESS] = json!(TargetAddress::of_variables([("ADDR", server)].into_iter()));
         }
         properties
     }

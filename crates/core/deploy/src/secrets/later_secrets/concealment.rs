@@ -5,6 +5,7 @@
 
 use crate::secrets::clear_credentials;
 use crate::secrets::kept_secrecy::own_digest;
+use formwork_core_model::reserved::{SECRET_PLACEHOLDER, UNKNOWN_PLACEHOLDER};
 use formwork_core_model::{
     Digest, InstanceKey, Json, Label, Path, Row, RowId, Segment, StackId, Tree, canonical, digest_of,
     secret_paths_of,
@@ -16,7 +17,8 @@ use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// The keys of the objects that stand for a secret, an unknown value or a template's expression.
-const PLACEHOLDERS: [&str; 6] = ["no_echo", "$secret", "$unknown", "ref", "ref_attr", "param"];
+const PLACEHOLDERS: [&str; 6] =
+    ["no_echo", SECRET_PLACEHOLDER, UNKNOWN_PLACEHOLDER, "ref", "ref_attr", "param"];
 
 /// The facts about secrets in the states of some rows.
 #[derive(Clone, Default)]

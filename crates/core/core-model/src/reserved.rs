@@ -1,0 +1,104 @@
+//! The reserved keys. They begin with `$`, so that they cannot collide with the names of properties.
+//!
+//! Plugins and stored records have these spellings, so none may change. The keys of an evaluated forma, such as `$res` and
+//! `$ref`, are part of that format, which `formwork-forma-model` defines.
+
+// The keys that the released API defines.
+pub use formwork_model::module_call::{
+    ACTION, APPROVED, DECIDED, DECLARED_AT, FORCED_BY, MOVED_FROM, ON_DESTROY, PLANNED, READS, UNSAVED,
+};
+pub use formwork_model::module_edit::{EDIT, EXISTING, PARCEL, REQUESTED};
+pub use formwork_model::{CHANGED_SECRETS, OMITTED_SECRETS, TARGET_STACK};
+
+// Members that the engine adds to a target's configuration for one call.
+
+/// The code that a client has sent, which the plugin host delivers.
+pub const CODE: &str = "$code";
+/// The target's label, by which the operator grants variables and files to code that was sent.
+pub const TARGET: &str = "$target";
+/// The most calls that a module's run makes at once. The slot in which an operation keeps it has the same name.
+pub const PARALLELISM: &str = "$parallelism";
+/// The chosen versions of providers, by the names of their plugins.
+pub const PROVIDERS: &str = "$providers";
+/// The number that tells one request from another. Only the calls of one request share a provider's login. All background
+/// work has one number.
+pub const REQUEST: &str = "$request";
+/// Tells a delete of [`leaves_objects`](crate::StepHooks::leaves_objects). A delete has no properties to carry that.
+pub const LEAVES_OBJECTS: &str = "$leaves_objects";
+
+// Members of other requests to a plugin.
+
+/// The list parameter that names the wanted objects to a type that `reads_by_list`.
+pub const NATIVE_IDS: &str = "$nativeIds";
+/// The member of a read's prior properties that asks for the remains of an object, and of the response that has them.
+pub const REMAINS: &str = "$remains";
+
+// Outputs that a plugin reports with an object.
+
+/// The [address](crate::TargetAddress) in the plugin's variables.
+pub const TARGET_ADDRESS: &str = "$address";
+/// Says that a create took over an object.
+pub const EXISTED: &str = "$existed";
+/// The serial of the state that a root was imported from.
+pub const IMPORTED_SERIAL: &str = "$importedSerial";
+/// Marks a checkout's copy of a file that another checkout has written last.
+pub const MAY_BE_STALE: &str = "$mayBeStale";
+/// Names the parts of an object that differ from its other parts, so that the read's values hold only for some.
+pub const MIXED: &str = "$mixed";
+/// Says how far an object that covers others, as a grant on all tables does, has reached.
+pub const NEWEST: &str = "$newest";
+/// The marks of the secret outputs of a group that is not a module call.
+pub const GROUP_SECRET_MARKS: &str = "$secretMarks";
+/// Is `true` for a group whose plan follows from its declaration and its objects alone.
+pub const SELF_CONTAINED: &str = "$selfContained";
+/// Lists, in words, the parts of an object that no declaration can bring back.
+pub const UNDECLARABLE: &str = "$undeclarable";
+/// Marks the differences that nobody has made, because Formwork never wrote there: a grant on all tables lacks a newer
+/// table, or a new checkout lacks a file. It is `true` for all of them, or has `true` at their paths.
+pub const UNWRITTEN: &str = "$unwritten";
+
+// Changes in the answer to a dry run.
+
+/// The path of the change that says which hooks the write would run.
+pub const ANNOUNCED_HOOKS: &str = "$hooks";
+/// The first key of a change that says that the write would leave the rest of the path as it is: a secret output, or a
+/// property whose new declaration needs no write.
+pub const UNCHANGED: &str = "$unchanged";
+
+// Members of stored rows and plans.
+
+/// In a stored response: the applied value of each drifted content attribute, by its JSON pointer. The attribute itself
+/// has the live value, since references are resolved from it.
+pub const APPLIED_CONTENT: &str = "$appliedContent";
+/// In a patch: the step changes only some objects of its group.
+pub const PARTIAL: &str = "$partial";
+/// In metadata: the option `dependsOn`.
+pub const DEPENDS_ON: &str = "$depends_on";
+/// In metadata: the option `ignoreChanges`.
+pub const IGNORE_CHANGES: &str = "$ignore_changes";
+/// In metadata: the option `distinct`.
+pub const DISTINCT: &str = "$distinct";
+/// In a row's metadata: its first target.
+pub const FIRST_TARGET: &str = "$first_target";
+/// In a row's metadata: the row is provisional.
+pub const PROVISIONAL: &str = "$provisional";
+/// In a pinned schema: the property whose default is the type's abilities, and whose doc is its provider's version.
+pub const PROVIDER: &str = "$provider";
+/// In a pinned schema: the property that says that the type's objects have tiers.
+pub const TIERS: &str = "$tiers";
+
+// Names of slots and stacks.
+
+/// The name under which the observations of a saved plan are encrypted.
+pub const OBSERVED_SLOT: &str = "$observed";
+/// The slot with the plan that an operation runs, if the stored one conceals live values.
+pub const PLAN_SLOT: &str = "$plan";
+/// The stack in which a lookup is planned.
+pub const LOOKUP_STACK: &str = "$lookup";
+
+// Placeholders in the values that the API shows.
+
+/// The only key of an object that stands for a secret.
+pub const SECRET_PLACEHOLDER: &str = "$secret";
+/// The only key of an object that stands for a value which is known only during the apply.
+pub const UNKNOWN_PLACEHOLDER: &str = "$unknown";
