@@ -30,6 +30,7 @@
 mod calls;
 mod concurrency;
 mod engine;
+mod log;
 mod monitor;
 mod opened_row;
 mod opinions;
@@ -54,7 +55,7 @@ pub use concurrency::Requester;
 pub use engine::Engine;
 pub use formwork_engine_core::{Limits, PendingUndo, Waiting, WaitsFor};
 pub use formwork_store_core::{Clock, SystemClock};
-pub use monitor::Monitor;
+pub use monitor::{CallEnding, CallRecord, Monitor, PluginCall};
 pub use opened_row::OpenedRow;
 pub use opinions::AskRequest;
 pub use options::EngineOptions;

@@ -1,6 +1,7 @@
 //! Maps resource types to the plugins that serve them.
 
 use crate::Monitor;
+use crate::monitor::Monitored;
 use crate::versions::{Provider, VersionChoice};
 use formwork_core_model::{Failure, PluginHints, TypeAbilities, TypeName, WireCode, group};
 use formwork_plugin::ResourcePlugin;
@@ -28,7 +29,7 @@ pub struct Registry {
     wrappers: RwLock<Vec<Wrapped>>,
 }
 
-/// A plugin and the monitor's wrapper of it.
+/// A plugin and the wrapper that records its calls.
 struct Wrapped {
     plugin: Arc<dyn ResourcePlugin>,
     wrapper: Arc<dyn ResourcePlugin>,
@@ -52,7 +53,7 @@ impl Registry {
         Self::default()
     }
 
-    /// An empty registry that wraps each plugin with the monitor.
+    /// An empty registry that reports its plugins' calls to the monitor.
     pub fn monitored(monitor: Option<Arc<dyn Monitor>>) -> Self {
         Self { monitor, ..Self::default() }
     }
@@ -81,15 +82,17 @@ impl Registry {
         &self.hints
     }
 
-    /// Wraps a plugin with the monitor, if there is one. Each plugin is wrapped once, however often it is registered:
+    /// Wraps a plugin if there is a monitor or a debug log. Each is wrapped once, however often it is registered:
     /// callers tell plugins apart by their addresses.
     fn wrapped(&self, plugin: Arc<dyn ResourcePlugin>) -> Arc<dyn ResourcePlugin> {
-        let Some(monitor) = &self.monitor else { return plugin };
+        if self.monitor.is_none() && !crate::log::is_on() {
+            return plugin;
+        }
         let mut wrappers = self.wrappers.write().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = wrappers.iter().find(|known| Arc::ptr_eq(&known.plugin, &plugin)) {
             return known.wrapper.clone();
         }
-        let wrapper = monitor.wrap(plugin.clone());
+        let wrapper: Arc<dyn ResourcePlugin> = Arc::new(Monitored::new(plugin.clone(), self.monitor.clone()));
         wrappers.push(Wrapped { plugin, wrapper: wrapper.clone() });
         wrapper
     }

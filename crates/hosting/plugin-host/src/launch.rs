@@ -19,7 +19,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use tokio::net::UnixStream;
 use tokio::process::Command;
@@ -78,6 +78,7 @@ impl Launch {
     /// # Errors
     /// [`LaunchError`]. The process has exited by then.
     pub(crate) async fn start(&self, mut stopping: watch::Receiver<bool>) -> Result<Running, LaunchError> {
+        let began = Instant::now();
         let place = self.private_directory()?;
         let socket = place.path().join("s");
         // The process gets the token in its environment, and proves its identity by returning it in the handshake.
@@ -92,6 +93,13 @@ impl Launch {
             how = handle.ended() => Err(HandshakeFailure::Ended(how)),
             _ = stopping.wait_for(|stopping| *stopping) => Err(HandshakeFailure::Failed(LaunchError::Stopping)),
         };
+        tracing::debug!(
+            target: "formwork::process",
+            plugin = &*self.name,
+            is_ready = started.is_ok(),
+            elapsed_ms = began.elapsed().as_millis(),
+            "started a plugin"
+        );
         match started {
             Ok((client, announcement, description)) => {
                 Ok(Running::new(client, announcement, description, handle, last_words))
@@ -192,7 +200,7 @@ impl Launch {
         if let Some(stderr) = child.stderr.take() {
             tokio::spawn(output::log(writer, Stream::Error, stderr));
         }
-        tracing::debug!(plugin = &*self.name, process = child.id(), "started a plugin");
+        tracing::debug!(target: "formwork::process", plugin = &*self.name, process = child.id(), "starting a plugin");
         Ok(ProcessHandle::new(child, place, self.limits.stop))
     }
 

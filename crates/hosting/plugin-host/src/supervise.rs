@@ -74,7 +74,16 @@ impl Supervisor {
                     }
                 }
                 Next::AwaitExit(process) => _ = process.handle.ended().await,
-                Next::Pause(left) => tokio::time::sleep(left).await,
+                Next::Pause(left) => {
+                    tracing::debug!(
+                        target: "formwork::wait",
+                        plugin = self.name(),
+                        until = "the plugin may start again",
+                        wait_ms = left.as_millis(),
+                        "pausing"
+                    );
+                    tokio::time::sleep(left).await;
+                }
             }
         }
     }

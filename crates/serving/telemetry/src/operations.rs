@@ -1,14 +1,14 @@
 //! Metrics and spans of operations and their steps.
 
 use crate::metrics::label;
-use crate::plugin::Monitored;
+use crate::plugin::Call;
 use crate::{Recorder, Span, Telemetry};
 use formwork_core_model::{
     Event, EventAction, EventStatus, EventSubject, Failure, OperationId, OperationStatus, Plan, StepId,
     WireCode,
 };
-use formwork_engine::{Finished, Monitor};
-use formwork_plugin::{CallContext, ResourcePlugin};
+use formwork_engine::{CallRecord, Finished, Monitor, PluginCall};
+use formwork_plugin::CallContext;
 use opentelemetry::KeyValue;
 use opentelemetry::trace::SpanKind;
 use std::collections::BTreeMap;
@@ -62,9 +62,14 @@ impl Operations {
 }
 
 impl Monitor for Telemetry {
-    /// Wraps a plugin so that its calls are recorded.
-    fn wrap(&self, plugin: Arc<dyn ResourcePlugin>) -> Arc<dyn ResourcePlugin> {
-        Arc::new(Monitored::new(plugin, Arc::clone(&self.0)))
+    /// Creates the plugin's series at zero, so that `increase()` sees its first event.
+    fn registered(&self, namespace: &str) {
+        drop(self.0.metrics.throttled.get_or_create(&[label("plugin", namespace.to_owned())]));
+    }
+
+    /// Starts the span of a call.
+    fn calling(&self, call: &PluginCall<'_>) -> Box<dyn CallRecord> {
+        Box::new(Call::begin(&self.0, call))
     }
 
     /// Starts the timer and span of an operation. `trace` is the W3C trace context of its request.

@@ -1,6 +1,7 @@
 //! Running operations: locks, cancels, parallelism, limited keys and unattended runs.
 
 mod cancel_after_crash;
+mod debug_log;
 mod effects;
 mod locks;
 mod parallelism;

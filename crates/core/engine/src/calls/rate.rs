@@ -57,7 +57,10 @@ impl Rates {
             bucket.declare(declared, now);
             return Arc::clone(bucket);
         }
-        let bucket = Arc::new(Bucket::new(declared, now));
+        if declared.is_some() {
+            log_rate(namespace, declared, "declared");
+        }
+        let bucket = Arc::new(Bucket::new(namespace, declared, now));
         buckets.insert(namespace.to_owned(), Arc::clone(&bucket));
         bucket
     }
@@ -73,6 +76,7 @@ pub(crate) struct Bucket {
 
 #[derive(Debug)]
 struct Pace {
+    namespace: String,
     /// The limit that the namespace's plugins declare, in calls per second; `None` is no limit.
     declared: Option<f64>,
     /// The limit in effect; `None` is no limit.
@@ -112,9 +116,17 @@ enum SpareCall {
 }
 
 impl Bucket {
-    fn new(declared: Option<f64>, now: Instant) -> Self {
+    fn new(namespace: &str, declared: Option<f64>, now: Instant) -> Self {
         let allowed = declared.map(|rate| CurrentRate::new(rate, rate, now));
-        let pace = Pace { declared, allowed, counting_since: now, counted: 0.0, busy: None, spare: now };
+        let pace = Pace {
+            namespace: namespace.to_owned(),
+            declared,
+            allowed,
+            counting_since: now,
+            counted: 0.0,
+            busy: None,
+            spare: now,
+        };
         Self { pace: Mutex::new(pace), turn: Semaphore::new(1) }
     }
 
@@ -125,6 +137,7 @@ impl Bucket {
             return;
         }
         pace.declared = declared;
+        log_rate(&pace.namespace, declared, "declared");
         let next = pace.allowed.map_or(now, |allowed| allowed.next);
         pace.allowed = declared.map(|rate| CurrentRate { next, ..CurrentRate::new(rate, rate, now) });
     }
@@ -159,6 +172,7 @@ impl Bucket {
             Share::Spare => self.next_spare().await,
         };
         if let Some(due) = due {
+            crate::log::rate_pause(due);
             tokio::time::sleep_until(due).await;
         }
     }
@@ -191,6 +205,8 @@ impl Bucket {
         allowed.lowered = Some(now);
         allowed.raised = now;
         tracing::warn!(calls_per_second = allowed.rate, "the provider is throttling; reducing the call rate");
+        let rate = allowed.rate;
+        log_rate(&pace.namespace, Some(rate), "throttled");
     }
 
     fn lock(&self) -> MutexGuard<'_, Pace> {
@@ -244,10 +260,18 @@ impl Pace {
         let seconds = now.duration_since(allowed.raised).as_secs_f64();
         allowed.rate = (allowed.rate + seconds * allowed.ceiling / 20.0).min(allowed.ceiling);
         allowed.raised = now;
+        if allowed.rate >= allowed.ceiling {
+            log_rate(&self.namespace, self.declared, "recovered");
+        }
         if allowed.rate >= allowed.ceiling && self.declared.is_none() {
             self.allowed = None;
         }
     }
+}
+
+/// Logs a namespace's new rate limit. `None` is no limit.
+fn log_rate(namespace: &str, calls_per_second: Option<f64>, reason: &str) {
+    tracing::debug!(target: "formwork::limit", namespace, calls_per_second, reason, "set the rate limit");
 }
 
 #[cfg(test)]
@@ -269,7 +293,7 @@ mod tests {
     #[test]
     fn a_declared_limit_holds_over_any_time() {
         let start = Instant::now();
-        let bucket = Bucket::new(Some(10.0), start);
+        let bucket = Bucket::new("TEST", Some(10.0), start);
         let calls = calls_within(&bucket, start, 5.0);
         assert!((49..=52).contains(&calls), "{calls}");
     }
@@ -277,7 +301,7 @@ mod tests {
     #[test]
     fn a_limit_that_becomes_known_later_holds_from_then_on() {
         let start = Instant::now();
-        let bucket = Bucket::new(None, start);
+        let bucket = Bucket::new("TEST", None, start);
         assert!((0..100).all(|_| bucket.reserve(start).is_none()));
         bucket.declare(Some(10.0), start);
         bucket.declare(Some(10.0), start);
@@ -288,14 +312,14 @@ mod tests {
     #[test]
     fn without_a_limit_every_call_is_made_at_once() {
         let start = Instant::now();
-        let bucket = Bucket::new(None, start);
+        let bucket = Bucket::new("TEST", None, start);
         assert!((0..10_000).all(|_| bucket.reserve(start).is_none()));
     }
 
     #[test]
     fn throttling_halves_the_rate_once_per_reaction_time() {
         let start = Instant::now();
-        let bucket = Bucket::new(Some(100.0), start);
+        let bucket = Bucket::new("TEST", Some(100.0), start);
         bucket.throttled(start);
         bucket.throttled(start + Duration::from_millis(10));
         let calls = calls_within(&bucket, start, 1.0);
@@ -305,7 +329,7 @@ mod tests {
     #[test]
     fn the_rate_recovers_to_the_declared_limit_and_no_further() {
         let start = Instant::now();
-        let bucket = Bucket::new(Some(100.0), start);
+        let bucket = Bucket::new("TEST", Some(100.0), start);
         bucket.throttled(start);
         calls_within(&bucket, start, 60.0);
         let calls = calls_within(&bucket, start + Duration::from_secs(60), 10.0);
@@ -315,7 +339,7 @@ mod tests {
     #[test]
     fn an_unlimited_provider_that_throttles_is_slowed_and_later_unlimited_again() {
         let start = Instant::now();
-        let bucket = Bucket::new(None, start);
+        let bucket = Bucket::new("TEST", None, start);
         for _ in 0..100 {
             assert!(bucket.reserve(start).is_none());
         }
@@ -330,7 +354,7 @@ mod tests {
     /// How many spare calls, and how many other calls, a bucket allows within `seconds`.
     fn shared(seconds: u64, deploys: bool) -> (u32, u32) {
         let start = Instant::now();
-        let bucket = Bucket::new(Some(100.0), start);
+        let bucket = Bucket::new("TEST", Some(100.0), start);
         let mut spare = 0;
         let mut others = 0;
         let mut next = start;
@@ -361,14 +385,14 @@ mod tests {
     #[test]
     fn without_a_limit_every_call_is_spare() {
         let start = Instant::now();
-        let bucket = Bucket::new(None, start);
+        let bucket = Bucket::new("TEST", None, start);
         bucket.reserve(start);
         assert!((0..1000).all(|_| bucket.reserve_spare(start) == SpareCall::Now));
     }
 
     #[tokio::test(start_paused = true)]
     async fn who_waits_for_a_spare_call_keeps_none_from_others() {
-        let bucket = Arc::new(Bucket::new(Some(10.0), Instant::now()));
+        let bucket = Arc::new(Bucket::new("TEST", Some(10.0), Instant::now()));
         for _ in 0..20 {
             let bucket = Arc::clone(&bucket);
             tokio::spawn(async move { bucket.acquire(Share::Spare).await });
@@ -382,7 +406,7 @@ mod tests {
     #[test]
     fn no_amount_of_throttling_stops_all_calls() {
         let start = Instant::now();
-        let bucket = Bucket::new(Some(1.0), start);
+        let bucket = Bucket::new("TEST", Some(1.0), start);
         for second in 0..20 {
             bucket.throttled(start + Duration::from_secs(second * 2));
         }

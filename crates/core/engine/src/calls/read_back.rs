@@ -98,6 +98,7 @@ impl ReadBack {
         };
         // An eventually consistent provider may not show the object at once. An error ends the attempts.
         for pause in std::iter::once(Duration::from_millis(self.settle_millis)).chain(PAUSES) {
+            crate::log::pause("the written object can be read", pause);
             tokio::time::sleep(pause).await;
             if let (Some(shown), _) = client.read_with_private(&request, private.as_ref()).await.ok()? {
                 return Some(shown);

@@ -19,6 +19,8 @@ const SPARE_DIVISOR: u32 = 10;
 /// The limit of one target's reads or writes, and the calls that wait for it.
 #[derive(Debug)]
 pub(crate) struct Gate {
+    /// Describes its calls in the log.
+    name: String,
     bounds: Bounds,
     created_at: Instant,
     state: Mutex<State>,
@@ -55,10 +57,10 @@ pub(super) struct Pass {
 }
 
 impl Gate {
-    pub(super) fn new(bounds: Bounds) -> Self {
+    pub(super) fn new(name: String, bounds: Bounds) -> Self {
         let now = Instant::now();
         let state = State { limit: Limit::new(bounds), queues: BTreeMap::new(), used_at: now };
-        Self { bounds, created_at: now, state: Mutex::new(state) }
+        Self { name, bounds, created_at: now, state: Mutex::new(state) }
     }
 
     pub(super) fn limit(&self) -> u32 {
@@ -71,7 +73,18 @@ impl Gate {
 
     /// See [`Limit::start_at`].
     pub(super) fn start_at(&self, calls: u32) {
-        self.lock().limit.start_at(calls);
+        let mut state = self.lock();
+        let before = state.limit.current();
+        state.limit.start_at(calls);
+        self.log_change(before, state.limit.current(), "--parallelism");
+    }
+
+    /// Logs the limit if it has changed.
+    fn log_change(&self, from: u32, to: u32, reason: &str) {
+        if from != to {
+            let calls = self.name.as_str();
+            tracing::debug!(target: "formwork::limit", calls, from, to, reason, "changed the concurrency");
+        }
     }
 
     /// The slots that an operation needs beyond its usual ones to fill this limit of writes. The usual ones cover the
@@ -165,7 +178,14 @@ impl Drop for Pass {
         // Report the call's outcome to the limit, and free its place for the next waiting call.
         self.gate.change(|state| {
             if let Some(number) = self.number {
+                let before = state.limit.current();
                 state.limit.ended(number, self.outcome, self.gate.created_at.elapsed());
+                let reason = match self.outcome {
+                    CallOutcome::Throttled => "throttled",
+                    CallOutcome::Overloaded => "overloaded",
+                    CallOutcome::Succeeded | CallOutcome::Failed => "latency",
+                };
+                self.gate.log_change(before, state.limit.current(), reason);
             }
             if let Some(queue) = state.queues.get_mut(&self.key) {
                 queue.admitted -= 1;
@@ -202,7 +222,7 @@ mod tests {
 
     #[test]
     fn requesters_share_the_limit_evenly() {
-        let gate = Arc::new(Gate::new(Bounds::PROVIDER_READS));
+        let gate = Arc::new(Gate::new(String::new(), Bounds::PROVIDER_READS));
         let (mut first, mut first_waiting) = enter(&gate, 1, Share::Whole, 100);
         let (second, mut second_waiting) = enter(&gate, 2, Share::Whole, 100);
         assert_eq!((first.len(), second.len()), (10, 5));
@@ -213,7 +233,7 @@ mod tests {
 
     #[test]
     fn background_work_yields_to_a_user() {
-        let gate = Arc::new(Gate::new(Bounds::PROVIDER_READS));
+        let gate = Arc::new(Gate::new(String::new(), Bounds::PROVIDER_READS));
         let (spare, mut spare_waiting) = enter(&gate, 0, Share::Spare, 100);
         let (user, _) = enter(&gate, 1, Share::Whole, 10);
         assert_eq!((spare.len(), user.len()), (10, 10));
@@ -223,7 +243,7 @@ mod tests {
 
     #[test]
     fn a_request_that_is_given_up_leaves_nothing() {
-        let gate = Arc::new(Gate::new(Bounds::PROVIDER_READS));
+        let gate = Arc::new(Gate::new(String::new(), Bounds::PROVIDER_READS));
         let (mut passes, waiting) = enter(&gate, 1, Share::Whole, 100);
         // Five of the requests are admitted before they are dropped.
         passes.truncate(5);

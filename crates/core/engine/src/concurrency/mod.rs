@@ -15,6 +15,7 @@ pub(crate) use limit::CallOutcome;
 pub use requester::Requester;
 
 use crate::calls::rate::Share;
+use crate::log;
 use formwork_core_model::group::is_group;
 use formwork_core_model::{IntentKind, OperationErrorCode, ProjectId, TargetName, TypeName};
 use formwork_plugin::ResourcePlugin;
@@ -123,8 +124,19 @@ pub(crate) struct TurnRequest {
 impl TurnRequest {
     /// Waits for the turn. The first poll takes a place in the queue.
     pub(crate) async fn granted(self) -> Turn {
+        let asked_at = Instant::now();
         let of_command = self.requester.acquire(self.weight).await;
+        let queued_at = Instant::now();
         let pass = self.gate.enter(self.requester.id(), self.share).await;
+        if log::is_on() {
+            let parallelism = self.requester.parallelism().map(|calls| u32::from(calls.get()));
+            log::waited("--parallelism", parallelism, queued_at.duration_since(asked_at));
+            log::waited(
+                "the target's limit of concurrent calls",
+                Some(self.gate.limit()),
+                queued_at.elapsed(),
+            );
+        }
         Turn { pass, kind: Some(self.kind), _of_command: of_command }
     }
 }
@@ -242,8 +254,9 @@ impl Gates {
             Class::Reads | Class::Questions if runs_provider => Bounds::PROVIDER_READS,
             Class::Reads | Class::Questions => Bounds::PLUGIN_READS,
         };
+        let name = format!("{class:?} of {namespace} at `{}`", call.target);
         // Groups of one type differ in size without bound, so their latencies cannot be compared.
-        let gate = Arc::new(Gate::new(if is_group { bounds.fixed() } else { bounds }));
+        let gate = Arc::new(Gate::new(name, if is_group { bounds.fixed() } else { bounds }));
         entries.push(Entry { namespace: namespace.to_owned(), class, gate: Arc::clone(&gate) });
         gate
     }

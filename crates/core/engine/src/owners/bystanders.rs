@@ -183,6 +183,7 @@ impl Bystanders {
             if rows.is_empty() {
                 return None;
             }
+            crate::log::pause("objects that a delete may have damaged are read again", pause);
             tokio::time::sleep(pause).await;
             results = self.read_all(&rows).await;
         }

@@ -191,6 +191,7 @@ impl OwnerSearch {
                     Err(SearchError::Store(error)) => break (WireCode::InternalError, error.to_string()),
                     Err(SearchError::Unread(reason)) => break (WireCode::PluginUnavailable, reason),
                 }
+                crate::log::pause("the retry of a query of the state", BACKOFF.delay(retries));
                 tokio::time::sleep(BACKOFF.delay(retries)).await;
                 retries += 1;
             };

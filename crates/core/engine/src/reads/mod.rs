@@ -21,7 +21,7 @@ use crate::calls::answer::{LiveProperties, QueryError, RawResponse, page, read_r
 use crate::calls::bounded;
 use crate::calls::rate::{Rates, Share};
 use crate::concurrency::{CallDescriptor, CallOutcome, Purpose, Requester};
-use crate::private;
+use crate::{log, private};
 use formwork_core_model::{Json, NativeId, OperationErrorCode, TargetName, Timestamp, TypeName, sha256_hex};
 use formwork_plugin::{
     CallContext, ListRequest, ListResult, PluginError, Private, ReadRequest, ResourcePlugin,
@@ -30,6 +30,7 @@ use formwork_rules::Backoff;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
+use tracing::Instrument as _;
 
 /// The number of ids requested per page.
 pub(crate) const PAGE_SIZE: u32 = 100;
@@ -143,14 +144,15 @@ impl QueryClient<'_> {
             type_name,
             purpose,
         };
+        let span = log::call_span(&self.context);
         let mut attempt = 0;
         loop {
             // Wait for the concurrency limit and then for the rate limit. The first wait extends an overall deadline.
             let asked_at = self.clock.now();
-            let mut turn =
-                self.rates.gates.request(subject, Requester::current(), self.share).granted().await;
+            let request = self.rates.gates.request(subject, Requester::current(), self.share);
+            let mut turn = request.granted().instrument(span.clone()).await;
             let waited = self.clock.now().since(asked_at);
-            bucket.acquire(self.share).await;
+            bucket.acquire(self.share).instrument(span.clone()).await;
             let now = self.clock.now();
             let deadline = match self.time_limit {
                 TimeLimit::PerCall(millis) => now.plus(millis),
@@ -185,6 +187,7 @@ impl QueryClient<'_> {
             {
                 return Err(error);
             }
+            span.in_scope(|| log::pause("the retry", pause));
             tokio::time::sleep(pause).await;
             attempt += 1;
         }

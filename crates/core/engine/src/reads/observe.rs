@@ -167,7 +167,10 @@ impl Observer {
         if limits.settle_millis == 0 || has_failed || is_unchanged(&first, object) {
             return first;
         }
-        tokio::time::sleep(Duration::from_millis(limits.settle_millis)).await;
+        let pause = Duration::from_millis(limits.settle_millis);
+        crate::log::resource_span(Some(&row.stack), &row.label)
+            .in_scope(|| crate::log::pause("a changed object has settled", pause));
+        tokio::time::sleep(pause).await;
         self.read(row, object, config, limits, context).await
     }
 

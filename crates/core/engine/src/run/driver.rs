@@ -8,6 +8,7 @@ use crate::calls::place::PlaceChecks;
 use crate::calls::receipts::Receipts;
 use crate::calls::{Calls, Poll};
 use crate::concurrency::Requester;
+use crate::log;
 use crate::owners::{Asker, Bystanders, OwnerSearch, SideEffects};
 use crate::private::{PendingPrivate, PrivateSlots};
 use crate::run::handle::TaskChannels;
@@ -32,6 +33,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tokio::time::Instant;
+use tracing::Instrument as _;
 
 /// How long an operation must be idle before its list of waiting steps is published.
 const PUBLISH_DELAY: Duration = Duration::from_millis(20);
@@ -56,6 +58,8 @@ pub(crate) struct Driver {
     /// A cache of the rows of the targets used so far.
     targets: BTreeMap<(StackId, TargetName), RowId>,
     published_at: Option<Instant>,
+    /// The limit of concurrent steps that was last logged.
+    logged_slots: Option<usize>,
 }
 
 /// The inputs for building a [`Driver`].
@@ -189,6 +193,7 @@ impl Driver {
             start_mode,
             targets: BTreeMap::new(),
             published_at: None,
+            logged_slots: None,
         }
     }
 
@@ -281,7 +286,11 @@ impl Driver {
         let mut inputs = inputs;
         loop {
             // A target's limit is known only once a step has asked for a permit there.
-            self.operation.set_slots((usual_slots + self.work.extra_slots()).min(max_slots));
+            let slots = (usual_slots + self.work.extra_slots()).min(max_slots);
+            if self.logged_slots.replace(slots) != Some(slots) {
+                tracing::debug!(target: "formwork::limit", limit = slots, "set the limit of concurrent steps");
+            }
+            self.operation.set_slots(slots);
             for input in inputs {
                 batch.merge(self.operation.handle(now, input));
             }
@@ -339,8 +348,11 @@ impl Driver {
                 }
             }
         };
+        log::events(&self.plan, &batch.events);
         let monitored = self.shared.options.monitor.as_ref().map(|monitor| (monitor, batch.events.clone()));
+        let began = Instant::now();
         let acts = batch.after_commit(commit).await?;
+        log::waited("a commit of the state", None, began.elapsed());
         if let Some((monitor, events)) = monitored {
             monitor.committed(&events);
         }
@@ -350,7 +362,9 @@ impl Driver {
             let calls = Arc::clone(&self.calls);
             let location = self.locate_for_step(call.step, &call.target);
             let choice = self.work.versions_of(Some(call.step));
-            self.receipts.spawn(choice.scope(async move { calls.stop_call(call, &location).await }));
+            let span = log::step_span(&self.plan, call.step);
+            let stop = async move { calls.stop_call(call, &location).await };
+            self.receipts.spawn(choice.scope(stop.instrument(span)));
         }
         self.start(acts).await
     }
@@ -406,7 +420,6 @@ impl Driver {
                     let sources = self.secret_sources(outputs(&call));
                     let fence = self.lease.guard().fence(&call.stack);
                     let row = self.operation.row(&call.row);
-                    tracing::debug!(step = %call.id.step, label = %call.label, attempt = call.id.attempt, "calling");
                     // A create may first need a check that it will not overwrite another resource's object.
                     let check = self.owners.before_create(&call, self.start_mode);
                     let reads = self.side_effects.before_write(&self.operation, &call);

@@ -13,6 +13,7 @@ use crate::calls::rate::Share;
 use crate::calls::read_back::ReadBack;
 use crate::calls::{Calls, Poll};
 use crate::concurrency::{CallDescriptor, CallOutcome, Gate, Purpose, Requester, Turn};
+use crate::log;
 use crate::owners::OwnerSearch;
 use crate::reads::contents::Transition;
 use crate::reads::owning_row::OwningRow;
@@ -38,6 +39,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 use tokio::time::Instant;
+use tracing::{Instrument as _, Span};
 
 /// The tasks, timers and queued calls of one operation.
 pub(crate) struct Work {
@@ -379,6 +381,7 @@ impl Work {
 
     /// Sets a timer, which yields [`Input::TimerDue`].
     pub(crate) fn set_timer(&mut self, timer: &Timer) {
+        log::timer(&self.plan, timer, self.calls.clock.now());
         self.timers.insert((timer.at, timer.key));
     }
 
@@ -454,6 +457,8 @@ impl Work {
                 let calls = Arc::clone(&self.calls);
                 let type_name = type_name.clone();
                 let within = Duration::from_millis(self.missing_plugin_millis);
+                log::step_span(&self.plan, queued.step())
+                    .in_scope(|| log::pause("its plugin is registered", within));
                 self.spawn(TaskKind::Wait, async move {
                     calls.registry.wait_for_plugin(&type_name, within).await;
                     TaskOutput::Arrived(Box::new(queued))
@@ -492,8 +497,9 @@ impl Work {
         if let Some(turn) = granted.as_mut().now_or_never() {
             self.admit(namespace, queued, turn);
         } else {
+            let span = log::step_span(&self.plan, queued.step());
             self.spawn(TaskKind::Wait, async move {
-                let turn = granted.await;
+                let turn = granted.instrument(span).await;
                 TaskOutput::Admitted(namespace, Box::new((queued, turn)))
             });
         }
@@ -530,6 +536,7 @@ impl Work {
                 // A plugin does not unregister, so the lane's plugin is still there.
                 let plugin = self.calls.registry.plugin(first.type_name())?;
                 if let Some(due) = self.calls.rates.of(&*plugin).reserve(Instant::now()) {
+                    log::step_span(&self.plan, first.step()).in_scope(|| log::rate_pause(due));
                     lane.reservation = Reservation::Reserved;
                     let namespace = namespace.to_owned();
                     self.spawn(TaskKind::Wait, async move {
@@ -618,7 +625,8 @@ impl Work {
             }
             TaskKind::Bystanders | TaskKind::SideEffects | TaskKind::Wait => None,
         };
-        let task = self.versions_of(step).scope(task);
+        let span = step.map_or_else(Span::none, |step| log::step_span(&self.plan, step));
+        let task = self.versions_of(step).scope(task).instrument(span);
         let abort = self.tasks.spawn(self.requester.within_turn().scope(task));
         self.idle += usize::from(matches!(task_kind, TaskKind::Wait));
         self.under_way.insert(abort.id(), (task_kind, abort));
