@@ -1,6 +1,6 @@
 //! Logging to stderr, controlled by `FORMWORK_LOG`.
 
-use formwork_config::{Environment, LogLevel, name};
+use formwork_config::{Environment, LogLevel, Settings, name};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -25,7 +25,20 @@ pub(crate) fn install(level: LogLevel) {
     let _ = tracing_subscriber::registry().with(lines).with(ours).try_init();
 }
 
-/// In a built-in plugin's process, also logs its inferences if the host has asked for that. The host redacts each line.
+/// Starts a debug log before any session does: a client infers too, when it renders a chart or imports code. An invalid
+/// setting is left for the command to report.
+pub(crate) fn install_if_debugging() {
+    let environment = Environment::from_process();
+    if environment.is_set(name::LOG)
+        && let Ok(settings) = Settings::from_environment(&environment)
+        && matches!(settings.log, LogLevel::Debug | LogLevel::Trace)
+    {
+        install(settings.log);
+    }
+}
+
+/// In a built-in plugin's process, also logs its inferences and programs if the host has asked for that.
+/// The host redacts each line.
 pub(crate) fn install_in_plugin() {
     if !matches!(Environment::from_process().text(name::LOG), Ok(Some("debug"))) {
         return;
@@ -35,7 +48,9 @@ pub(crate) fn install_in_plugin() {
         .with_writer(std::io::stderr)
         .with_ansi(false)
         .log_internal_errors(false);
-    let wanted =
-        Targets::new().with_default(LevelFilter::INFO).with_target("formwork::inference", LevelFilter::DEBUG);
+    let wanted = Targets::new()
+        .with_default(LevelFilter::INFO)
+        .with_target("formwork::inference", LevelFilter::DEBUG)
+        .with_target("formwork::process", LevelFilter::DEBUG);
     let _ = tracing_subscriber::registry().with(lines).with(wanted).try_init();
 }

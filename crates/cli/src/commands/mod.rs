@@ -104,6 +104,7 @@ pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
 /// Runs a command with what it needs: nothing, an async runtime, or also a session.
 fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
     let Invocation { global, command } = invocation;
+    crate::log::install_if_debugging();
     // These commands need no async runtime, so they run before one is built.
     let command = match command {
         Command::Static(Static::Completions(arguments)) => return completions::run(&arguments),

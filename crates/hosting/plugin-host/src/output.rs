@@ -88,7 +88,10 @@ fn log_line(writer: &Writer, stream: Stream, line: &str, whole: bool, limiter: &
     if stream == Stream::Error {
         writer.last.add(&line);
     }
-    match limiter.allow(Instant::now()) {
+    // A debug log that was asked for must be complete.
+    let is_wanted = tracing::enabled!(tracing::Level::DEBUG) && level(&line, stream) == Level::Debug;
+    let allowed = if is_wanted { Allowed::Yes { left_out: 0 } } else { limiter.allow(Instant::now()) };
+    match allowed {
         Allowed::No => return,
         Allowed::Yes { left_out: 0 } => {}
         Allowed::Yes { left_out } => tracing::warn!(plugin, left_out, "the plugin wrote too much output"),

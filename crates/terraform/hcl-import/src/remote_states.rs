@@ -126,7 +126,19 @@ fn is_marked(instance: &Instance, name: &str) -> bool {
 /// Whether a value with a name has a text, at any depth, that is named like a secret or is a URL with a password.
 fn looks_secret(name: &str, value: &Json) -> bool {
     match value {
-        Json::String(text) => holds_credential(name) || has_secret_form(text),
+        Json::String(text) => {
+            let by_name = holds_credential(name);
+            let is_secret = by_name || has_secret_form(text);
+            if is_secret {
+                tracing::debug!(
+                    target: "formwork::inference",
+                    key = name,
+                    by_name,
+                    "an imported value looks like a secret"
+                );
+            }
+            is_secret
+        }
         Json::Array(items) => items.iter().any(|item| looks_secret(name, item)),
         Json::Object(members) => {
             members.iter().any(|(key, member)| looks_secret(key, member) || looks_secret(name, member))

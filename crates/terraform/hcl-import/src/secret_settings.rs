@@ -66,7 +66,15 @@ impl Translator<'_> {
             && described_settings(provider)
                 .iter()
                 .any(|setting| setting.has_key(member.key) && setting.value == *expression);
-        if !is_described && is_dispensable(member.key, field, &text) {
+        let is_left_out = !is_described && is_dispensable(member.key, field, &text);
+        tracing::debug!(
+            target: "formwork::inference",
+            setting = member.key,
+            is_described,
+            is_left_out,
+            "an imported setting has a secret"
+        );
+        if is_left_out {
             return Ok(vec![self.leave_out_setting(member.span(), member.key)]);
         }
         // The import finds the values of such variables among the block's own arguments, and the described ones.

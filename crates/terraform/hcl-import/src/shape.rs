@@ -71,6 +71,13 @@ pub(crate) fn fields(block: &Block, level: Level) -> Fields {
             (false, false) => Setter::Provider,
         };
         let looks_secret = inner == Level::InConfig && shape == Shape::Text && is_secret_in_code(key);
+        if looks_secret && !attribute.is_secret() {
+            tracing::debug!(
+                target: "formwork::inference",
+                setting = %key,
+                "a provider's setting is named like a credential"
+            );
+        }
         let is_secret = attribute.is_secret() || looks_secret;
         Some((key.to_owned(), Field { name, shape, setter, is_secret, is_write_only: attribute.write_only }))
     };

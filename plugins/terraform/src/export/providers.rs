@@ -227,7 +227,14 @@ fn with_credentials_marked(block: &Block) -> Block {
     let mut block = block.clone();
     for (name, attribute) in &mut block.attributes {
         let is_text = attribute.value_type() == crate::schema::Type::String;
-        attribute.sensitive |= is_text && is_secret_in_code(name);
+        if is_text && !attribute.sensitive && is_secret_in_code(name) {
+            tracing::debug!(
+                target: "formwork::inference",
+                setting = %name,
+                "a provider's setting is named like a credential"
+            );
+            attribute.sensitive = true;
+        }
     }
     for nested in block.blocks.values_mut() {
         nested.block = with_credentials_marked(&nested.block);

@@ -30,6 +30,13 @@ impl Field {
                 [Some(Json::String(own)), Some(Json::String(other))] => (Pattern::of(own, other), false),
                 _ => (Pattern::opaque(sha256_hex(&canonical_bytes(&json!(values)))), true),
             };
+            tracing::debug!(
+                target: "formwork::inference",
+                kind = first[object]["kind"].as_str(),
+                position = object,
+                %path,
+                "a chart's field differs between two renderings"
+            );
             Self { object, path, pattern, is_json }
         };
         differences(first, second).into_iter().map(field).collect()

@@ -71,6 +71,15 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String
             (None, Some(pattern)) => adopt(entry, pattern, value, known, &mut remarks),
             (None, None) => Ok(Some(value.clone())),
         };
+        tracing::debug!(
+            target: "formwork::inference",
+            place = entry.shown(),
+            nature = ?entry.nature,
+            was_applied = old.is_some(),
+            is_kept = matches!(&outcome, Ok(Some(settled)) if settled == value),
+            is_refused = outcome.is_err(),
+            "a generated field has a value already"
+        );
         outcomes.push((entry, outcome, remarks));
     }
     // Without earlier entries, a request to regenerate may have been honoured long ago. It then counts only for a

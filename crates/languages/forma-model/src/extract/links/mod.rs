@@ -183,6 +183,7 @@ impl<'a> Linker<'a> {
             .equal(text, &place)
             .filter(|candidate| self.try_add_reference(referrer, candidate))
         {
+            self.log_link(referrer, path, &found, "equals");
             return self.whole(&found, (!is_secret).then_some(value));
         }
         if is_secret {
@@ -194,7 +195,7 @@ impl<'a> Linker<'a> {
         }
         // The string is public, so there are no secrets to embed.
         let found = self.candidates.within(text, &place, &[]);
-        let parts = self.embedded(referrer, text, found);
+        let parts = self.embedded(referrer, text, path, found);
         parts.map_or_else(
             || Observed::Plain(value.clone()),
             |parts| Observed::Leaf(ObservedLeaf::Template { parts, gave: Some(text.into()) }),
@@ -223,7 +224,7 @@ impl<'a> Linker<'a> {
             && frames::is_harmless(&frame, |word| public.is_some_and(|words| words.contains(word)))
             && !self.candidates.has_any_secret(&frame)
             && found.iter().all(|(_, candidate)| self.try_add_reference(referrer, candidate));
-        let parts = if is_safe { self.embedded(referrer, text, found)? } else { return None };
+        let parts = if is_safe { self.embedded(referrer, text, place.path, found)? } else { return None };
         Some(Observed::Leaf(ObservedLeaf::Template { parts, gave: None }))
     }
 
@@ -232,12 +233,14 @@ impl<'a> Linker<'a> {
         &mut self,
         referrer: &Referrer<'_>,
         text: &str,
+        path: &Path,
         within: Vec<(usize, Candidate<'a>)>,
     ) -> Option<Vec<ObservedPart>> {
         let mut parts = Vec::new();
         let mut done = 0;
         for (start, found) in within {
             if self.try_add_reference(referrer, &found) {
+                self.log_link(referrer, path, &found, "contains");
                 if start > done {
                     parts.push(ObservedPart::Text(text[done..start].into()));
                 }
@@ -252,6 +255,18 @@ impl<'a> Linker<'a> {
             parts.push(ObservedPart::Text(text[done..].into()));
         }
         Some(parts)
+    }
+
+    /// Logs the evidence for a reference.
+    fn log_link(&self, referrer: &Referrer<'_>, path: &Path, to: &Candidate<'_>, relation: &str) {
+        tracing::debug!(
+            target: "formwork::inference",
+            resource = referrer.position.map(|position| self.objects[position].label.as_str()),
+            %path,
+            to = self.objects[to.object].label.as_str(),
+            property = to.key,
+            "an imported value {relation} another object's property"
+        );
     }
 
     /// Records a reference and returns `true`, unless it would close a cycle or put a secret into an output.

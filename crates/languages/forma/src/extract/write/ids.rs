@@ -65,6 +65,14 @@ pub fn refer_to_ids(resources: &mut [FoundResource], packages: &[PackageShapes],
         let Some(found) = certain_match(resources, user, &slot, candidates) else { continue };
         let owner = &resources[found.owner];
         if positions[&address(owner)].is_some() && graph.add(user, found.owner) {
+            tracing::debug!(
+                target: "formwork::inference",
+                resource = resources[user].label.as_str(),
+                path = %slot.path,
+                to = owner.label.as_str(),
+                is_generated = found.is_generated,
+                "an extracted value equals another object's id"
+            );
             links.push((user, slot.path, reference(owner, found.path.clone(), project)));
         }
     }
