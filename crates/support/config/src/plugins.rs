@@ -1,10 +1,11 @@
 //! The directories of plugins, and the operator's settings for each in `plugins.json`.
 //!
 //! The file is `{"<name>": {"enabled": …, "environment": ["VARIABLE", …], "rateLimit": …, …}}`. A plugin's process has
-//! the variables that are named for it, and a few that every program needs; never one of Formwork's own.
+//! the variables that are named for it, and a few that every program needs; of Formwork's own, only those of the providers' log.
 
 use crate::confinement::TargetGrant;
-use crate::{ConfigError, DataDir, Environment, VARIABLES, discovery, json_file, name};
+use crate::settings::log_level;
+use crate::{ConfigError, DataDir, Environment, LogLevel, VARIABLES, discovery, json_file, name};
 use formwork_model::Suggest;
 use formwork_plugin::{LabelConfig, MatchFilter};
 use formwork_rules::Wildcards;
@@ -110,7 +111,7 @@ impl PluginSettings {
             directories: std::iter::once(user).chain(system).collect(),
             cache: data_dir.plugin_cache(),
             sockets,
-            environment: usual.collect(),
+            environment: usual.chain(provider_log(environment)?).collect(),
             offered: offered.filter_map(|name| Some((name.to_owned(), environment.secret(name)?))).collect(),
             offered_by_name: job_token.into_iter().collect(),
             plugins: BTreeMap::new(),
@@ -126,6 +127,21 @@ impl PluginSettings {
         }
         Ok(settings)
     }
+}
+
+/// The variables that turn on the providers' own log; none if it is off.
+fn provider_log(environment: &Environment) -> Result<Vec<(String, Secret<String>)>, ConfigError> {
+    let Some(file) = environment.text(name::PROVIDER_LOG)? else { return Ok(Vec::new()) };
+    let level = log_level(environment, name::PROVIDER_LOG_LEVEL)?.unwrap_or(LogLevel::Debug);
+    if matches!(level, LogLevel::Off) {
+        return Ok(Vec::new());
+    }
+    // A plugin has another working directory.
+    let path = std::path::absolute(file).unwrap_or_else(|_| file.into());
+    Ok(vec![
+        (name::PROVIDER_LOG.to_owned(), Secret::new(path.to_string_lossy().into_owned())),
+        (name::PROVIDER_LOG_LEVEL.to_owned(), Secret::new(level.to_string())),
+    ])
 }
 
 /// The default path of `plugins.json`, in the user's configuration directory.
@@ -369,5 +385,21 @@ mod tests {
         let system = Path::new("/usr/local/lib/formwork/plugins");
         assert_eq!(directories("/usr/local/bin/formwork"), [Path::new("/mine"), system]);
         assert_eq!(directories("/src/target/debug/formwork"), [Path::new("/mine")]);
+    }
+
+    #[test]
+    fn the_log_of_providers_needs_a_file_and_a_valid_level() {
+        let passed = |file: &str, level: &str| {
+            let environment =
+                Environment::from_iter([(name::PROVIDER_LOG, file), (name::PROVIDER_LOG_LEVEL, level)]);
+            let variables = provider_log(&environment).ok()?;
+            let values: Vec<&str> = variables.iter().map(|(_, value)| value.expose().as_str()).collect();
+            Some(values.join(" "))
+        };
+        assert_eq!(passed("/log", "").as_deref(), Some("/log debug"));
+        assert_eq!(passed("/log", "TRACE").as_deref(), Some("/log trace"));
+        assert_eq!(passed("/log", "off").as_deref(), Some(""));
+        assert_eq!(passed("", "trace").as_deref(), Some(""));
+        assert_eq!(passed("/log", "loud"), None);
     }
 }

@@ -130,7 +130,7 @@ impl Settings {
                 .text(name::DISCOVERY_INTERVAL)?
                 .map_or(Ok(Some(DEFAULT_DISCOVERY_INTERVAL)), intervals::discovery)?,
             tick: environment.text(TEST_TICK)?.map_or(Ok(TICK), parse_tick)?,
-            log: environment.text(name::LOG)?.map_or(Ok(LogLevel::default()), parse_log)?,
+            log: log_level(environment, name::LOG)?.unwrap_or_default(),
             color: !environment.is_set(name::NO_COLOR),
             data_dir,
         })
@@ -219,10 +219,14 @@ fn parse_tick(text: &str) -> Result<Duration, ConfigError> {
     })
 }
 
-fn parse_log(text: &str) -> Result<LogLevel, ConfigError> {
+pub(crate) fn log_level(
+    environment: &Environment,
+    variable: &'static str,
+) -> Result<Option<LogLevel>, ConfigError> {
+    let Some(text) = environment.text(variable)? else { return Ok(None) };
     let found = LogLevel::ALL.into_iter().find(|level| level.as_str().eq_ignore_ascii_case(text));
-    found.ok_or_else(|| ConfigError::InvalidVariable {
-        name: name::LOG,
+    found.map(Some).ok_or_else(|| ConfigError::InvalidVariable {
+        name: variable,
         value: text.to_owned(),
         expected: "`off`, `error`, `warn`, `info`, `debug` or `trace`",
     })

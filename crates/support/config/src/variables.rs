@@ -182,6 +182,10 @@ variables! {
         "With `1` or `true`, `admin purge-secret-outputs` only reports what it would remove, as with `--dry-run`.";
     LOG = "FORMWORK_LOG", default "`warn`", Public,
         "The log level: `off`, `error`, `warn`, `info`, `debug` or `trace`.";
+    PROVIDER_LOG = "FORMWORK_PROVIDER_LOG", default "none", Public,
+        "A file to which Terraform providers, modules and roots append their own logs. It may hold secrets.";
+    PROVIDER_LOG_LEVEL = "FORMWORK_PROVIDER_LOG_LEVEL", default "`debug`", Public,
+        "The level of those logs, as for `TF_LOG`: `off`, `error`, `warn`, `info`, `debug` or `trace`.";
     OTLP_ENDPOINT = "OTEL_EXPORTER_OTLP_ENDPOINT", default "no traces", Public,
         "The base URL of an OTLP collector. Over HTTP, [traces](telemetry.md#traces) are sent to `/v1/traces` below it.";
     OTLP_TRACES_ENDPOINT = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", default "", Public,

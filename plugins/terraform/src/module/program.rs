@@ -9,14 +9,14 @@ use super::workspace::Workspace;
 use super::{CALL, inner_address};
 use crate::confinement;
 use crate::failure::Failure;
-use crate::provider::{SocketDirectory, printable};
+use crate::provider::{ProviderLog, SocketDirectory, printable};
 use formwork_model::Json;
 use rustix::process::{Pid, Signal, kill_process};
 use std::ffi::{OsStr, OsString};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::process::{ChildStdout, Command};
 
@@ -183,6 +183,7 @@ impl Program {
             }
         };
         let name = self.path.to_string_lossy();
+        let began = Instant::now();
         match self.supervise(workspace, invocation, on_line, interrupt).await {
             Ok((status, printed)) => {
                 has_lost_provider |= invocation.proxy.is_some_and(Proxy::has_failed);
@@ -194,6 +195,14 @@ impl Program {
             }
             Err(error) => report.failure = Some(format!("cannot run `{name}`: {error}")),
         }
+        tracing::debug!(
+            target: "formwork::process",
+            program = &*name,
+            command = invocation.arguments.first().copied(),
+            is_success = report.is_success(),
+            elapsed_ms = began.elapsed().as_millis(),
+            "ran a module"
+        );
         report
     }
 
@@ -218,6 +227,7 @@ impl Program {
             command.args(invocation.arguments);
         }
         command.env_clear().envs(workspace.environment.iter().cloned()).process_group(watchdog.group);
+        command.envs(ProviderLog::current().map(|log| ("TF_LOG", log.level())));
         let mut sandbox = workspace.sandbox.clone();
         if let Some(proxy) = invocation.proxy {
             command.env("TF_REATTACH_PROVIDERS", proxy.reattach(watchdog.group));
@@ -246,6 +256,11 @@ impl Program {
             }
         };
         let errors = async {
+            // The log is mixed with the errors, and must not reach the caller of a server.
+            if let Some(log) = ProviderLog::current() {
+                log.copy("module", &mut stderr).await;
+                return "Its output is in the file of `FORMWORK_PROVIDER_LOG`".to_owned();
+            }
             let mut kept = Vec::new();
             let _ = (&mut stderr).take(MAX_ERROR_TEXT).read_to_end(&mut kept).await;
             let _ = tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await;

@@ -1,11 +1,13 @@
 //! A provider's process: starting it, calling it and ending it.
 
 mod connection;
+mod log;
 pub(crate) mod orphans;
 mod output;
 pub(crate) mod pool;
 mod process;
 
+pub(crate) use log::ProviderLog;
 pub(crate) use process::{ChangeRegistration, Process, SocketDirectory};
 
 use crate::confinement;

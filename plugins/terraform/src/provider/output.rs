@@ -1,6 +1,7 @@
-//! A provider's standard error. It must be drained or the provider blocks, and it must not be logged: providers print
-//! secrets there. Only a panic and the words of a failed start are kept.
+//! A provider's standard error. It must be drained or the provider blocks, and only the [`ProviderLog`] may have it:
+//! providers print secrets there. Otherwise only a panic and the words of a failed start are kept.
 
+use super::ProviderLog;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
@@ -19,12 +20,15 @@ struct KeptLines {
 
 impl Output {
     /// Reads to the end of the stream.
-    pub(super) async fn drain(self, stream: impl AsyncRead + Unpin) {
+    pub(super) async fn drain(self, provider: String, stream: impl AsyncRead + Unpin) {
         let mut reader = BufReader::new(stream);
         let mut line = Vec::new();
         let mut in_long_line = false;
         while (&mut reader).take(LONGEST_LINE).read_until(b'\n', &mut line).await.is_ok_and(|count| count > 0)
         {
+            if let Some(log) = ProviderLog::current() {
+                log.append(&provider, &line);
+            }
             let is_cut = line.len() as u64 == LONGEST_LINE && !line.ends_with(b"\n");
             if !is_cut && !in_long_line {
                 self.keep(&line);

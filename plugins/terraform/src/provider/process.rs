@@ -3,7 +3,7 @@
 use super::connection::{Connection, parse_handshake};
 use super::orphans::{Record, SOCKET_PREFIX};
 use super::output::Output;
-use super::{Launch, ProviderError, printable};
+use super::{Launch, ProviderError, ProviderLog, printable};
 use crate::confinement;
 use crate::secrets::Secrets;
 use crate::wire::messages::Empty;
@@ -68,6 +68,7 @@ impl Drop for ChangeRegistration {
 impl Process {
     /// Starts the provider, reads its handshake and connects to it. The provider is not configured yet.
     pub(crate) async fn start(launch: &Launch) -> Result<Self, ProviderError> {
+        let began = Instant::now();
         let failed = |reason: String| {
             let reason = printable(&Secrets::of_environment(&launch.environment).redact(&reason));
             ProviderError::Start { name: launch.name.clone(), reason }
@@ -78,7 +79,7 @@ impl Process {
         let mut spawned = spawn(launch, &sockets).map_err(failed)?;
         let stdout = spawned.stdout.take();
         let output = Output::default();
-        let child = SupervisedChild::new(spawned, &output, sockets);
+        let child = SupervisedChild::new(spawned, &launch.name, &output, sockets);
         let greeted = timeout(launch.start_timeout, read_handshake(stdout)).await.unwrap_or_else(|_| {
             Err(Some(format!("it printed no handshake within {} s", launch.start_timeout.as_secs())))
         });
@@ -96,7 +97,13 @@ impl Process {
                 ));
             }
         };
-        tokio::spawn(drain_stdio(connection.clone()));
+        tokio::spawn(drain_stdio(launch.name.clone(), connection.clone()));
+        tracing::debug!(
+            target: "formwork::process",
+            provider = launch.name.as_str(),
+            elapsed_ms = began.elapsed().as_millis(),
+            "started a provider"
+        );
         Ok(Self {
             name: launch.name.clone(),
             protocol,
@@ -196,13 +203,16 @@ impl Process {
         limit: Option<Duration>,
         call: impl Future<Output = Result<A, Status>>,
     ) -> Result<A, ProviderError> {
+        let began = Instant::now();
         let is_queued = !matches!(method, Method::Apply | Method::Stop);
         let permit = if is_queued { self.calls.acquire().await.ok() } else { None };
+        let queued = began.elapsed();
         let answer = match limit {
             Some(limit) => timeout(limit, call).await.map_err(|_| limit),
             None => Ok(call.await),
         };
         drop(permit);
+        self.log_call(method, queued, began.elapsed());
         match answer {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(status)) => Err(self.explain(method, &status).await),
@@ -213,6 +223,17 @@ impl Process {
                 Err(ProviderError::Timeout { name, call, seconds: limit.as_secs() })
             }
         }
+    }
+
+    fn log_call(&self, method: Method, queued: Duration, elapsed: Duration) {
+        tracing::debug!(
+            target: "formwork::process",
+            provider = self.name.as_str(),
+            call = method.name(self.protocol),
+            wait_ms = queued.as_millis(),
+            elapsed_ms = elapsed.as_millis(),
+            "called a provider"
+        );
     }
 
     /// Converts a gRPC status into an error, and finds out whether the process has crashed.
@@ -304,10 +325,11 @@ struct SupervisedChild {
 
 impl SupervisedChild {
     /// `belongings` are dropped once the process is gone.
-    fn new(mut child: Child, output: &Output, belongings: impl Send + 'static) -> Self {
+    fn new(mut child: Child, name: &str, output: &Output, belongings: impl Send + 'static) -> Self {
         let (kill, mut killed) = watch::channel(false);
         let (exited, exit) = watch::channel(None);
-        let draining = child.stderr.take().map(|stderr| tokio::spawn(output.clone().drain(stderr)));
+        let draining =
+            child.stderr.take().map(|stderr| tokio::spawn(output.clone().drain(name.to_owned(), stderr)));
         tokio::spawn(async move {
             tokio::select! {
                 _ = child.wait() => {}
@@ -375,7 +397,7 @@ impl SocketDirectory {
     }
 }
 
-/// Starts the provider's program, with the protocol's variables and its logging off. It is in the launch's process
+/// Starts the provider's program, with the protocol's variables and its log level. It is in the launch's process
 /// group or in this process's, so killing the group kills it too.
 fn spawn(launch: &Launch, sockets: &SocketDirectory) -> Result<Child, String> {
     let binary = std::path::absolute(&launch.binary).unwrap_or_else(|_| launch.binary.clone());
@@ -394,18 +416,21 @@ fn spawn(launch: &Launch, sockets: &SocketDirectory) -> Result<Child, String> {
         let name = name.as_encoded_bytes();
         !(name.starts_with(b"TF_LOG") || name.starts_with(b"PLUGIN_") || name == b"PWD")
     });
+    let log = ProviderLog::current();
+    let level = log.map_or("off", ProviderLog::level);
     command
         .env_clear()
         .envs(collector_settings(&binary).iter().copied())
         .envs(passed.map(|(name, value)| (name, value)))
+        .envs(log.map(|log| ("TF_LOG", log.level())))
         .env("TF_PLUGIN_MAGIC_COOKIE", MAGIC_COOKIE)
         .env("PLUGIN_PROTOCOL_VERSIONS", "5,6")
         .env("PLUGIN_UNIX_SOCKET_DIR", sockets.path())
         .envs(
             ["", "_PROTO", "_FRAMEWORK", "_HELPER_SCHEMA", "_MUX"]
-                .map(|part| (format!("TF_LOG_SDK{part}"), "off")),
+                .map(|part| (format!("TF_LOG_SDK{part}"), level)),
         )
-        .env(format!("TF_LOG_PROVIDER_{}", launch.name.to_ascii_uppercase().replace('-', "_")), "off")
+        .env(format!("TF_LOG_PROVIDER_{}", launch.name.to_ascii_uppercase().replace('-', "_")), level)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -441,9 +466,19 @@ async fn read_handshake(stdout: Option<ChildStdout>) -> Result<(Protocol, Connec
     Ok((protocol, Connection::over(stream).await.map_err(|error| unreachable(&error))?))
 }
 
-/// Reads and discards the provider's output stream, which would otherwise fill up and block it.
-async fn drain_stdio(connection: Connection) {
-    if let Ok(mut stream) = connection.stream::<Empty, Empty>(STDIO_PATH, Empty {}).await {
-        while let Ok(Some(_)) = stream.message().await {}
+/// A piece of the output that a provider prints after its handshake.
+#[derive(Clone, PartialEq, Message)]
+struct StdioData {
+    #[prost(bytes = "vec", tag = "2")]
+    data: Vec<u8>,
+}
+
+/// Reads the provider's output stream, which would otherwise fill up and block it.
+async fn drain_stdio(name: String, connection: Connection) {
+    let Ok(mut stream) = connection.stream::<Empty, StdioData>(STDIO_PATH, Empty {}).await else { return };
+    while let Ok(Some(piece)) = stream.message().await {
+        if let Some(log) = ProviderLog::current() {
+            log.append(&name, &piece.data);
+        }
     }
 }

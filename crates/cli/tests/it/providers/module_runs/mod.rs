@@ -264,3 +264,22 @@ fn a_modules_missing_file_is_drift_only_in_the_checkout_that_had_it() {
     life.run(0, "apply --yes --on-drift keep");
     life.run(3, "apply --yes");
 }
+
+#[test]
+fn the_log_of_providers_and_modules_goes_only_to_its_own_file() {
+    let module =
+        "resource \"local_file\" \"page\" {\n  filename = \"${path.module}/a\"\n  content = \"a\"\n}\n";
+    let Some(life) = with_providers(Program::OpenTofu, &["local"], module, PLAIN_CALL) else { return };
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("providers.log");
+    let mut plan = life.0.command("plan");
+    plan.env("FORMWORK_LOG", "debug").env("FORMWORK_PROVIDER_LOG", &file);
+    let ran = plan.output().expect("it runs");
+    let own = String::from_utf8_lossy(&ran.stderr);
+    assert!(ran.status.success(), "{own}");
+    let theirs = fs::read_to_string(file).expect("it is written");
+    assert!(theirs.contains("module: ") && theirs.contains("tf_rpc"), "{theirs}");
+    assert!(!own.contains("tf_rpc"), "{own}");
+    // These come from the plugin's process.
+    assert!(own.contains("ran a module") && own.contains("formwork::inference: a module may use"), "{own}");
+}
