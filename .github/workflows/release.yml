@@ -31,6 +31,8 @@ jobs:
       - name: Install musl's C compiler
         if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install -y musl-tools
+      # It lints, and a newer Clippy has new warnings. Keep the version equal to that in ci.yml.
+      - run: rustup toolchain install 1.95.0 --profile minimal --component clippy && rustup default 1.95.0
       - run: cargo xtask release features
       - run: cargo xtask release dist --out packages
       - name: Try the packages

@@ -16,6 +16,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      # It lints, and a newer Clippy has new warnings. Keep the version equal to that in ci.yml.
+      - run: rustup toolchain install 1.95.0 --profile minimal --component clippy && rustup default 1.95.0
       - run: cargo xtask release features
 
   sweep:

@@ -105,6 +105,8 @@ enum TaskError {
     Site(Vec<String>),
     #[error("tests failed in: {}", .0.join(", "))]
     Tests(Vec<String>),
+    #[error("FORMWORK_TEST_REQUIRE_ALL is set, and tests were skipped:\n{}", .0.join("\n"))]
+    Skipped(Vec<String>),
     #[error("`{0}` is not installed: run `cargo install --locked {0}`")]
     NoTool(&'static str),
     #[error(transparent)]

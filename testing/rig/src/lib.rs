@@ -42,9 +42,6 @@ pub use sweep::{BridgeSweep, sweep_bridge};
 pub use terraform::{Program, Terraform};
 pub use vault::Vault;
 
-/// Set (to anything) where every test must run: a missing server is a failure then.
-pub const REQUIRE_ALL: &str = "FORMWORK_TEST_REQUIRE_ALL";
-
 /// Set (to anything) to skip the tests that need a [`Part`], even if it is installed.
 pub const WITHOUT_RIG: &str = "FORMWORK_TEST_WITHOUT_RIG";
 
@@ -85,7 +82,7 @@ pub enum RigError {
 /// The value, or `None` after printing that a program is not installed.
 ///
 /// # Panics
-/// On any other error, and on that one too where `FORMWORK_TEST_REQUIRE_ALL` is set.
+/// On any other error.
 pub fn or_skip<T>(result: Result<T, RigError>) -> Option<T> {
     match result {
         Ok(value) => Some(value),
@@ -95,7 +92,7 @@ pub fn or_skip<T>(result: Result<T, RigError>) -> Option<T> {
             | RigError::NotOnPath(_)
             | RigError::NoBrowser
             | RigError::NoBind),
-        ) if std::env::var_os(REQUIRE_ALL).is_none() => {
+        ) => {
             eprintln!("skipped: {error}");
             None
         }

@@ -3,9 +3,6 @@
 use crate::{RigError, or_skip};
 
 /// Whether each of these programs is on the `PATH`. Prints the first that is not, as the reason for skipping a test.
-///
-/// # Panics
-/// If one is missing and `FORMWORK_TEST_REQUIRE_ALL` is set.
 #[must_use]
 pub fn has_programs(names: &[&str]) -> bool {
     or_skip(names.iter().copied().try_for_each(find)).is_some()

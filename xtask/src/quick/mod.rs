@@ -104,8 +104,8 @@ fn select(programs: &[Program], changes: &Changes, now: &Record) -> Result<Selec
         } else if is_affected {
             let mut job = program.job(&[]);
             // Clusters, providers and browsers take minutes, so only the tests of a changed crate may start them.
-            if !changes.packages.contains(program.package()) {
-                job.command.env(formwork_rig::WITHOUT_RIG, "1").env_remove(formwork_rig::REQUIRE_ALL);
+            if !changes.packages.contains(program.package()) && !runner::requires_all() {
+                job.command.env(formwork_rig::WITHOUT_RIG, "1");
             }
             selection.jobs.push(job);
             tested_packages.insert(program.package());

@@ -80,7 +80,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         return Err(failure(format!(
             "{} batch(es) did not pass. To repeat one, set {}=1, and give a sweep `--bin {}`:\n{}",
             failed.len(),
-            formwork_rig::REQUIRE_ALL,
+            crate::test::runner::REQUIRE_ALL,
             bin.display(),
             failed.join("\n")
         )));
@@ -116,7 +116,7 @@ fn passes(batch: &Batch, bin: &Path) -> bool {
     let started = Instant::now();
     let mut command = cargo::command(&["xtask"]);
     command.args(batch.line.split(' ')).envs(batch.variables.iter().cloned());
-    command.env(formwork_rig::REQUIRE_ALL, "1");
+    command.env(crate::test::runner::REQUIRE_ALL, "1");
     if batch.takes_programs() {
         command.arg("--bin").arg(bin);
     }

@@ -9,6 +9,9 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+/// Set (to anything) where every test must run. Tests only print `skipped: REASON`, and [`conclude`] then fails.
+pub(crate) const REQUIRE_ALL: &str = "FORMWORK_TEST_REQUIRE_ALL";
+
 /// The number of programs that run at once.
 const SIDE_BY_SIDE: usize = 3;
 
@@ -69,13 +72,32 @@ pub(crate) fn print_skip_notices(outcomes: &[Outcome]) {
     }
 }
 
-/// Prints the totals, and fails if a program did.
+/// Whether [`REQUIRE_ALL`] is set.
+pub(crate) fn requires_all() -> bool {
+    std::env::var_os(REQUIRE_ALL).is_some()
+}
+
+/// Prints the totals, and fails if a program did, or skipped a test that must run.
 pub(crate) fn conclude(outcomes: &[Outcome]) -> Result<(), TaskError> {
     // `.ci/run` repeats this line, which it expects to be the last.
     println!("formwork: {}", outcomes.iter().map(|outcome| outcome.counts).sum::<Counts>());
+    verdict(outcomes, requires_all())
+}
+
+fn verdict(outcomes: &[Outcome], requires_all: bool) -> Result<(), TaskError> {
     let failures = outcomes.iter().filter(|outcome| !outcome.succeeded);
     let names: Vec<String> = failures.map(|failure| failure.name.clone()).collect();
-    if names.is_empty() { Ok(()) } else { Err(TaskError::Tests(names)) }
+    if !names.is_empty() {
+        return Err(TaskError::Tests(names));
+    }
+    // The counts would miss a notice that the harness has not captured.
+    let mut skips = Vec::new();
+    for outcome in outcomes {
+        skips.extend(
+            summary::skip_notices(&outcome.output).map(|notice| format!("{}: {notice}", outcome.name)),
+        );
+    }
+    if requires_all && !skips.is_empty() { Err(TaskError::Skipped(skips)) } else { Ok(()) }
 }
 
 /// Runs a test program, and counts its results.
@@ -125,5 +147,19 @@ mod tests {
             let outcome = execute(Job { name: String::new(), command }, &|mut running| running.child.wait());
             assert_eq!(outcome.succeeded, expected, "{script}");
         }
+    }
+
+    #[test]
+    fn a_skip_fails_only_where_all_tests_are_required() {
+        let run_script = |script: &str| {
+            let mut command = Command::new("sh");
+            command.args(["-c", script]);
+            [execute(Job { name: "sandbox".to_owned(), command }, &|mut running| running.child.wait())]
+        };
+        let skipping = run_script("echo skipped: no Landlock; echo test result:");
+        assert!(verdict(&skipping, false).is_ok());
+        let error = verdict(&skipping, true).unwrap_err().to_string();
+        assert!(error.ends_with("sandbox: skipped: no Landlock"), "{error}");
+        assert!(verdict(&run_script("echo test result:"), true).is_ok());
     }
 }

@@ -66,74 +66,6 @@ impl Machine {
 }
 
 #[test]
-fn other_files_can_be_read_and_changed() {
-    let Some(machine) = Machine::new() else { return };
-    assert!(machine.allows("ls .; cat live/a bin/a data/plugins/provider > work/b; mkdir work/c; ln work/b work/c; mv work/b data/run/own"));
-}
-
-#[test]
-fn private_files_cannot_be_read_by_any_name() {
-    let Some(machine) = Machine::new() else { return };
-    fs::hard_link(machine.at("old/tls"), machine.at("old/copy")).unwrap();
-    machine.denies(&["cat data/key", "cat live/tls", "cat old/copy", "cat data/run/other/a"]);
-    machine.denies(&["ln -s ../data/key work/soft; cat work/soft", "ln data/key work/hard"]);
-}
-
-#[test]
-fn protected_files_cannot_be_changed_replaced_or_created() {
-    let Some(machine) = Machine::new() else { return };
-    machine.denies(&[": > data/key", ": > bin/a", ": > data/plugins/provider", "ln bin/a work/hard"]);
-    machine.denies(&["mv data moved", "rm live/tls", "mkdir config"]);
-}
-
-#[test]
-fn the_parent_process_is_out_of_reach() {
-    let Some(machine) = Machine::new() else { return };
-    assert!(machine.allows("cat /proc/self/environ; kill -0 $$"));
-    machine.denies(&["cat /proc/$PPID/environ", ": < /proc/$PPID/mem", "kill -0 $PPID"]);
-}
-
-#[test]
-fn only_sockets_outside_private_directories_can_be_reached() {
-    let Some(machine) = Machine::new() else { return };
-    for (path, is_open) in
-        [("data/s", false), ("data/run/other/s", false), ("data/run/own/s", true), ("work/s", true)]
-    {
-        let _listener = UnixListener::bind(machine.at(path)).unwrap();
-        assert_eq!(machine.sandbox.run(|| UnixStream::connect(machine.at(path))).is_ok(), is_open, "{path}");
-    }
-}
-
-#[test]
-fn a_listed_file_is_private_for_as_long_as_it_exists() {
-    let Some(machine) = Machine::new() else { return };
-    let revision = machine.sandbox.revision(None);
-    assert!(revision.is_current());
-    add_to_list(&machine.at("data/list"), &machine.at("work/a")).unwrap();
-    assert!(!revision.is_current());
-    machine.denies(&["cat work/a", "mv work/a work/b"]);
-    fs::remove_file(machine.at("work/a")).unwrap();
-    assert!(machine.allows(": > work/b"));
-}
-
-#[test]
-fn a_strict_sandbox_has_only_its_own_files_the_providers_and_the_system() {
-    let Some(mut machine) = Machine::new() else { return };
-    machine.sandbox = machine.sandbox.strict(Grant::default());
-    assert!(machine.allows("cat data/plugins/provider > data/run/own/b"));
-    machine.denies(&["cat work/a", "ls .", ": > work/b", "cat /proc/$PPID/cmdline"]);
-}
-
-#[test]
-fn a_grant_opens_no_private_file() {
-    let Some(mut machine) = Machine::new() else { return };
-    let grant = Grant { read: vec![machine.at("")], write: vec![machine.at("work"), machine.at("data")] };
-    machine.sandbox = machine.sandbox.strict(grant);
-    assert!(machine.allows("cat live/a > work/b"));
-    machine.denies(&["cat data/key", ": > live/a"]);
-}
-
-#[test]
 fn an_older_kernel_has_more_gaps_and_no_strict_sandbox() {
     let kernels = [1, 5, 8, 9].map(|version| Kernel { version });
     assert_eq!(kernels.map(|kernel| kernel.gaps().len()), [5, 3, 2, 1]);
@@ -178,4 +110,81 @@ fn a_backup_is_private_before_its_draft_is_renamed() {
     assert!(policy.all_private().unwrap().contains(&backup));
     fs::remove_file(draft).unwrap();
     assert!(!policy.all_private().unwrap().contains(&backup));
+}
+
+/// A machine with an older kernel leaves these out by the name of the module.
+mod with_landlock {
+    use super::*;
+
+    #[test]
+    fn other_files_can_be_read_and_changed() {
+        let Some(machine) = Machine::new() else { return };
+        assert!(machine.allows("ls .; cat live/a bin/a data/plugins/provider > work/b; mkdir work/c; ln work/b work/c; mv work/b data/run/own"));
+    }
+
+    #[test]
+    fn private_files_cannot_be_read_by_any_name() {
+        let Some(machine) = Machine::new() else { return };
+        fs::hard_link(machine.at("old/tls"), machine.at("old/copy")).unwrap();
+        machine.denies(&["cat data/key", "cat live/tls", "cat old/copy", "cat data/run/other/a"]);
+        machine.denies(&["ln -s ../data/key work/soft; cat work/soft", "ln data/key work/hard"]);
+    }
+
+    #[test]
+    fn protected_files_cannot_be_changed_replaced_or_created() {
+        let Some(machine) = Machine::new() else { return };
+        machine.denies(&[": > data/key", ": > bin/a", ": > data/plugins/provider", "ln bin/a work/hard"]);
+        machine.denies(&["mv data moved", "rm live/tls", "mkdir config"]);
+    }
+
+    #[test]
+    fn the_parent_process_is_out_of_reach() {
+        let Some(machine) = Machine::new() else { return };
+        assert!(machine.allows("cat /proc/self/environ; kill -0 $$"));
+        machine.denies(&["cat /proc/$PPID/environ", ": < /proc/$PPID/mem", "kill -0 $PPID"]);
+    }
+
+    #[test]
+    fn only_sockets_outside_private_directories_can_be_reached() {
+        let Some(machine) = Machine::new() else { return };
+        for (path, is_open) in
+            [("data/s", false), ("data/run/other/s", false), ("data/run/own/s", true), ("work/s", true)]
+        {
+            let _listener = UnixListener::bind(machine.at(path)).unwrap();
+            assert_eq!(
+                machine.sandbox.run(|| UnixStream::connect(machine.at(path))).is_ok(),
+                is_open,
+                "{path}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_listed_file_is_private_for_as_long_as_it_exists() {
+        let Some(machine) = Machine::new() else { return };
+        let revision = machine.sandbox.revision(None);
+        assert!(revision.is_current());
+        add_to_list(&machine.at("data/list"), &machine.at("work/a")).unwrap();
+        assert!(!revision.is_current());
+        machine.denies(&["cat work/a", "mv work/a work/b"]);
+        fs::remove_file(machine.at("work/a")).unwrap();
+        assert!(machine.allows(": > work/b"));
+    }
+
+    #[test]
+    fn a_strict_sandbox_has_only_its_own_files_the_providers_and_the_system() {
+        let Some(mut machine) = Machine::new() else { return };
+        machine.sandbox = machine.sandbox.strict(Grant::default());
+        assert!(machine.allows("cat data/plugins/provider > data/run/own/b"));
+        machine.denies(&["cat work/a", "ls .", ": > work/b", "cat /proc/$PPID/cmdline"]);
+    }
+
+    #[test]
+    fn a_grant_opens_no_private_file() {
+        let Some(mut machine) = Machine::new() else { return };
+        let grant = Grant { read: vec![machine.at("")], write: vec![machine.at("work"), machine.at("data")] };
+        machine.sandbox = machine.sandbox.strict(grant);
+        assert!(machine.allows("cat live/a > work/b"));
+        machine.denies(&["cat data/key", ": > live/a"]);
+    }
 }

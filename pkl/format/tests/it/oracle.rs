@@ -1,7 +1,6 @@
 //! Whether the recorded styles and the formatted corpus are the official formatter's.
 //!
-//! `PKL_ORACLE` names its binary. Without it the test says so and passes, unless
-//! `FORMWORK_TEST_REQUIRE_ALL=1`.
+//! `PKL_ORACLE` names its binary. Without it the test says so and passes.
 
 use pkl_corpus::named_oracle as oracle;
 use std::fs;

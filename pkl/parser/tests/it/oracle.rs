@@ -1,7 +1,6 @@
 //! Whether the recorded answers of `tests/acceptance` are the official evaluator's.
 //!
-//! `PKL_ORACLE` names its binary. Without it the test says so and passes, unless
-//! `FORMWORK_TEST_REQUIRE_ALL=1`.
+//! `PKL_ORACLE` names its binary. Without it the test says so and passes.
 
 use pkl_corpus::named_oracle as oracle;
 use std::fmt::Write;

@@ -4,7 +4,6 @@ mod network;
 
 pub use network::{Bouncer, NetworkPostgres, free_port};
 
-use crate::REQUIRE_ALL;
 use postgres::{Client, NoTls};
 use std::ffi::OsStr;
 use std::io;
@@ -76,29 +75,7 @@ impl TestPostgres {
     ///
     /// # Errors
     /// [`SkipReason`].
-    ///
-    /// # Panics
-    /// Instead of an error, if [`REQUIRE_ALL`] is set.
     pub fn start() -> Result<Self, SkipReason> {
-        Self::try_start().inspect_err(|reason| {
-            assert!(std::env::var_os(REQUIRE_ALL).is_none(), "{reason}");
-        })
-    }
-
-    /// The server that the tests of one binary share, started by the first that asks; `None`, with
-    /// the reason printed, if there is none.
-    pub fn shared() -> Option<&'static Self> {
-        static SHARED: OnceLock<Result<TestPostgres, SkipReason>> = OnceLock::new();
-        match SHARED.get_or_init(Self::start) {
-            Ok(server) => Some(server),
-            Err(reason) => {
-                eprintln!("skipped: {reason}");
-                None
-            }
-        }
-    }
-
-    fn try_start() -> Result<Self, SkipReason> {
         let binaries = binaries().ok_or(SkipReason::NotInstalled)?;
         let made = tempfile::Builder::new().prefix("formwork-pg-").tempdir()?;
         let user = user_for(made.path())?;
@@ -112,6 +89,19 @@ impl TestPostgres {
         let server = Self { directory: made.keep(), keeper, databases: AtomicU32::new(0) };
         server.wait_until_ready()?;
         Ok(server)
+    }
+
+    /// The server that the tests of one binary share, started by the first that asks; `None`, with
+    /// the reason printed, if there is none.
+    pub fn shared() -> Option<&'static Self> {
+        static SHARED: OnceLock<Result<TestPostgres, SkipReason>> = OnceLock::new();
+        match SHARED.get_or_init(Self::start) {
+            Ok(server) => Some(server),
+            Err(reason) => {
+                eprintln!("skipped: {reason}");
+                None
+            }
+        }
     }
 
     fn wait_until_ready(&self) -> Result<(), SkipReason> {

@@ -1,6 +1,6 @@
 //! Throw-away servers on loopback: PostgreSQL with TLS and passwords, and PgBouncer.
 
-use super::{PATIENCE, REQUIRE_ALL, SkipReason, User, binaries, init_cluster, run_as, user_for};
+use super::{PATIENCE, SkipReason, User, binaries, init_cluster, run_as, user_for};
 use postgres::{Client, NoTls};
 use std::fs;
 use std::io;
@@ -70,9 +70,6 @@ pub struct Bouncer {
 
 impl NetworkPostgres {
     /// Creates a server that is not started yet; `None`, with the reason printed, if there can't be one.
-    ///
-    /// # Panics
-    /// Instead, if [`REQUIRE_ALL`] is set.
     pub fn create() -> Option<Self> {
         let create = || {
             let binaries = binaries().ok_or(SkipReason::NotInstalled)?;
@@ -150,9 +147,6 @@ impl NetworkPostgres {
 
     /// Starts a PgBouncer in a `pool_mode`, which lets any client in as the superuser; `None`, with the reason printed,
     /// if it is not installed.
-    ///
-    /// # Panics
-    /// Instead, if [`REQUIRE_ALL`] is set.
     pub fn bouncer(&self, mode: &str) -> Option<Bouncer> {
         let start = || {
             let path = std::env::var_os("PATH").unwrap_or_default();
@@ -191,7 +185,6 @@ impl NetworkPostgres {
 }
 
 fn skip(reason: &dyn std::error::Error) {
-    assert!(std::env::var_os(REQUIRE_ALL).is_none(), "{reason}");
     eprintln!("skipped: {reason}");
 }
 

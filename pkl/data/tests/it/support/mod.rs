@@ -1,7 +1,6 @@
 //! The official evaluator as an oracle: many expressions in one process.
 //!
-//! `PKL_ORACLE` names the binary. Without it these tests say so and pass, unless
-//! `FORMWORK_TEST_REQUIRE_ALL=1`.
+//! `PKL_ORACLE` names the binary. Without it these tests say so and pass.
 #![allow(dead_code, reason = "each test binary uses its own part")]
 
 pub(crate) mod values;

@@ -1,0 +1,47 @@
+# Runs `.ci/run` for each pull request, as root in a Debian container.
+name: ci
+
+on:
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    env:
+      # Pinned, because a newer Clippy has new warnings. release.yml and sweep.yml have the same version.
+      IMAGE: rust:1.95.0-trixie
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+          fetch-depth: 0
+      - name: Make room for the build
+        run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
+      - name: Install micromamba
+        run: |
+          sudo "$CONDA/bin/conda" create --yes --prefix /opt/micromamba --override-channels --channel conda-forge micromamba
+      # Privileged, because some tests mount a file system.
+      - name: Start the container
+        run: |
+          docker run --detach --init --privileged --shm-size 2g --name ci --volume /opt/micromamba:/opt/micromamba:ro "$IMAGE" sleep infinity
+          docker cp . ci:/formwork
+          docker exec ci chown -R root:root /formwork
+          docker exec ci ln -s /opt/micromamba/bin/micromamba /usr/local/bin/
+          docker exec ci rustup component add clippy rustfmt
+      - name: Run .ci/run
+        run: |
+          left_out=()
+          if dpkg --compare-versions "$(uname -r)" lt 7.1; then
+            echo "::warning::The tests of confinement need Linux 7.1, and do not run on $(uname -r)."
+            left_out=(--skip with_landlock:: --skip module_runs::confinement:: --skip module_runs::sent_code::)
+          fi
+          docker exec ci bash /formwork/.ci/run "${left_out[@]}"
