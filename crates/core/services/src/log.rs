@@ -69,12 +69,9 @@ pub fn changes(plan: &Plan) {
         let name = &*stack.key.name;
         tracing::debug!(target: "formwork::plan", stack = name, stack_id = %stack.id, "planned a stack");
     }
-    // The cause of an import has the object's id, which may be a password. Other steps inherit that cause.
-    let imports = plan.steps.iter().filter(|step| matches!(step.action, Action::Adopt { .. }));
-    let withheld: BTreeSet<&str> = imports.flat_map(reasons).collect();
+    let withheld = withheld_reasons(&plan.steps);
     for step in plan.steps.iter().filter(|step| step.action != Action::NoOp) {
         let stack = plan.stacks.iter().find(|stack| stack.id == step.stack).map(|stack| &*stack.key.name);
-        let cause: Vec<&str> = reasons(step).filter(|reason| !withheld.contains(reason)).collect();
         let earlier: Vec<u32> = step.after_steps.iter().map(|id| id.0).collect();
         tracing::debug!(
             target: "formwork::plan",
@@ -87,7 +84,7 @@ pub fn changes(plan: &Plan) {
             forced_by = paths(step, |change| change.immutable),
             drifted = paths(step, |change| change.drift),
             after_steps = ?earlier,
-            cause = cause.join("; "),
+            cause = cause(step, &withheld),
             "planned a step"
         );
         let Some(group) = GroupChanges::of(plan, step) else { continue };
@@ -108,6 +105,16 @@ pub fn changes(plan: &Plan) {
 
 fn is_on() -> bool {
     tracing::enabled!(Level::DEBUG)
+}
+
+/// The cause of an import has the object's id, which may be a password. Other steps inherit that cause.
+fn withheld_reasons(steps: &[Step]) -> BTreeSet<&str> {
+    steps.iter().filter(|step| matches!(step.action, Action::Adopt { .. })).flat_map(reasons).collect()
+}
+
+fn cause(step: &Step, withheld: &BTreeSet<&str>) -> String {
+    let shown: Vec<&str> = reasons(step).filter(|reason| !withheld.contains(*reason)).collect();
+    shown.join("; ")
 }
 
 fn reasons(step: &Step) -> impl Iterator<Item = &str> {
@@ -131,4 +138,31 @@ fn list<'a>(names: impl Iterator<Item = &'a str>) -> Option<String> {
     names.sort_unstable();
     names.dedup();
     (!names.is_empty()).then(|| names.join(","))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_core_model::{CauseLink, RowRef, TargetRev};
+
+    fn step(action: &Action, texts: &[&str]) -> Step {
+        let links: Vec<CauseLink> = texts.iter().map(|text| CauseLink::new(*text, None)).collect();
+        let fields = serde_json::json!({
+            "id": 0, "row": RowRef::New(0), "stack": "s", "label": "a", "type_name": "T",
+            "action": action, "target": TargetRev::default(), "cause": links,
+        });
+        serde_json::from_value(fields).unwrap()
+    }
+
+    #[test]
+    fn no_cause_has_the_id_of_an_imported_object() {
+        let import = "`password` takes over `hunter2`";
+        let steps = [
+            step(&Action::Adopt { native_id: "hunter2".into() }, &[import]),
+            step(&Action::Update, &["`db.password` follows `password`", import]),
+        ];
+        let withheld = withheld_reasons(&steps);
+        assert_eq!(cause(&steps[0], &withheld), "");
+        assert_eq!(cause(&steps[1], &withheld), "`db.password` follows `password`");
+    }
 }

@@ -273,7 +273,9 @@ fn the_log_of_providers_and_modules_goes_only_to_its_own_file() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("providers.log");
     let mut plan = life.0.command("plan");
-    plan.env("FORMWORK_LOG", "debug").env("FORMWORK_PROVIDER_LOG", &file);
+    plan.env("FORMWORK_LOG", "debug")
+        .env("FORMWORK_PROVIDER_LOG", &file)
+        .env("FORMWORK_PROVIDER_LOG_LEVEL", "trace");
     let ran = plan.output().expect("it runs");
     let own = String::from_utf8_lossy(&ran.stderr);
     assert!(ran.status.success(), "{own}");
