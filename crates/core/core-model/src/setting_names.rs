@@ -54,6 +54,8 @@ pub const REFERENCED_NAMES: &[&str] = &["identifier", "name"];
 pub const ACCOUNT_NAMES: &[&str] = &["email", "login", "user", "user_name", "username"];
 /// The endings of the names of types whose objects are only a credential, in lower case and without separators.
 pub const CREDENTIAL_TYPES: &[&str] = &["bytes", "key", "keypair", "password", "secretid", "token"];
+/// The endings of the names of types whose objects are a random value that is not marked as a secret.
+pub const RANDOM_VALUE_TYPES: &[&str] = &["::Id", "::String", "::Uuid"];
 
 /// The attributes with the path of a file that an object writes.
 pub const WRITTEN_PATHS: &[&str] = &["filename", "output_path"];
@@ -106,6 +108,11 @@ pub fn is_sealed_in_targets(name: &str) -> bool {
     is_likely
         || contains_any(&name, CREDENTIALS)
         || contains_any(&name, &["apikey", "credential", "privatekey"])
+}
+
+/// Whether a setting holds an address together with a login, as `dsn` does.
+pub fn is_connection_string(name: &str) -> bool {
+    holds_credential(name) && !has_last_word(name, METHODS) && selects_server(name)
 }
 
 /// Frozen: whether a string in a provider's configuration is a secret in its generated schema.
@@ -285,6 +292,7 @@ mod tests {
         check(is_secret_in_code, names, "region auth kubeconfig proxy_bypass");
         check(is_sealed_in_targets, "jwt db_pass Authorization", "Auth Kubeconfig");
         check(is_only_credential, "token", names);
+        check(is_connection_string, names, "host kubeconfig connection_limit");
         check(
             may_be_address,
             "dsn vault_addr https_proxy namespace",

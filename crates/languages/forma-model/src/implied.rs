@@ -4,6 +4,7 @@ use crate::extract::FieldHint;
 use crate::forma::{Forma, Resource, Target, TypeSchema};
 use crate::references;
 use crate::wire::MASK;
+use formwork_core_model::setting_names::is_connection_string;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Path, RefTarget, Secret, Segment, Stored,
     Visibility, mask, same,
@@ -121,9 +122,16 @@ impl Resource {
 }
 
 impl Target {
+    /// The keys that lead to each secret-typed setting and each connection string.
+    fn hidden_keys(&self) -> impl Iterator<Item = Vec<String>> {
+        let settings = self.config.members().unwrap_or_default().into_iter();
+        let connections = settings.filter(|(name, _)| is_connection_string(name));
+        self.secret_keys.iter().cloned().chain(connections.map(|(name, _)| vec![name.to_string()]))
+    }
+
     /// The configuration as it may be shown: its secret-typed values are secrets.
     pub(crate) fn shown_config(&self) -> Expr {
-        self.secret_keys.iter().fold(self.config.clone(), |config, keys| {
+        self.hidden_keys().fold(self.config.clone(), |config, keys| {
             changed_at(config, &keys.iter().map(String::as_str).collect::<Vec<_>>(), &hidden_strings)
         })
     }
@@ -141,7 +149,7 @@ impl Target {
         }
         // The state can encrypt only whole values.
         let config = crate::frames::with_whole_secrets(config);
-        self.secret_keys.iter().fold(config, |config, keys| {
+        self.hidden_keys().fold(config, |config, keys| {
             let mut path = Path::root();
             // The value is unchanged if it, or an object on the way to it, equals the stored plain one.
             let is_stored_clear = keys.iter().any(|key| {
@@ -226,5 +234,33 @@ fn find_in_data(data: &Json, is_secret: bool, path: &Path, found: &mut Vec<Path>
         for (key, member) in data.as_object().into_iter().flatten() {
             find_in_data(member, is_secret, &path.key(key.as_str()), found);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_connection_string_is_sealed_unless_it_is_stored_in_the_clear() {
+        let settings = json!({ "dsn": "app:sunshine@db/shop", "region": "west" });
+        let target = Target {
+            label: "db".into(),
+            namespace: "SQL".into(),
+            config: settings.clone().into(),
+            config_schema: None,
+            secret_keys: Vec::new(),
+            discoverable: false,
+            reaping: None,
+            place: None,
+            path: Path::root(),
+        };
+        let is_clear =
+            |config: &Expr, key: &str| config.at(&Path::of([key])).and_then(Expr::into_plain).is_some();
+        for config in [target.seal(target.config.clone(), None), target.shown_config()] {
+            assert!(!is_clear(&config, "dsn") && is_clear(&config, "region"));
+        }
+        assert!(is_clear(&target.seal(target.config.clone(), Some(&Stored::Plain(settings))), "dsn"));
     }
 }
