@@ -68,7 +68,7 @@ fn past_date(provider_type: &str, block: &Block, state: &Value, now: Timestamp) 
 
 /// The path of the attribute that forces a replacement, if the object has expired and its provider reports it as gone.
 pub(super) async fn expiry_replace_path(
-    session: &ProviderSession,
+    session: &mut ProviderSession,
     object: &Object,
 ) -> Result<Option<Path>, Failure> {
     let Some(name) = expired_attribute(session, object) else {
@@ -76,7 +76,18 @@ pub(super) async fn expiry_replace_path(
     };
     // A session of its own, so that the read's warnings are not shown again.
     let mut probe = session.clone();
-    Ok(probe.read(object).await?.is_none().then(|| Path::of([name])))
+    if probe.read(object).await?.is_some() {
+        return Ok(None);
+    }
+    // The state does not show a renewal by the holder, so the object may have been revoked instead.
+    if matches!(FACTS.lifetimes.of(&session.kind.name), Some(Lifetime::Lease { from: Some(_), .. })) {
+        session.warnings.push(
+            "it is gone and its recorded lease has ended, so a new one is issued; if it was renewed and then revoked, \
+             remove it from the code"
+                .to_owned(),
+        );
+    }
+    Ok(Some(Path::of([name])))
 }
 
 #[cfg(test)]

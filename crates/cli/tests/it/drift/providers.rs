@@ -61,7 +61,7 @@ fn a_token_that_has_run_out_is_issued_again() {
     std::thread::sleep(Duration::from_secs(6));
     stack.run(0, CHECK);
     let said = stack.apply(0, token);
-    assert!(said.contains("1 to replace"), "{said}");
+    assert!(said.contains("1 to replace") && said.contains("revoked"), "{said}");
 }
 
 #[test]
