@@ -16,7 +16,7 @@ use crate::opinion::overlap;
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, DependentFate, Diagnostic, DiagnosticCode, DiagnosticDetail,
     ErrorCode, Expr, Guard, Label, Object, Patch, Path, Planned, PlannedLeaf, Ref, ResourceKind, RowRef,
-    Schema, Segment, Step, StepId, TypeName, stricter, with_value,
+    Schema, Segment, Step, StepId, stricter, with_value,
 };
 
 /// The property in which the types of providers have the references that only order them.
@@ -133,11 +133,6 @@ impl<'a> PlanDraft<'_, 'a> {
         if case.node.abilities.plans {
             self.ask_which_are_fixed(case, &mut namings);
         }
-        // Only the plugin of a deleted object removes its name from others.
-        namings.retain(|naming| {
-            naming.is_fixed
-                || is_same_plugin(&resource.type_name, &world.node(naming.node).resource.type_name)
-        });
         namings
     }
 
@@ -324,8 +319,4 @@ fn is_create_only(schema: &Schema, path: &Path) -> bool {
         within = &key.within;
     }
     is_fixed
-}
-
-fn is_same_plugin(left: &TypeName, right: &TypeName) -> bool {
-    left.as_str().split("::").next() == right.as_str().split("::").next()
 }

@@ -169,6 +169,13 @@ fn an_unnamed_user_with_a_text_is_no_evidence() {
 }
 
 #[test]
+fn a_secret_in_a_block_needs_users_too() {
+    let mut written = written("diskA", "diskB");
+    written["rows"][1]["echo"] = json!({ "must": 1, "login": { "token": { "$digest": "drawn" } } });
+    assert_eq!(moves(&request(written)), STOPS);
+}
+
+#[test]
 fn a_guess_lifts_no_safeguard() {
     let mut request = request(written("keyA loginA>keyA", "keyB loginA>keyB"));
     request.rows[1].current.as_mut().expect("an object").deletion_policy = DeletionPolicy::Retain;

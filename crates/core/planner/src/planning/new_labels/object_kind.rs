@@ -3,8 +3,10 @@
 use crate::moves::in_clear;
 use crate::planning::request_index::RequestIndex;
 use formwork_core_model::generator::is_generator;
-use formwork_core_model::setting_names::{CREDENTIAL_TYPES, OBJECT_NAMES};
-use formwork_core_model::{Json, Object, Path, Stored, TypeRules, group, omits_secret, omitted_secrets};
+use formwork_core_model::setting_names::{CREDENTIAL_TYPES, OBJECT_NAMES, RANDOM_VALUE_TYPES};
+use formwork_core_model::{
+    Json, Object, Path, Stored, TypeRules, group, omits_secret, omitted_secrets, secret_paths_of,
+};
 use formwork_rules::is_in_id;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,8 +48,7 @@ impl RequestIndex<'_> {
             (true, false) if is_only_a_credential(object) => ObjectKind::Secret,
             (true, _) => ObjectKind::WithSecret,
             (false, true) => ObjectKind::Named,
-            // A random string often serves as a token, although its provider does not mark it.
-            (false, false) if object.type_name.as_str().ends_with("::String") => ObjectKind::WithSecret,
+            (false, false) if is_random_value(object) || has_nested_secret(object) => ObjectKind::WithSecret,
             (false, false) => ObjectKind::Unnamed,
         }
     }
@@ -57,6 +58,21 @@ impl RequestIndex<'_> {
 fn is_only_a_credential(object: &Object) -> bool {
     let name = object.type_name.as_str().to_ascii_lowercase().replace([':', '_'], "");
     CREDENTIAL_TYPES.iter().any(|&ending| name.ends_with(ending))
+}
+
+/// A random value often serves as a token, although its provider does not mark it.
+fn is_random_value(object: &Object) -> bool {
+    RANDOM_VALUE_TYPES.iter().any(|&ending| object.type_name.as_str().ends_with(ending))
+}
+
+/// Whether a block of an object has a secret that it was not sent.
+fn has_nested_secret(object: &Object) -> bool {
+    let sent = secret_paths_of(&object.sent);
+    secret_paths_of(&object.echo).iter().any(|path| {
+        path.segments().len() > 1
+            && object.sent.at(path).is_none()
+            && !sent.iter().any(|outer| outer.contains(path))
+    })
 }
 
 /// Whether an object has a secret output that it was not sent.
