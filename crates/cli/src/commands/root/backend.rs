@@ -78,8 +78,10 @@ impl fmt::Display for Backend {
     }
 }
 
-/// Warns of the settings for Terraform that a root does not follow, and refuses to create a root that has a state file,
-/// which a remote server cannot see. The server refuses to create one whose code has a backend.
+/// Refuses to create a root that has a backend, and warns of the settings for Terraform that a root does not follow.
+///
+/// The server's refusal is not enough: it needs the plugin's answer, which a root with an unknown target lacks. A remote
+/// server also cannot see a state file, and an older one may miss the backend.
 pub(crate) async fn check_backends(
     session: &Session,
     arguments: &FormaApply,
@@ -104,9 +106,6 @@ pub(crate) async fn check_backends(
                     "{backend} is not read or written. Delete the block once that backend is retired"
                 ));
             }
-            continue;
-        }
-        if matches!(backend, Backend::Block { .. }) {
             continue;
         }
         let [source, out] = [&root.directory, &project].map(|path| {

@@ -62,7 +62,7 @@ fn a_root_with_a_backend_is_applied_only_once_it_is_said_to_be_new() {
     assert!(applied.run(&format!("{import} --new")).ok().stderr.contains("To retire"));
 
     let refused = applied.run("apply site/main.pkl --yes -p rootStack=other").exits(1);
-    assert!(refused.stderr.contains("would create its objects again"), "{}", refused.shown());
+    assert!(refused.stderr.contains("would create again"), "{}", refused.shown());
     applied.run("apply site/main.pkl --yes").ok();
     assert!(!applied.home.path().join("tf/old.tfstate").exists());
 }
