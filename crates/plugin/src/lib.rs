@@ -274,7 +274,7 @@ pub trait ResourcePlugin: Send + Sync + 'static {
     }
 
     /// Finds problems in declared properties that the type's rules cannot express. Called before planning, and only for
-    /// types with the `validate` capability. A message is shown as it is, so it should name its property.
+    /// types with the `validate` capability. A message should name its property.
     ///
     /// # Errors
     /// [`PluginError`] if the question could not be answered.

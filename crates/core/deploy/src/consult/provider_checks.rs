@@ -168,7 +168,12 @@ impl<'r> Validation<'r> {
     /// Converts one problem to a diagnostic at the property's path, with secrets redacted.
     fn diagnostic(&self, problem: &PropertyProblem, source: &SourceMap) -> Diagnostic {
         let path = self.resource.properties_path.join(&problem.path);
-        let message = display_message(&problem.message, &self.redactor);
+        // Released plugins rely on the host to add the subject. The messages of custom types are passed on unchanged.
+        let lacks_subject = self.resource.target.is_some()
+            && !problem.path.is_root()
+            && ["must ", "is "].iter().any(|verb| problem.message.starts_with(verb));
+        let subject = if lacks_subject { format!("`{}` ", problem.path) } else { String::new() };
+        let message = display_message(&format!("{subject}{}", problem.message), &self.redactor);
         let hint = self.quoting_hint(problem, &path, source);
         Diagnostic { hint, ..Diagnostic::error(DiagnosticCode::InvalidValue, path, message) }
     }
