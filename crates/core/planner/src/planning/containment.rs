@@ -64,7 +64,13 @@ impl RequestIndex<'_> {
     }
 
     /// Whether a reference is to an output of a group that keeps the name of an object which the group's step replaces.
-    pub(super) fn names_replaced_in_group(&self, node: u32, step: &Step, reference: &Ref) -> bool {
+    pub(super) fn names_replaced_in_group(
+        &self,
+        node: u32,
+        step: &Step,
+        reference: &Ref,
+        is_from_group: bool,
+    ) -> bool {
         if !self.node(node).is_group() {
             return false;
         }
@@ -75,7 +81,11 @@ impl RequestIndex<'_> {
         {
             return false;
         }
-        is_name_of_replaced(step, live, &path)
+        // Another group is planned with the output unknown, and `for_each` fails on an unknown list or map.
+        if is_from_group && text_at(live, &path).is_none() {
+            return false;
+        }
+        has_name_of_replaced(step, live, &path)
     }
 
     /// Whether other objects may address a resource's old object by this value of a property.
@@ -139,17 +149,33 @@ pub fn refers_to_replaced(step: &Step, live: &Stored, reference: &Ref) -> bool {
     let becomes_unknown = planned_changes(step).iter().any(|change| {
         overlap(&change.path, &path) && change.after.as_ref().is_some_and(|after| !after.is_known())
     });
-    becomes_unknown || is_name_of_replaced(step, live, &path)
+    becomes_unknown || has_name_of_replaced(step, live, &path)
 }
 
-/// Whether a group's output is the name of an object that its update replaces.
-fn is_name_of_replaced(step: &Step, live: &Stored, output: &Path) -> bool {
-    let Some(name) = text_at(live, output) else { return false };
+/// Whether a group's output has the name of an object that its update replaces, also in a list, a map or a longer string.
+fn has_name_of_replaced(step: &Step, live: &Stored, output: &Path) -> bool {
+    let Some(output) = live.at(output) else { return false };
+    let output = output.masked();
     replaced_in_group(step).any(|address| {
         let attribute = |key: &str| text_at(live, &Path::of([RESOURCES, address, key]));
-        attribute("id").is_some_and(|id| is_in_id(&name, &id))
-            || REFERENCED_NAMES.iter().any(|key| attribute(key).as_ref() == Some(&name))
+        let id = attribute("id").unwrap_or_default();
+        let names: Vec<String> = REFERENCED_NAMES.iter().copied().filter_map(attribute).collect();
+        names_object(&output, &id, &names)
     })
+}
+
+/// Whether a string in a value is a part of an object's id, or contains that id or one of the object's names.
+fn names_object(value: &Json, id: &str, names: &[String]) -> bool {
+    match value {
+        Json::String(text) => {
+            // A number occurs by chance in addresses and versions.
+            let contains = |name: &str| name.contains(char::is_alphabetic) && is_in_id(name, text);
+            is_in_id(text, id) || contains(id) || names.iter().any(|name| name == text || contains(name))
+        }
+        Json::Array(items) => items.iter().any(|item| names_object(item, id, names)),
+        Json::Object(members) => members.values().any(|member| names_object(member, id, names)),
+        _ => false,
+    }
 }
 
 fn planned_changes(step: &Step) -> &[PatchOp] {

@@ -119,7 +119,7 @@ impl<'a> PlanDraft<'_, 'a> {
             for_each_ref(&Expr::Leaf(leaf.clone()), &mut |reference| {
                 if let Referent::Node(node) = world.find(case.node.stack, &reference.to)
                     && !Path::of([DEPENDS_ON]).contains(path)
-                    && self.keeps_name(node, reference)
+                    && self.keeps_name(node, reference, case.is_group())
                     && !self.has_stated_fate(case, node)
                 {
                     let is_fixed = !case.is_group() && is_create_only(case.schema, path);
@@ -149,10 +149,10 @@ impl<'a> PlanDraft<'_, 'a> {
 
     /// Whether a reference is to a name of a replaced object that its successor has too. The successor of a lost object
     /// has the same declaration, so it may repeat any value.
-    fn keeps_name(&self, node: u32, reference: &Ref) -> bool {
+    fn keeps_name(&self, node: u32, reference: &Ref, is_from_group: bool) -> bool {
         let Some(step) = self.replacement_of(node) else { return false };
         if !step.may_replace() {
-            return self.world.names_replaced_in_group(node, step, reference);
+            return self.world.names_replaced_in_group(node, step, reference, is_from_group);
         }
         let Some(path) = property(reference) else {
             return step.recreates_lost()

@@ -20,7 +20,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 /// A type that plans. `zone` replaces, `name` is compared without regard to case, and `version` follows `value`.
 pub(super) const THING: &str = "TF::Test::Thing";
-/// A group with one object, which `zone` replaces. Its outputs are that object's `name` and `arn`, and a constant `note`.
+/// A group with one object, which `zone` replaces. All its outputs lead to that object, except the constant `note`.
 pub(super) const GROUP: &str = "TF::Test::Group";
 const INNER: &str = "test_thing.this";
 /// A type with dry runs.
@@ -230,7 +230,13 @@ impl ResourcePlugin for Provider {
         state["writes"] = json!(1);
         if request.resource_type.as_str() == GROUP {
             state[RESOURCES] = json!({ INNER: { "name": state["name"] } });
-            state[OUTPUTS] = json!({ "name": state["name"], "arn": "computed", "note": "constant" });
+            state[OUTPUTS] = json!({
+                "name": state["name"],
+                "arn": "computed",
+                "nested": { "names": [state["name"]] },
+                "path": format!("auth/{}/login", state["name"].as_str().unwrap()),
+                "note": "outermost",
+            });
         }
         Ok(written(&mut cloud, Operation::Create, &state))
     }

@@ -159,7 +159,7 @@ async fn a_repair_overwrites_no_other_change_that_is_made_meanwhile() {
 
 #[tokio::test(start_paused = true)]
 async fn a_replacement_in_a_group_stops_for_its_user_in_another_stack() {
-    for output in ["outputs.name", "outputs.arn"] {
+    for output in ["outputs.name", "outputs.arn", "outputs.nested", "outputs.path"] {
         let scene = Scene::with_user_of(output).await;
         let applied = scene.control.formae().apply(&scene.admin, scene.request(&call("south"))).await;
         assert_eq!(applied.err().map(|error| error.code), Some(WireCode::StillReferenced), "{output}");

@@ -57,7 +57,7 @@ impl Resolver<'_, '_> {
         let step =
             self.planned_outcomes[node as usize].and_then(|outcome| self.steps.get(outcome.step.index()));
         self.values != ReferenceValues::Present
-            && step.is_some_and(|step| self.world.names_replaced_in_group(node, step, reference))
+            && step.is_some_and(|step| self.world.names_replaced_in_group(node, step, reference, true))
             && self.world.request.catalog.kind_of(&self.resource.type_name) == ResourceKind::Group
     }
 
