@@ -77,8 +77,8 @@ pub(crate) fn paths(
 }
 
 impl Settings {
-    /// The absolute paths that no plugin may read or write: the data directory, and the state, keys, configuration and
-    /// plugins outside it.
+    /// The absolute paths that no plugin may read or write: the data directory, and the state, keys, configuration,
+    /// plugins and providers' log outside it.
     pub fn private_paths(&self, environment: &Environment) -> Vec<PathBuf> {
         let data = &self.data_dir;
         // The key and the token are named too, since each may be a link, or have a hard link elsewhere. `/proc` has the
@@ -94,6 +94,7 @@ impl Settings {
         }
         paths.extend(self.tls_key.iter().chain(&self.resource_types).cloned());
         paths.extend(environment.path(name::PLUGIN_DIR));
+        paths.extend(environment.path(name::PROVIDER_LOG));
         paths.extend(
             environment.path(name::PLUGIN_CONFIG).or_else(|| crate::plugins::default_file(environment)),
         );
@@ -145,12 +146,17 @@ mod tests {
             ("FORMWORK_DATA_DIR", "/data"),
             ("FORMWORK_DATABASE_URL", "/state/ledger.db"),
             ("FORMWORK_TLS_KEY", "/etc/key.pem"),
+            ("FORMWORK_PROVIDER_LOG", "/logs/providers"),
             ("HOME", "/home/ada"),
         ]);
         let private = Settings::from_environment(&environment).expect("valid").private_paths(&environment);
-        for path in
-            ["/data", "/state/ledger.db-wal", "/etc/key.pem", "/home/ada/.config/formwork/plugins.json"]
-        {
+        for path in [
+            "/data",
+            "/state/ledger.db-wal",
+            "/logs/providers",
+            "/etc/key.pem",
+            "/home/ada/.config/formwork/plugins.json",
+        ] {
             assert!(private.contains(&path.into()), "{path}");
         }
     }

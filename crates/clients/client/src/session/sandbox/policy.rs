@@ -31,7 +31,6 @@ pub(super) fn of_server(
     private.retain(|path| path != Path::new("/proc"));
     private
         .extend(database.iter().flat_map(|database| database.credential_files(&Surroundings::of_process())));
-    private.extend(environment.path(name::PROVIDER_LOG));
     if Path::new(USUAL_VARIABLES).exists() {
         private.push(USUAL_VARIABLES.into());
     }
