@@ -84,12 +84,12 @@ fn log_line(writer: &Writer, stream: Stream, line: &str, whole: bool, limiter: &
     }
     let plugin = &*writer.plugin;
     let line = writer.log_redactor.clean(line, whole);
+    // A debug log that was asked for must be complete, and stay out of the errors that callers get.
+    let is_wanted = tracing::enabled!(tracing::Level::DEBUG) && level(&line, stream) == Level::Debug;
     // Before the rate limit, so that an error message has the last lines even after a flood of output.
-    if stream == Stream::Error {
+    if stream == Stream::Error && !is_wanted {
         writer.last.add(&line);
     }
-    // A debug log that was asked for must be complete.
-    let is_wanted = tracing::enabled!(tracing::Level::DEBUG) && level(&line, stream) == Level::Debug;
     let allowed = if is_wanted { Allowed::Yes { left_out: 0 } } else { limiter.allow(Instant::now()) };
     match allowed {
         Allowed::No => return,

@@ -74,7 +74,7 @@ pub(crate) fn fields(block: &Block, level: Level) -> Fields {
         if looks_secret && !attribute.is_secret() {
             tracing::debug!(
                 target: "formwork::inference",
-                setting = %key,
+                setting = ?key,
                 "a provider's setting is named like a credential"
             );
         }

@@ -20,7 +20,7 @@ pub(crate) fn check(host: &HostPaths, directory: &std::path::Path, declared: &Js
                 pending.extend(items.iter().enumerate().map(|(at, item)| (path.index(at), is_path, item)));
             }
             Json::String(text) if is_path && host.is_private(&directory.join(text)) => {
-                tracing::debug!(target: "formwork::inference", %path, "a setting leads to a private file");
+                tracing::debug!(target: "formwork::inference", path = path.to_string(), "a setting leads to a private file");
                 let message = "belongs to Formwork's own data directory, keys or configuration, which no target \
                                can reach";
                 problems.push(PropertyProblem { path, message: message.to_owned() });

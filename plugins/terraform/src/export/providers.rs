@@ -230,7 +230,7 @@ fn with_credentials_marked(block: &Block) -> Block {
         if is_text && !attribute.sensitive && is_secret_in_code(name) {
             tracing::debug!(
                 target: "formwork::inference",
-                setting = %name,
+                setting = ?name,
                 "a provider's setting is named like a credential"
             );
             attribute.sensitive = true;

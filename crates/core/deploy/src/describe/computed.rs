@@ -20,7 +20,7 @@ impl Describer {
         let shown = |ContentChange { path, applied, live, .. }| {
             tracing::debug!(
                 target: "formwork::inference",
-                resource = %row.label, attribute = %path,
+                resource = %row.label, attribute = path.to_string(),
                 "a content has drifted: the attribute that stands for it has changed"
             );
             // The checksum of a secret would let anyone test a guess.

@@ -137,7 +137,7 @@ impl SideEffects {
             for property in effects.keys() {
                 tracing::debug!(
                     target: "formwork::inference",
-                    resource = %label, %property, ?writers,
+                    resource = %label, ?property, ?writers,
                     "a change is not drift: it occurred during writes that name the object and declare its values"
                 );
             }

@@ -56,7 +56,7 @@ impl Setting {
 
     fn role(&self) -> SettingRole {
         let role = SettingRole::of(&self.path, matches!(self.origin, SettingOrigin::Held(_)));
-        tracing::debug!(target: "formwork::inference", path = %self.path, ?role, "judged a setting by its name");
+        tracing::debug!(target: "formwork::inference", path = self.path.to_string(), ?role, "judged a setting by its name");
         role
     }
 

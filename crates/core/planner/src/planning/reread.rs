@@ -69,7 +69,7 @@ impl<'a> PlanDraft<'_, 'a> {
         tracing::debug!(
             target: "formwork::inference",
             resource = %case.resource().label,
-            property = %naming.path,
+            property = naming.path.to_string(),
             replaced = %named,
             is_create_only = naming.is_fixed,
             "a resource names a replaced object, and may be affected"

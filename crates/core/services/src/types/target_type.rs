@@ -130,7 +130,7 @@ fn collect_credentials(value: &Expr, path: &Path, found: &mut Vec<Path>) {
         let path = path.key(name.clone());
         match member.as_plain() {
             Some(Json::String(_) | Json::Number(_)) if is_sealed_in_targets(&name) => {
-                tracing::debug!(target: "formwork::inference", %path, "a setting is named like a credential");
+                tracing::debug!(target: "formwork::inference", path = path.to_string(), "a setting is named like a credential");
                 found.push(path);
             }
             _ => collect_credentials(&member, &path, found),

@@ -34,7 +34,7 @@ impl Field {
                 target: "formwork::inference",
                 kind = first[object]["kind"].as_str(),
                 position = object,
-                %path,
+                path = path.to_string(),
                 "a chart's field differs between two renderings"
             );
             Self { object, path, pattern, is_json }

@@ -262,7 +262,7 @@ impl<'a> Linker<'a> {
         tracing::debug!(
             target: "formwork::inference",
             resource = referrer.position.map(|position| self.objects[position].label.as_str()),
-            %path,
+            path = path.to_string(),
             to = self.objects[to.object].label.as_str(),
             property = to.key,
             "an imported value {relation} another object's property"

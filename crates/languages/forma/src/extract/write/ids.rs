@@ -68,7 +68,7 @@ pub fn refer_to_ids(resources: &mut [FoundResource], packages: &[PackageShapes],
             tracing::debug!(
                 target: "formwork::inference",
                 resource = resources[user].label.as_str(),
-                path = %slot.path,
+                path = slot.path.to_string(),
                 to = owner.label.as_str(),
                 is_generated = found.is_generated,
                 "an extracted value equals another object's id"
