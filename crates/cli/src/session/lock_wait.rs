@@ -71,6 +71,7 @@ pub(crate) async fn retry<T>(
         let has_lost = replans.iter().any(|code| code.as_str() == error.body.code);
         if has_lost && lost < MAX_REPLANS && session.lock_wait().left().is_some() {
             lost += 1;
+            tracing::debug!(target: "formwork::wait", attempt = lost + 1, "planning again after another operation");
         } else if wait_for_holder(session, &error.body).await? {
             lost = 0;
         } else {
@@ -101,6 +102,7 @@ pub(crate) async fn wait_for_holder(session: &Session, refusal: &ErrorDetail) ->
         ));
     }
     let _phase = activity::enter(Phase::WaitingForLock);
+    let began = Instant::now();
     let holder = refusal.known_meta().operation_id;
     // Follow the holder to its end. If that is not possible, pause for longer each time.
     let released = async {
@@ -117,10 +119,18 @@ pub(crate) async fn wait_for_holder(session: &Session, refusal: &ErrorDetail) ->
         // taking the operation over and starting it.
         session.recover().await?;
         tokio::select! {
-            _ = &mut released => return Ok(true),
+            _ = &mut released => break,
             () = tokio::time::sleep(RECOVERY_INTERVAL) => {}
         }
     }
+    tracing::debug!(
+        target: "formwork::wait",
+        reason = "a lock",
+        holder = holder.as_deref(),
+        wait_ms = began.elapsed().as_millis(),
+        "waited"
+    );
+    Ok(true)
 }
 
 /// Follows an operation to its end, which is much cheaper than planning over and over. `false` if that is not possible.

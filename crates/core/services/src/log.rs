@@ -3,9 +3,9 @@
 //! **Architecture invariant:** a line has names, codes and property paths, and never a value or an object's id.
 
 use formwork_core_model::group::GroupChanges;
-use formwork_core_model::{Action, Condition, Desired, Patch, PatchOp, Plan, Row, Step};
+use formwork_core_model::{Action, Condition, Desired, Patch, PatchOp, Plan, Row, Step, WireCode};
 use std::collections::BTreeSet;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tracing::Level;
 
 /// A stage of a request, which is logged when this is dropped.
@@ -28,7 +28,8 @@ impl Stage {
     /// Begins a stage that works on a desired state.
     pub fn for_desired(name: &'static str, desired: &Desired) -> Self {
         let stacks = list(desired.stacks.iter().map(|stack| &*stack.key.name));
-        Self { name, stacks, stack_ids: None, began: Instant::now() }
+        let stack_ids = list(desired.stacks.iter().map(|stack| stack.id.as_str()));
+        Self { name, stacks, stack_ids, began: Instant::now() }
     }
 
     /// Begins a stage that works on rows.
@@ -101,6 +102,18 @@ pub fn changes(plan: &Plan) {
             );
         }
     }
+}
+
+/// Logs the pause before a retry of `work`, which has failed with a code.
+pub fn retry(work: &'static str, error: WireCode, pause: Duration) {
+    tracing::debug!(
+        target: "formwork::wait",
+        until = "the retry",
+        work,
+        error = error.as_str(),
+        wait_ms = pause.as_millis(),
+        "pausing"
+    );
 }
 
 fn is_on() -> bool {

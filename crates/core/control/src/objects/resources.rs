@@ -556,6 +556,7 @@ impl Attempts {
         let longest = BACKOFF.delay_millis(self.count);
         self.count += 1;
         let pause = Duration::from_millis(rand::rng().random_range(0..=longest));
+        formwork_services::log::retry("a write of an object", error.code, pause);
         tokio::time::sleep(pause).await;
         true
     }

@@ -46,6 +46,7 @@ pub(crate) async fn commit(
             tracing::warn!(error = &error as &dyn std::error::Error, "waiting for the database");
         }
         is_in_doubt = true;
+        crate::log::pause("the retry of a commit of the state", PAUSE);
         tokio::time::sleep(PAUSE).await;
     }
 }

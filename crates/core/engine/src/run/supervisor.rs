@@ -89,6 +89,7 @@ async fn reopen(
             tracing::error!("stopping after too many faults; the next recovery resumes the operation");
             return Err(Finished::Left);
         };
+        crate::log::pause("the operation resumes after a fault", pause);
         let mut stopping = shared.stopping();
         tokio::select! {
             () = tokio::time::sleep(pause) => {}

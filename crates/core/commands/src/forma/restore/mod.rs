@@ -271,6 +271,7 @@ impl Restorer {
                     let reason = format!("the restore could not start: {}", error.message);
                     return close(&*self.store, apply, &ReportDoc::skipped(reason), Vec::new()).await;
                 }
+                formwork_services::log::retry("a restore", error.code, BACKOFF.delay(round));
                 tokio::time::sleep(BACKOFF.delay(round)).await;
                 round += 1;
             }
