@@ -35,8 +35,10 @@ async fn nothing_is_deleted_at_a_root_that_never_had_a_file() {
     let site = Site::new();
     let mount_point = site.path("volume");
     std::fs::create_dir(&mount_point).unwrap();
-    // Not every file system records when a directory was made.
-    let Ok(created) = mount_point.metadata().unwrap().created() else { return };
+    let Ok(created) = mount_point.metadata().unwrap().created() else {
+        eprintln!("skipped: the file system does not record when a directory was made");
+        return;
+    };
     let refusals = async || {
         let objects = vec![ManagedObject::new(FILE.into(), Some("a".into()), Fate::Deleted)];
         let request = ContentsRequest::new(Secret::new(json!({ "Root": mount_point })), objects);
