@@ -65,11 +65,23 @@ impl Vault {
     pub fn delete(&self, path: &str) -> Result<(), RigError> {
         request(self.port, "DELETE", path).map(drop)
     }
+
+    /// Writes a document to a path.
+    pub fn write(&self, path: &str, document: &Value) -> Result<(), RigError> {
+        request_with_body(self.port, "POST", path, &document.to_string()).map(drop)
+    }
 }
 
 fn request(port: u16, method: &str, path: &str) -> Result<Value, RigError> {
+    request_with_body(port, method, path, "")
+}
+
+fn request_with_body(port: u16, method: &str, path: &str, body: &str) -> Result<Value, RigError> {
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
-    let message = format!("{method} /v1/{path} HTTP/1.0\r\nX-Vault-Token: {TOKEN}\r\n\r\n");
+    let message = format!(
+        "{method} /v1/{path} HTTP/1.0\r\nX-Vault-Token: {TOKEN}\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
     stream.write_all(message.as_bytes())?;
     let mut response = String::new();
     stream.read_to_string(&mut response)?;

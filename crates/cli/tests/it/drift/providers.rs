@@ -25,6 +25,7 @@ impl Stack {
 import "@tfvault/token/token.pkl"
 import "@tfvault/mount/mount.pkl"
 import "@tfvault/generic/endpoint.pkl"
+import "@tfvault/kv/secret_v2.pkl"
 local settings = new tfvault.Config {}
 local store = new mount.Mount { label = "store"; path = "store"; type_ = "kv" }"#;
         Some((Self::new("vault", &vault.variables(), header)?, vault))
@@ -112,4 +113,27 @@ local function version(name, text) = new secret_version.SecretVersion { label = 
     let said = stack.apply(3, &format!(r#"{old}; version("new", "third-value")"#));
     assert!(said.contains("`new.version_stages"), "{said}");
     stack.apply(0, &format!(r#"{old}; (version("new", "third-value")) {{ formwork {{ ignoreChanges {{ "versionStages" }} }} }}"#));
+}
+
+#[test]
+fn no_edit_silently_overwrites_a_vault_secret_that_was_rotated_by_hand() {
+    let Some((stack, vault)) = Stack::on_vault() else { return };
+    let secret = |pin: &str, team: &str, options: &str| {
+        format!(
+            r##"new secret_v2.SecretV2 {{ label = "db"; mount = "secret"; name = "db"; dataJson = #"{{"pin":"{pin}"}}"#
+  customMetadata {{ data {{ ["team"] = "{team}" }} }}; formwork {{ {options} }} }}"##
+        )
+    };
+    let live_pin = || vault.read("secret/data/db").unwrap()["data"]["pin"].take();
+    stack.apply(0, &secret("first", "shop", ""));
+    vault.write("secret/data/db", &serde_json::json!({ "data": { "pin": "rotated" } })).unwrap();
+    stack.run(10, CHECK);
+    stack.apply(3, &secret("second", "shop", ""));
+
+    let ignoring = r#"ignoreChanges { "dataJson" }"#;
+    stack.apply(0, &secret("first", "shop", ignoring));
+    stack.apply(3, &secret("first", "billing", ignoring));
+    assert_eq!(live_pin(), "rotated");
+    stack.run(0, "apply --yes --force=db");
+    assert_eq!(live_pin(), "first");
 }
