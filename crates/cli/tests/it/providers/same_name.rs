@@ -175,3 +175,24 @@ fn a_replacement_inside_a_module_counts_for_a_resource_that_uses_its_output() {
     let refusal = apply(1, false, "");
     assert!(refusal.contains("STILL_REFERENCED"), "{refusal}");
 }
+
+#[test]
+fn the_retry_of_a_replacement_names_the_lost_dependent_of_another_stack() {
+    let Some(vault) = or_skip(Vault::start()) else { return };
+    let Some(project) = or_skip(Project::new(formwork(), &["vault"], &vault.variables())) else { return };
+    let billing = BILLING
+        .replace("@modules/method.pkl", "@tfvault/auth/backend.pkl")
+        .replace("ModuleResolvable", "BackendResolvable");
+    std::fs::write(project.directory().join("billing.pkl"), billing).unwrap();
+    project.declare(ACCESS).unwrap();
+    run(&project, "apply --yes");
+    run(&project, "apply billing.pkl --yes");
+    project.declare(&ACCESS.replace(r#""approle""#, r#""unknown""#)).unwrap();
+    project.run_to(1, "apply --yes --on-dependents cascade").unwrap();
+
+    project.declare(ACCESS).unwrap();
+    let said = run(&project, "apply --yes --on-dependents cascade");
+    assert!(said.contains("does not repair `billing/billing`"), "{said}");
+    run(&project, "apply billing.pkl --yes");
+    assert_eq!(vault.list("auth/machines/role").unwrap(), ["billing", "shop"]);
+}

@@ -200,6 +200,50 @@ impl FormaPlanner {
         Ok(dependents)
     }
 
+    /// Warns of the dependents outside a plan that finishes an earlier replacement. That plan only creates an object, and
+    /// so has no cascade.
+    pub(super) async fn unrepaired_dependents(
+        &self,
+        clearance: &Clearance,
+        rows: &[Row],
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let without_object: BTreeSet<&RowId> =
+            rows.iter().filter(|row| row.current.is_none()).map(|row| &row.id).collect();
+        let mut created = BTreeMap::new();
+        let mut stacks = BTreeSet::new();
+        for step in &plan.steps {
+            if let (Action::Create, RowRef::Existing(id)) = (&step.action, &step.row)
+                && without_object.contains(id)
+            {
+                created.insert(id, &step.label);
+                stacks.insert(&step.stack);
+            }
+        }
+        let mut warnings = Vec::new();
+        for stack in stacks {
+            for (referrer, on) in self.reader.inbound(stack).await? {
+                let Some(label) = created.get(&on) else { continue };
+                if plan.steps.iter().any(|step| step.row.existing() == Some(&referrer)) {
+                    continue;
+                }
+                let Some(row) = self.reader.row(&referrer).await? else { continue };
+                let dependent = if clearance.sees_row(&row).await? {
+                    let name = self.stacks.name_of_stack(&row.stack).await?;
+                    format!("`{name}/{}`", row.label)
+                } else {
+                    HIDDEN_RESOURCE.to_owned()
+                };
+                let message =
+                    format!("This plan does not repair {dependent}, which may have been lost with `{label}`");
+                let warning =
+                    Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message);
+                warnings.push(warning.hint("apply its stack afterwards"));
+            }
+        }
+        Ok(warnings)
+    }
+
     /// Rejects the replacement of a target if any stack has a resource there that is not portable or whose state is
     /// unknown.
     ///

@@ -144,6 +144,8 @@ impl FormaPlanner {
             output = self.consulted_plan(clearance, input).await?;
             input.exclusion.check_unaffected(&output.plan)?;
         }
+        let unrepaired = self.unrepaired_dependents(clearance, &input.rows, &output.plan).await?;
+        output.warnings.extend(unrepaired);
         generators::check(input, &mut output, &self.catalog)?;
         Ok(output)
     }
