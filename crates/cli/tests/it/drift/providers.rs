@@ -38,6 +38,11 @@ local store = new mount.Mount { label = "store"; path = "store"; type_ = "kv" }"
 
     #[track_caller]
     fn apply(&self, code: i32, resources: &str) -> String {
+        self.declare(resources);
+        self.run(code, "apply --yes")
+    }
+
+    fn declare(&self, resources: &str) {
         let forma = format!(
             r#"extends "@formae/forma.pkl"
 import "@formae/formae.pkl"
@@ -50,7 +55,6 @@ forma {{
             self.header
         );
         self.project.declare(&forma).expect("a forma");
-        self.run(code, "apply --yes")
     }
 }
 
@@ -136,4 +140,19 @@ fn no_edit_silently_overwrites_a_vault_secret_that_was_rotated_by_hand() {
     assert_eq!(live_pin(), "rotated");
     stack.run(0, "apply --yes --force=db");
     assert_eq!(live_pin(), "first");
+}
+
+#[test]
+fn only_a_write_that_declares_a_set_is_read_back() {
+    let Some((stack, _vault)) = Stack::on_vault() else { return };
+    stack.declare(
+        r#"store; new token.Token { label = "ci"; policies { "deploy" }; noParent = true; ttl = "24h" }"#,
+    );
+    let ran = stack.project.command("apply --yes").env("FORMWORK_LOG", "debug").output().unwrap();
+    let log = String::from_utf8_lossy(&ran.stderr);
+    assert!(ran.status.success(), "{log}");
+    let count = |call: &str| {
+        log.lines().filter(|line| line.contains("called a provider") && line.contains(call)).count()
+    };
+    assert_eq!(["ApplyResourceChange", "ReadResource"].map(count), [2, 1], "{log}");
 }

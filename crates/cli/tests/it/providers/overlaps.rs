@@ -150,3 +150,34 @@ forma {
     life.run(0, "apply --yes");
     assert_eq!([life.read("a/key"), life.read("b/key")], [None, Some("new".to_owned())]);
 }
+
+#[test]
+fn a_role_does_not_revoke_the_membership_that_another_resource_declares() {
+    let forma = r#"
+import "@tfpostgresql/grant/role.pkl" as grants
+import "@tfpostgresql/role/role.pkl" as roles
+import "@tfpostgresql/tfpostgresql.pkl"
+
+local team = new roles.Role { label = "team"; name = "overlap_team" }
+local member = new roles.Role { label = "member"; name = "overlap_member" }
+forma {
+  new formae.Stack { label = "s" }
+  new formae.Target {
+    label = "server"
+    config = new tfpostgresql.Config { host = "127.0.0.1"; port = PORT; username = "postgres"; sslmode = "disable" }
+  }
+  team
+  member
+  new grants.Role { label = "membership"; role = member.res.name; grantRole = team.res.name }
+}
+"#;
+    let Some(server) = TestPostgres::shared() else { return };
+    let port = forward_to(server.directory().join(".s.PGSQL.5432")).expect("a port");
+    let Some(life) = Life::with(&["postgresql"], &forma.replace("PORT", &port.to_string())) else { return };
+    life.run(0, "apply --yes");
+    life.run(3, "apply --yes");
+    life.edit(r#""overlap_member""#, r#""overlap_member"; formwork { ignoreChanges { "roles" } }"#);
+    life.run(0, "apply --yes");
+    let is_member = "SELECT pg_has_role('overlap_member', 'overlap_team', 'member')::text";
+    assert_eq!(server.ask("postgres", is_member), "true");
+}
