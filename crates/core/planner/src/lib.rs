@@ -18,7 +18,6 @@
 //! - An object's `sent` has the properties of its last write, and its `echo` has the provider's response.
 //! - A *group* is one resource that stands for many objects, such as a call of a Terraform module.
 //! - The *change rule* decides between an update, a replacement and nothing.
-//! - A *bag* is the declared properties, resolved as far as possible.
 //! - A *patch* is a list of property changes.
 //! - An *opinion* is a provider's answer to a question: its own plan or dry run for one resource, or the values of a
 //!   data source.

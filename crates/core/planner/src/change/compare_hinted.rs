@@ -117,9 +117,9 @@ pub(crate) fn compare_hinted<A: ComparableLeaf, B: ComparableLeaf>(
                     None => Sameness::Different,
                 }))
             }
-            _ => compare_bags(hints, left, right, options),
+            _ => compare_unordered(hints, left, right, options),
         },
-        UpdateMethod::Set => compare_bags(hints, left, right, options),
+        UpdateMethod::Set => compare_unordered(hints, left, right, options),
         UpdateMethod::Array | UpdateMethod::Atomic if count == other => worst(
             left.items().zip(right.items()).map(|(left, right)| compare_hinted(hints, left, right, options)),
         ),
@@ -165,7 +165,7 @@ fn compare_objects<A: ComparableLeaf, B: ComparableLeaf>(
 }
 
 /// Compares two arrays as multisets: each element needs its own partner that is equal under the hints.
-fn compare_bags<A: ComparableLeaf, B: ComparableLeaf>(
+fn compare_unordered<A: ComparableLeaf, B: ComparableLeaf>(
     hints: Hints<'_>,
     left: View<'_, A>,
     right: View<'_, B>,

@@ -153,12 +153,12 @@ fn pairs<A: ComparableLeaf, B: ComparableLeaf>(
                 .filter_map(|(at, entity)| Some((at, *places.get(&entity_key(&index.0, entity)?)?)))
                 .collect()
         }
-        UpdateMethod::Set => bag_pairs(hints, left, right, options),
+        UpdateMethod::Set => unordered_pairs(hints, left, right, options),
     }
 }
 
 /// Pairs the elements of two multisets that differ only in create-only keys.
-fn bag_pairs<A: ComparableLeaf, B: ComparableLeaf>(
+fn unordered_pairs<A: ComparableLeaf, B: ComparableLeaf>(
     hints: Hints<'_>,
     left: View<'_, A>,
     right: View<'_, B>,

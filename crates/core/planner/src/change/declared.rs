@@ -2,7 +2,7 @@
 //! resources can change those values, and a read turns null into empty. So only declared values count, and
 //! null equals empty.
 
-use super::grow::property_of;
+use super::additive::property_of;
 use super::ignored::IgnoredChanges;
 use super::view::View;
 use formwork_core_model::reserved::TARGET_ADDRESS;

@@ -1,7 +1,7 @@
 //! Drift: changes made to an object outside Formwork.
 
+use super::additive::{lift, property_of};
 use super::compare_hinted::Hints;
-use super::grow::{lift, property_of};
 use super::ignored::co_owned::own_parts;
 use super::omitted::appearances;
 use super::rule::{CompareRules, has_drifted, hint, is_private};

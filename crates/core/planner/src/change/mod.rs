@@ -2,7 +2,7 @@
 //! provider's response and the observed state. Planning, the engine and drift detection all use it.
 
 mod absorb;
-mod bag;
+mod additive;
 mod changed_secrets;
 mod compare;
 mod compare_hinted;
@@ -10,13 +10,13 @@ mod content;
 mod create_only;
 mod declared;
 mod drift;
-mod grow;
 mod ignored;
 mod kept;
 mod marking;
 pub(crate) mod newest;
 mod omitted;
 mod precondition;
+mod properties;
 pub(crate) mod provider;
 mod recipe;
 mod reverted;
@@ -44,9 +44,11 @@ pub use shared::without_shared;
 pub use side_effects::WrittenValues;
 pub use unready::until_ready;
 
-pub(crate) use bag::{DeclaredProperties, Member};
-pub(crate) use grow::{Lifted, MergeRules, grow, lift};
-pub(crate) use rule::{ExistingObject, grown, growth_base, hint, is_always_sent, is_private, judge};
+pub(crate) use additive::{Lifted, MergeRules, lift, merge};
+pub(crate) use properties::{DeclaredProperties, Member};
+pub(crate) use rule::{
+    ExistingObject, decide, hint, is_always_sent, is_private, merge_base, merged_into_existing,
+};
 pub(crate) use unread::{has_unread, taken_as_given};
 pub(crate) use view::View;
 
@@ -115,10 +117,10 @@ pub fn diff(comparison: &Comparison<'_>) -> ChangeDecision {
     let Some(object) = comparison.object else {
         return rule::all_new(comparison.desired, comparison.schema);
     };
-    let subject = ExistingObject::of(comparison, object);
-    let bag = DeclaredProperties::of(comparison.desired);
-    if subject.ownership == Ownership::Additive {
-        return judge(&subject, &grown(&subject, bag));
+    let existing = ExistingObject::of(comparison, object);
+    let properties = DeclaredProperties::of(comparison.desired);
+    if existing.ownership == Ownership::Additive {
+        return decide(&existing, &merged_into_existing(&existing, properties));
     }
-    judge(&subject, &bag)
+    decide(&existing, &properties)
 }

@@ -6,8 +6,8 @@
 //! A *forma* is a Pkl file that declares resources, and *reconcile* is the mode of apply that removes whatever it does
 //! not declare.
 
+use super::additive::{lift, property_of};
 use super::declared::is_empty;
-use super::grow::{lift, property_of};
 use super::ignored::items;
 use super::rule::is_private;
 use super::view::View;

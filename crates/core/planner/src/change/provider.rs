@@ -1,11 +1,11 @@
-//! The change rule for a type whose provider plans: the verdict is derived from the provider's opinion.
+//! The change rule for a type whose provider plans: the decision is derived from the provider's opinion.
 
 use super::ChangeDecision;
-use super::bag::DeclaredProperties;
+use super::additive::property_of;
 use super::changed_secrets::changed_secrets;
 use super::declared::observed_as_declared;
 use super::drift::drift;
-use super::grow::property_of;
+use super::properties::DeclaredProperties;
 use super::rule::ExistingObject;
 use crate::opinion::{Opinion, ProviderChange, overlap};
 use formwork_core_model::group::OUTPUTS;
@@ -14,29 +14,29 @@ use formwork_core_model::{
     Certainty, InstanceKey, PatchOp, Path, Planned, PlannedLeaf, Ref, Segment, Stored, StoredLeaf, same,
 };
 
-/// The verdict on an object, given its provider's opinion on the declared properties.
+/// The decision on an object, given its provider's opinion on the declared properties.
 ///
 /// `with_last_values` is the opinion on the same declaration with each unknown reference set to its current
-/// value. If that opinion has no changes, the verdict depends entirely on those references.
-pub(crate) fn verdict(
-    subject: &ExistingObject<'_>,
-    bag: &DeclaredProperties<'_>,
+/// value. If that opinion has no changes, the decision depends entirely on those references.
+pub(crate) fn decide(
+    existing: &ExistingObject<'_>,
+    properties: &DeclaredProperties<'_>,
     key: &InstanceKey,
     opinion: &Opinion,
     with_last_values: Option<&Opinion>,
 ) -> ChangeDecision {
-    let declared = bag.to_planned();
-    let drifted = drifted(subject);
+    let declared = properties.to_planned();
+    let drifted = drifted(existing);
     // The provider plans no change. The state is still updated, unless it is already exact.
     if opinion.changes.is_empty() && opinion.replace_paths.is_empty() {
         let is_as_sent = declared
             .comparable()
-            .is_some_and(|comparable| same(&comparable, &subject.object.sent.comparable()));
-        let is_known = is_as_sent && drifted.is_empty() && subject.certainty == Certainty::Certain;
+            .is_some_and(|comparable| same(&comparable, &existing.object.sent.comparable()));
+        let is_known = is_as_sent && drifted.is_empty() && existing.certainty == Certainty::Certain;
         return if is_known { ChangeDecision::NoOp } else { ChangeDecision::Record };
     }
     let operation = |change: &ProviderChange| {
-        let (before, after) = values(subject, &declared, key, change);
+        let (before, after) = values(existing, &declared, key, change);
         let is_output =
             matches!(&after, Some(Planned::Leaf(PlannedLeaf::Unknown { from, .. })) if from.is_empty());
         // The root path overlaps every change, but a computed output never causes a replacement.
@@ -54,7 +54,11 @@ pub(crate) fn verdict(
     let replaces = !opinion.replace_paths.is_empty();
     match with_last_values {
         Some(last) if last.changes.is_empty() && last.replace_paths.is_empty() => {
-            ChangeDecision::Undetermined { waits_for: waits_for(bag, &patch), patch, may_replace: replaces }
+            ChangeDecision::Undetermined {
+                waits_for: waits_for(properties, &patch),
+                patch,
+                may_replace: replaces,
+            }
         }
         // The update is certain, but only an unknown value could force a replacement.
         Some(last) if last.replace_paths.is_empty() => ChangeDecision::Update { patch },
@@ -114,10 +118,10 @@ pub(crate) fn changes_of_adoption(patch: &[PatchOp], opinion: &Opinion) -> Vec<P
 }
 
 /// Turns a replacement into an update if a dry run accepted every change that would force it.
-pub(crate) fn in_place_if_accepted(verdict: ChangeDecision, opinion: &Opinion) -> ChangeDecision {
+pub(crate) fn in_place_if_accepted(decision: ChangeDecision, opinion: &Opinion) -> ChangeDecision {
     let is_accepted =
         |change: &PatchOp| opinion.changes.iter().any(|accepted| accepted.path.contains(&change.path));
-    match verdict {
+    match decision {
         ChangeDecision::Replace { mut patch, .. }
             if opinion.problems.is_empty()
                 && opinion.replace_paths.is_empty()
@@ -133,9 +137,9 @@ pub(crate) fn in_place_if_accepted(verdict: ChangeDecision, opinion: &Opinion) -
 }
 
 /// The declared properties that have drifted.
-fn drifted(subject: &ExistingObject<'_>) -> Vec<Path> {
-    let ExistingObject { schema, capabilities, object, .. } = *subject;
-    let Some(observed) = subject.observed.filter(|observed| **observed != object.echo) else {
+fn drifted(existing: &ExistingObject<'_>) -> Vec<Path> {
+    let ExistingObject { schema, capabilities, object, .. } = *existing;
+    let Some(observed) = existing.observed.filter(|observed| **observed != object.echo) else {
         return Vec::new();
     };
     let changes =
@@ -146,7 +150,7 @@ fn drifted(subject: &ExistingObject<'_>) -> Vec<Path> {
 
 /// The old and the new value of a change. Secrets and unknown values are shown as they are declared.
 fn values(
-    subject: &ExistingObject<'_>,
+    existing: &ExistingObject<'_>,
     declared: &Planned,
     key: &InstanceKey,
     change: &ProviderChange,
@@ -163,7 +167,7 @@ fn values(
     }
     // A placeholder for a secret whose digest is unknown. It differs between the two sides.
     let mark = |side: &str| key.digest(format!("{side} {}", change.path).as_bytes());
-    let sent = subject.object.sent.at(&change.path);
+    let sent = existing.object.sent.at(&change.path);
     let was_declared = sent.is_some();
     let before = sent
         .filter(|sent| sent.as_plain().is_none())
@@ -175,24 +179,24 @@ fn values(
         _ => Some(Planned::Leaf(PlannedLeaf::Secret(mark("after")))),
     };
     // The secret has no old value if its property was neither sent nor returned before.
-    let whole = subject.object.sent.at(&Path::of([property_name(&change.path)]));
+    let whole = existing.object.sent.at(&Path::of([property_name(&change.path)]));
     let is_in_secret = matches!(whole, Some(Stored::Leaf(leaf)) if leaf.digest().is_some());
     let is_new = !(was_declared || is_in_secret)
-        && property_of(&subject.object.echo, property_name(&change.path)).is_none()
+        && property_of(&existing.object.echo, property_name(&change.path)).is_none()
         && !change.unknown;
     ((!is_new).then_some(before), after)
 }
 
 /// The unknown references in the changed properties or, if they have none, in all properties.
-fn waits_for(bag: &DeclaredProperties<'_>, patch: &[PatchOp]) -> Vec<Ref> {
+fn waits_for(properties: &DeclaredProperties<'_>, patch: &[PatchOp]) -> Vec<Ref> {
     let mut waits = Vec::new();
     for (_, member) in
-        bag.0.iter().filter(|(name, _)| patch.iter().any(|change| property_name(&change.path) == name))
+        properties.0.iter().filter(|(name, _)| patch.iter().any(|change| property_name(&change.path) == name))
     {
         member.collect_waits(&mut waits);
     }
     if waits.is_empty() {
-        for (_, member) in &bag.0 {
+        for (_, member) in &properties.0 {
             member.collect_waits(&mut waits);
         }
     }

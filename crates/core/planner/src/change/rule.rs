@@ -4,14 +4,14 @@
 //! value differs from the provider's response to the last write. It is *already there* if the observed value
 //! matches the declaration.
 
-use super::bag::{DeclaredProperties, Member};
+use super::additive::{MergeRules, lift, merge, property_of};
 use super::changed_secrets::changed_secrets;
 use super::compare::{Sameness, Secrets, compare_property};
 use super::compare_hinted::{CompareOptions, DeclaredKeys, Hints, Operands, compare_hinted, declared_keys};
 use super::create_only::{CreateOnlyChange, find_create_only_changes, is_fixed, same_private_parts};
-use super::grow::{MergeRules, grow, lift, property_of};
 use super::ignored::co_owned::{own_parts, without_foreign};
 use super::omitted::{appeared, shared_elements};
+use super::properties::{DeclaredProperties, Member};
 use super::unread::WithoutUnread;
 use super::view::View;
 use super::{ChangeDecision, Comparison};
@@ -74,38 +74,39 @@ pub(crate) fn is_always_sent(hint: &FieldHint, capabilities: &TypeCapabilities) 
 }
 
 /// Applies the change rule to an object and its declared properties.
-pub(crate) fn judge(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> ChangeDecision {
+pub(crate) fn decide(existing: &ExistingObject<'_>, properties: &DeclaredProperties<'_>) -> ChangeDecision {
     // Leave out the members that others have added to shared collections, such as labels.
-    let own = own_parts(subject.schema, subject.object, subject.observed, || bag.to_planned());
-    let subject = &match &own {
-        Some((object, observed)) => ExistingObject { object, observed: observed.as_ref(), ..*subject },
-        None => *subject,
+    let own = own_parts(existing.schema, existing.object, existing.observed, || properties.to_planned());
+    let existing = &match &own {
+        Some((object, observed)) => ExistingObject { object, observed: observed.as_ref(), ..*existing },
+        None => *existing,
     };
-    if subject.certainty == Certainty::Tainted {
-        return ChangeDecision::Replace { patch: full_patch(subject, bag), because: Vec::new() };
+    if existing.certainty == Certainty::Tainted {
+        return ChangeDecision::Replace { patch: full_patch(existing, properties), because: Vec::new() };
     }
-    let mut verdict = judge_all(subject, bag);
-    if !patch_of(&mut verdict).iter().any(|change| change.immutable) {
-        return verdict;
+    let mut decision = decide_from_all(existing, properties);
+    if !patch_of(&mut decision).iter().any(|change| change.immutable) {
+        return decision;
     }
     // A create-only value that no read returns, and that only one side has, must not force a replacement.
-    // Judge again without such values.
-    let Some(rest) = WithoutUnread::of(subject, bag) else { return verdict };
-    let mut verdict = judge_all(&ExistingObject { object: &rest.object, ..*subject }, &rest.bag);
-    if verdict == ChangeDecision::NoOp && rest.takes_values {
+    // Decide again without such values.
+    let Some(rest) = WithoutUnread::of(existing, properties) else { return decision };
+    let mut decision =
+        decide_from_all(&ExistingObject { object: &rest.object, ..*existing }, &rest.properties);
+    if decision == ChangeDecision::NoOp && rest.takes_values {
         return ChangeDecision::Record;
     }
     // A property that changes is sent whole.
-    let declared = bag.to_planned();
-    for change in patch_of(&mut verdict).iter_mut().filter(|change| change.after.is_some()) {
+    let declared = properties.to_planned();
+    for change in patch_of(&mut decision).iter_mut().filter(|change| change.after.is_some()) {
         change.after = declared.at(&change.path).or(change.after.take());
     }
-    verdict
+    decision
 }
 
 /// The changes of a decision; empty if it has none.
-fn patch_of(verdict: &mut ChangeDecision) -> &mut [PatchOp] {
-    match verdict {
+fn patch_of(decision: &mut ChangeDecision) -> &mut [PatchOp] {
+    match decision {
         ChangeDecision::NoOp | ChangeDecision::Record => &mut [],
         ChangeDecision::Update { patch }
         | ChangeDecision::Replace { patch, .. }
@@ -113,57 +114,60 @@ fn patch_of(verdict: &mut ChangeDecision) -> &mut [PatchOp] {
     }
 }
 
-/// Compares every property. Unlike [`judge`], it makes no exception for create-only values that only one
+/// Compares every property. Unlike [`decide`], it makes no exception for create-only values that only one
 /// side has.
-fn judge_all(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> ChangeDecision {
+fn decide_from_all(existing: &ExistingObject<'_>, properties: &DeclaredProperties<'_>) -> ChangeDecision {
     let mut findings = PropertyFindings::default();
-    for (place, (name, member)) in bag.0.iter().enumerate() {
-        findings.check_declared(subject, place, name, member);
+    for (position, (name, member)) in properties.0.iter().enumerate() {
+        findings.check_declared(existing, position, name, member);
     }
-    findings.restore_secrets(subject, bag);
-    if subject.ownership == Ownership::Full {
-        findings.remove_undeclared(subject, bag);
-        findings.remove_appeared(subject, bag);
+    findings.restore_secrets(existing, properties);
+    if existing.ownership == Ownership::Full {
+        findings.remove_undeclared(existing, properties);
+        findings.remove_added_outside(existing, properties);
     }
-    if subject.certainty == Certainty::Uncertain && !findings.definite && subject.observed.is_none() {
-        findings.resend(subject, bag);
+    if existing.certainty == Certainty::Uncertain && !findings.definite && existing.observed.is_none() {
+        findings.resend(existing, properties);
     }
-    findings.conclude(subject)
+    findings.conclude(existing)
 }
 
 /// Merges the declared properties into the existing ones, for `Ownership::Additive`.
-pub(crate) fn grown<'a>(subject: &ExistingObject<'_>, bag: DeclaredProperties<'a>) -> DeclaredProperties<'a> {
-    let grow_member = |(name, member): (Cow<'a, str>, Member<'a>)| {
-        let Some(base) = growth_base(subject, &name) else { return (name, member) };
+pub(crate) fn merged_into_existing<'a>(
+    existing: &ExistingObject<'_>,
+    properties: DeclaredProperties<'a>,
+) -> DeclaredProperties<'a> {
+    let merge_member = |(name, member): (Cow<'a, str>, Member<'a>)| {
+        let Some(base) = merge_base(existing, &name) else { return (name, member) };
         let desired = member.to_planned();
-        let value = grow(&base, &desired, &desired, MergeRules::of(subject.schema, &name));
+        let value = merge(&base, &desired, &desired, MergeRules::of(existing.schema, &name));
         (name, Member::Planned(Cow::Owned(value)))
     };
-    DeclaredProperties(bag.0.into_iter().map(grow_member).collect())
+    DeclaredProperties(properties.0.into_iter().map(merge_member).collect())
 }
 
 /// The value that an additive property is merged into: the observed one or, without an observation, the sent
 /// one.
-pub(crate) fn growth_base(subject: &ExistingObject<'_>, name: &str) -> Option<Stored> {
-    if is_private(hint(subject.schema, name)) {
+pub(crate) fn merge_base(existing: &ExistingObject<'_>, name: &str) -> Option<Stored> {
+    if is_private(hint(existing.schema, name)) {
         return None;
     }
-    let sent = &subject.object.sent;
-    property_of(&without_foreign(subject.schema, subject.observed.unwrap_or(sent), &[sent]), name)
+    let sent = &existing.object.sent;
+    property_of(&without_foreign(existing.schema, existing.observed.unwrap_or(sent), &[sent]), name)
 }
 
 /// One change for each declared property, for an object that is recreated.
-fn full_patch(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> Vec<PatchOp> {
-    bag.0.iter().map(|(name, member)| operation(subject, name, Some(member), false)).collect()
+fn full_patch(existing: &ExistingObject<'_>, properties: &DeclaredProperties<'_>) -> Vec<PatchOp> {
+    properties.0.iter().map(|(name, member)| operation(existing, name, Some(member), false)).collect()
 }
 
 /// The change that sets a property to `after`, or removes it.
-fn operation(subject: &ExistingObject<'_>, name: &str, after: Option<&Member<'_>>, drift: bool) -> PatchOp {
-    let hint = hint(subject.schema, name);
-    let seen = subject.observed_unless_private(hint);
+fn operation(existing: &ExistingObject<'_>, name: &str, after: Option<&Member<'_>>, drift: bool) -> PatchOp {
+    let hint = hint(existing.schema, name);
+    let seen = existing.observed_unless_private(hint);
     PatchOp {
         path: Path::of([name]),
-        before: property_of(seen.unwrap_or(&subject.object.sent), name),
+        before: property_of(seen.unwrap_or(&existing.object.sent), name),
         after: after.map(Member::to_planned),
         drift,
         immutable: hint.create_only,
@@ -187,40 +191,40 @@ struct PropertyFindings {
 }
 
 impl PropertyFindings {
-    /// Compares one declared property with its sent and observed values. `place` is its position in the declaration.
+    /// Compares one declared property with its sent and observed values. `position` is its index in the declaration.
     fn check_declared(
         &mut self,
-        subject: &ExistingObject<'_>,
-        place: usize,
+        existing: &ExistingObject<'_>,
+        position: usize,
         name: &str,
         member: &Member<'_>,
     ) {
-        let property = subject.schema.property(name);
-        let hint = property.map_or_else(|| hint(subject.schema, name), |property| &property.hint);
+        let property = existing.schema.property(name);
+        let hint = property.map_or_else(|| hint(existing.schema, name), |property| &property.hint);
         let rules = CompareRules { method: &hint.update_method, hints: property.and_then(Hints::of) };
-        let always = is_always_sent(hint, subject.capabilities) && !member.is_kept();
+        let must_send = is_always_sent(hint, existing.capabilities) && !member.is_kept();
         let view = member.view();
-        let sent = &subject.object.sent;
-        let changed = if always {
+        let sent = &existing.object.sent;
+        let changed = if must_send {
             Sameness::Different
         } else {
-            compare_declared(rules, Operands::Sent, view, sent, place, name)
+            compare_declared(rules, Operands::Sent, view, sent, position, name)
         };
-        let seen = subject.observed_unless_private(hint);
-        let drifted = seen.is_some_and(|seen| has_drifted(rules, subject.object, seen, place, name));
+        let seen = existing.observed_unless_private(hint);
+        let drifted = seen.is_some_and(|seen| has_drifted(rules, existing.object, seen, position, name));
         if changed == Sameness::Same && !drifted {
             // A read cannot show whether an uncertain update wrote a secret or write-only value, so send it
             // again.
             let is_unseen = || hint.write_only || view.has_secret();
-            let unsure = subject.certainty == Certainty::Uncertain && is_unseen() && !member.is_kept();
+            let unsure = existing.certainty == Certainty::Uncertain && is_unseen() && !member.is_kept();
             if unsure && !hint.create_only {
-                self.change(subject, name, member, true);
+                self.add_declared(existing, name, member, true);
             }
             return;
         }
-        let there =
-            !always && seen.is_some_and(|seen| is_already_there(rules, view, sent, seen, place, name));
-        if there {
+        let is_as_declared =
+            !must_send && seen.is_some_and(|seen| is_already_there(rules, view, sent, seen, position, name));
+        if is_as_declared {
             self.recorded = true;
             return;
         }
@@ -234,30 +238,32 @@ impl PropertyFindings {
         }
         // Nested create-only keys get changes of their own. If nothing else differs, those are the whole change.
         let fixed = match rules.hints.filter(|hints| !hint.create_only && hints.within.has(&is_fixed)) {
-            Some(hints) => create_only_changes(hints, subject, view, name, if drifted { seen } else { None }),
+            Some(hints) => {
+                create_only_changes(hints, existing, view, name, if drifted { seen } else { None })
+            }
             None => CreateOnlyChanges::default(),
         };
-        self.add_create_only(subject, name, member, &fixed, drift);
+        self.add_create_only(existing, name, member, &fixed, drift);
         if fixed.is_all {
             return;
         }
         if waits {
-            self.patch.push(operation(subject, name, Some(member), false));
+            self.patch.push(operation(existing, name, Some(member), false));
         } else {
-            self.change(subject, name, member, drift);
+            self.add_declared(existing, name, member, drift);
         }
     }
 
     /// Adds the nested changes that force a replacement, each under its own path.
     fn add_create_only(
         &mut self,
-        subject: &ExistingObject<'_>,
+        existing: &ExistingObject<'_>,
         name: &str,
         member: &Member<'_>,
         fixed: &CreateOnlyChanges,
         drift: bool,
     ) {
-        let whole = operation(subject, name, Some(member), drift);
+        let whole = operation(existing, name, Some(member), drift);
         let root = Path::root().key(name);
         for change in &fixed.changes {
             let operation = PatchOp {
@@ -277,8 +283,8 @@ impl PropertyFindings {
     }
 
     /// Adds the certain change that sets a property to its declared value.
-    fn change(&mut self, subject: &ExistingObject<'_>, name: &str, member: &Member<'_>, drift: bool) {
-        let operation = operation(subject, name, Some(member), drift);
+    fn add_declared(&mut self, existing: &ExistingObject<'_>, name: &str, member: &Member<'_>, drift: bool) {
+        let operation = operation(existing, name, Some(member), drift);
         self.add_definite(operation);
     }
 
@@ -292,67 +298,67 @@ impl PropertyFindings {
     }
 
     /// Sends the properties again whose secrets were changed outside.
-    fn restore_secrets(&mut self, subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) {
-        let Some(observed) = subject.observed else { return };
-        for changed in changed_secrets(subject.schema, subject.object, observed) {
-            for (name, member) in &bag.0 {
+    fn restore_secrets(&mut self, existing: &ExistingObject<'_>, properties: &DeclaredProperties<'_>) {
+        let Some(observed) = existing.observed else { return };
+        for changed in changed_secrets(existing.schema, existing.object, observed) {
+            for (name, member) in &properties.0 {
                 let property = Path::of([&**name]);
                 if property.contains(&changed.path) && self.patch.iter().all(|change| change.path != property)
                 {
-                    self.change(subject, name, member, true);
+                    self.add_declared(existing, name, member, true);
                 }
             }
         }
     }
 
     /// Removes the properties that were sent and are no longer declared, unless they have a provider default.
-    fn remove_undeclared(&mut self, subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) {
-        let declared: FxHashSet<&str> = bag.0.iter().map(|(name, _)| &**name).collect();
-        for (name, _) in View::<StoredLeaf>::of(&subject.object.sent).members() {
+    fn remove_undeclared(&mut self, existing: &ExistingObject<'_>, properties: &DeclaredProperties<'_>) {
+        let declared: FxHashSet<&str> = properties.0.iter().map(|(name, _)| &**name).collect();
+        for (name, _) in View::<StoredLeaf>::of(&existing.object.sent).members() {
             if declared.contains(name) {
                 continue;
             }
-            let hint = hint(subject.schema, name);
+            let hint = hint(existing.schema, name);
             // A property outside the schema is an output. An adopted object has it in `sent`, but it was
             // never declared.
-            let is_output = subject.schema.property(name).is_none();
+            let is_output = existing.schema.property(name).is_none();
             if hint.has_provider_default || is_output {
                 continue;
             }
-            let seen = subject.observed_unless_private(hint);
+            let seen = existing.observed_unless_private(hint);
             // If the object lacks the property already, only the state needs an update.
             if seen.is_some_and(|seen| {
                 matches!(View::of(seen).member(name), None | Some(View::Json(Json::Null)))
             }) {
                 self.recorded = true;
             } else {
-                self.add_definite(operation(subject, name, None, false));
+                self.add_definite(operation(existing, name, None, false));
             }
         }
     }
 
-    /// Removes the values that have appeared in omitted properties.
-    fn remove_appeared(&mut self, subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) {
-        let Some(observed) = subject.observed else { return };
-        for name in appeared(subject.schema, subject.object, observed) {
-            if bag.0.iter().all(|(declared, _)| **declared != **name) {
-                let after = shared_elements(subject.schema, subject.object, name).map(|kept| lift(&kept));
-                self.add_definite(PatchOp { after, ..operation(subject, name, None, true) });
+    /// Removes the values that were added outside Formwork to omitted properties.
+    fn remove_added_outside(&mut self, existing: &ExistingObject<'_>, properties: &DeclaredProperties<'_>) {
+        let Some(observed) = existing.observed else { return };
+        for name in appeared(existing.schema, existing.object, observed) {
+            if properties.0.iter().all(|(declared, _)| **declared != **name) {
+                let after = shared_elements(existing.schema, existing.object, name).map(|kept| lift(&kept));
+                self.add_definite(PatchOp { after, ..operation(existing, name, None, true) });
             }
         }
     }
 
     /// Sends every updatable property again, because the last update's outcome is unknown and there is no
     /// observation.
-    fn resend(&mut self, subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) {
-        let all = bag.0.iter().filter(|(name, _)| !hint(subject.schema, name).create_only);
-        self.patch = all.map(|(name, member)| operation(subject, name, Some(member), true)).collect();
+    fn resend(&mut self, existing: &ExistingObject<'_>, properties: &DeclaredProperties<'_>) {
+        let all = properties.0.iter().filter(|(name, _)| !hint(existing.schema, name).create_only);
+        self.patch = all.map(|(name, member)| operation(existing, name, Some(member), true)).collect();
         self.definite = true;
     }
 
-    /// Turns the findings into the least drastic verdict that covers them all.
-    fn conclude(self, subject: &ExistingObject<'_>) -> ChangeDecision {
-        let refuses = matches!(subject.capabilities.on_immutable, ImmutableRule::Refuse { .. });
+    /// Turns the findings into the least drastic decision that covers them all.
+    fn conclude(self, existing: &ExistingObject<'_>) -> ChangeDecision {
+        let refuses = matches!(existing.capabilities.on_immutable, ImmutableRule::Refuse { .. });
         if self.definite && !self.because.is_empty() && !refuses {
             return ChangeDecision::Replace { patch: self.patch, because: self.because };
         }
@@ -367,7 +373,7 @@ impl PropertyFindings {
                 may_replace,
             };
         }
-        if self.recorded || subject.certainty == Certainty::Uncertain {
+        if self.recorded || existing.certainty == Certainty::Uncertain {
             return ChangeDecision::Record;
         }
         ChangeDecision::NoOp
@@ -394,7 +400,7 @@ struct CreateOnlyChanges {
 /// drifted, from a drifted one.
 fn create_only_changes(
     hints: Hints<'_>,
-    subject: &ExistingObject<'_>,
+    existing: &ExistingObject<'_>,
     declared: View<'_, PlannedLeaf>,
     name: &str,
     drifted: Option<&Stored>,
@@ -413,12 +419,12 @@ fn create_only_changes(
             compare_hinted(hints, declared, other, CompareOptions { skip_create_only: true, ..options });
         fixed.is_all &= rest == Sameness::Same;
     };
-    if let Some(sent) = part(&subject.object.sent) {
+    if let Some(sent) = part(&existing.object.sent) {
         add(sent, Operands::Sent, &|_| true);
     }
-    if let (Some(seen), Some(echo)) = (drifted.and_then(part), part(&subject.object.echo)) {
+    if let (Some(seen), Some(echo)) = (drifted.and_then(part), part(&existing.object.echo)) {
         // A difference that the provider's response already had is normalisation, not drift.
-        let declared = declared_in(hints, part(&subject.object.sent));
+        let declared = declared_in(hints, part(&existing.object.sent));
         let outside =
             find_create_only_changes(hints, echo, seen, CompareOptions::new(Operands::Drift(&declared)));
         add(seen, Operands::Seen, &|change| outside.iter().any(|other| other.before == change.before));
@@ -433,10 +439,10 @@ fn compare_declared(
     operands: Operands<'_>,
     declared: View<'_, PlannedLeaf>,
     other: &Stored,
-    place: usize,
+    position: usize,
     name: &str,
 ) -> Sameness {
-    match (View::of(other).member_near(name, place), rules.hints) {
+    match (View::of(other).member_near(name, position), rules.hints) {
         (Some(other), None) => compare_property(rules.method, declared, other, Secrets::Strict),
         (Some(other), Some(hints)) => compare_hinted(hints, declared, other, CompareOptions::new(operands)),
         (None, _) if matches!(declared, View::Unknown) => Sameness::Unknown,
@@ -451,13 +457,13 @@ fn is_already_there(
     declared: View<'_, PlannedLeaf>,
     sent: &Stored,
     seen: &Stored,
-    place: usize,
+    position: usize,
     name: &str,
 ) -> bool {
-    let is_seen = compare_declared(rules, Operands::Seen, declared, seen, place, name) == Sameness::Same;
+    let is_seen = compare_declared(rules, Operands::Seen, declared, seen, position, name) == Sameness::Same;
     is_seen
         && rules.hints.is_none_or(|hints| {
-            let sent = View::of(sent).member_near(name, place);
+            let sent = View::of(sent).member_near(name, position);
             sent.map_or(!hints.within.has(&is_private), |sent| same_private_parts(hints, declared, sent))
         })
 }
@@ -467,15 +473,15 @@ pub(crate) fn has_drifted(
     rules: CompareRules<'_>,
     object: &Object,
     seen: &Stored,
-    place: usize,
+    position: usize,
     name: &str,
 ) -> bool {
-    match (View::of(&object.echo).member_near(name, place), View::of(seen).member_near(name, place)) {
+    match (View::of(&object.echo).member_near(name, position), View::of(seen).member_near(name, position)) {
         (Some(echo), Some(seen)) => {
             let answer = match rules.hints {
                 None => compare_property(rules.method, echo, seen, Secrets::Hidden),
                 Some(hints) => {
-                    let declared = declared_in(hints, View::of(&object.sent).member_near(name, place));
+                    let declared = declared_in(hints, View::of(&object.sent).member_near(name, position));
                     compare_hinted(hints, echo, seen, CompareOptions::new(Operands::Drift(&declared)))
                 }
             };
@@ -495,7 +501,7 @@ fn declared_in(hints: Hints<'_>, sent: Option<View<'_, StoredLeaf>>) -> Declared
     declared
 }
 
-/// The verdict if there is no object: every declared property is new.
+/// The decision if there is no object: every declared property is new.
 pub(crate) fn all_new(desired: &Planned, schema: &Schema) -> ChangeDecision {
     let operation = |(name, member): &(Cow<'_, str>, Member<'_>)| PatchOp {
         path: Path::of([&**name]),

@@ -3,7 +3,7 @@
 //! No schema says which properties those are. Removing such a value would delete that resource's object, so a likeness is
 //! enough, but only for the one element that has it.
 
-use super::grow::property_of;
+use super::additive::property_of;
 use super::omitted::{appeared, selected_elements};
 use super::with_values;
 use formwork_core_model::{Json, Object, Path, PluginHints, Row, Schema, Stored, as_text, same};

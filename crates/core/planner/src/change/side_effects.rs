@@ -54,7 +54,7 @@ impl WrittenValues {
             members.map(|(name, _)| name).filter(|name| !name.starts_with('$')).collect();
         let mut effects = serde_json::Map::new();
         for name in names {
-            let plain = |state| super::grow::property_of(state, &name).unwrap_or_default().into_plain();
+            let plain = |state| super::additive::property_of(state, &name).unwrap_or_default().into_plain();
             let [Some(stored), Some(old), Some(new)] = [response, before, after].map(plain) else { continue };
             let [applied, was, is] = [&stored, &old, &new].map(|value| scalars(&name, value));
             if applied == was && was != is && (self.attributes.contains(&*name) || self.explains(&was, &is)) {

@@ -3,8 +3,8 @@
 //! Only two declarations can show that such a value has changed. If it was never sent, as after an import, or is left out,
 //! nothing is known to differ, and the object is not replaced for it.
 
-use super::bag::DeclaredProperties;
 use super::ignored::edited;
+use super::properties::DeclaredProperties;
 use super::rule::ExistingObject;
 use super::view::{ComparableLeaf, View};
 use formwork_core_model::{FieldHint, NestedHints, NestedKey, Object, Path, Schema};
@@ -12,7 +12,7 @@ use formwork_core_model::{FieldHint, NestedHints, NestedKey, Object, Path, Schem
 /// The inputs of a comparison without the values that only one of them has.
 pub(super) struct WithoutUnread {
     pub(super) object: Object,
-    pub(super) bag: DeclaredProperties<'static>,
+    pub(super) properties: DeclaredProperties<'static>,
     /// Whether a declared value is among them, which the row must then record.
     pub(super) takes_values: bool,
 }
@@ -20,11 +20,11 @@ pub(super) struct WithoutUnread {
 impl WithoutUnread {
     /// Removes the unreadable create-only values that only the declaration or only the sent properties have.
     /// Returns `None` if there is no such value.
-    pub(super) fn of(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> Option<Self> {
-        let declared = bag.to_planned();
-        let sent = &subject.object.sent;
-        let taken = one_sided_paths(subject.schema, subject.adopts, View::of(&declared), View::of(sent));
-        let left_out = one_sided_paths(subject.schema, subject.adopts, View::of(sent), View::of(&declared));
+    pub(super) fn of(existing: &ExistingObject<'_>, properties: &DeclaredProperties<'_>) -> Option<Self> {
+        let declared = properties.to_planned();
+        let sent = &existing.object.sent;
+        let taken = one_sided_paths(existing.schema, existing.adopts, View::of(&declared), View::of(sent));
+        let left_out = one_sided_paths(existing.schema, existing.adopts, View::of(sent), View::of(&declared));
         if taken.is_empty() && left_out.is_empty() {
             return None;
         }
@@ -32,8 +32,8 @@ impl WithoutUnread {
         let declared = edited(&declared, taken.into_iter().map(|path| (path, None)).collect());
         let sent = edited(sent, left_out.into_iter().map(|path| (path, None)).collect());
         Some(Self {
-            object: Object { sent, ..subject.object.clone() },
-            bag: DeclaredProperties::owning(&declared),
+            object: Object { sent, ..existing.object.clone() },
+            properties: DeclaredProperties::owning(&declared),
             takes_values,
         })
     }
@@ -41,9 +41,12 @@ impl WithoutUnread {
 
 /// The paths of the unreadable create-only values that are declared but were never sent. The object is
 /// assumed to have them.
-pub(crate) fn taken_as_given(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> Vec<Path> {
-    let declared = bag.to_planned();
-    one_sided_paths(subject.schema, subject.adopts, View::of(&declared), View::of(&subject.object.sent))
+pub(crate) fn taken_as_given(
+    existing: &ExistingObject<'_>,
+    properties: &DeclaredProperties<'_>,
+) -> Vec<Path> {
+    let declared = properties.to_planned();
+    one_sided_paths(existing.schema, existing.adopts, View::of(&declared), View::of(&existing.object.sent))
 }
 
 /// Whether a type has a write-only value that is create-only too.

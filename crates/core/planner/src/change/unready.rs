@@ -5,11 +5,11 @@ use formwork_core_model::{Object, PatchOp};
 
 /// Adjusts the decision on an object that is not yet ready. It is updated even if nothing differs, because
 /// only a write makes its plugin wait for it.
-pub fn until_ready(verdict: ChangeDecision, object: &Object) -> ChangeDecision {
+pub fn until_ready(decision: ChangeDecision, object: &Object) -> ChangeDecision {
     // A create that never finished has no response. The provider's own spellings then look like drift, which must not
     // replace the object.
     let is_spelling = |change: &PatchOp| change.immutable && change.drift && object.echo == object.sent;
-    match verdict {
+    match decision {
         ChangeDecision::NoOp | ChangeDecision::Record => ChangeDecision::Update { patch: Vec::new() },
         ChangeDecision::Undetermined { patch, .. } => ChangeDecision::Update { patch },
         ChangeDecision::Replace { mut patch, .. }
@@ -19,7 +19,7 @@ pub fn until_ready(verdict: ChangeDecision, object: &Object) -> ChangeDecision {
             patch.retain(|change| !change.immutable);
             ChangeDecision::Update { patch }
         }
-        ChangeDecision::Update { .. } | ChangeDecision::Replace { .. } => verdict,
+        ChangeDecision::Update { .. } | ChangeDecision::Replace { .. } => decision,
     }
 }
 

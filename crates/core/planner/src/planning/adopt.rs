@@ -162,9 +162,9 @@ impl<'a> PlanDraft<'_, 'a> {
     fn record_as_it_is(&mut self, case: &DeclaredResource<'_, 'a>, object: &'a Object, is_done: bool) {
         let mut step = self.step(case, if is_done { Action::NoOp } else { Action::Record });
         if !is_done {
-            let (bag, inputs) = self.resolved(case, Some(&object.sent), SecretSource::MustSend);
+            let (properties, inputs) = self.resolved(case, Some(&object.sent), SecretSource::MustSend);
             step.before = Some(object.echo.clone());
-            step.after = Some(bag.to_planned());
+            step.after = Some(properties.to_planned());
             step.inputs = Some(inputs);
             step.cause = cause_about(self.world, case.resource(), "is adopted as it is");
         }

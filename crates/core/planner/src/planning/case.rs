@@ -49,15 +49,15 @@ impl<'a> DeclaredResource<'_, 'a> {
         self.row.is_some_and(Row::is_unready)
     }
 
-    /// The verdict that makes the plan wait for an unready object. A resource that the request does not declare is
+    /// The decision that makes the plan wait for an unready object. A resource that the request does not declare is
     /// left to the apply that does.
-    pub(crate) fn until_ready(&self, verdict: ChangeDecision, object: &Object) -> ChangeDecision {
-        match verdict {
-            _ if !self.is_unready() => verdict,
+    pub(crate) fn until_ready(&self, decision: ChangeDecision, object: &Object) -> ChangeDecision {
+        match decision {
+            _ if !self.is_unready() => decision,
             ChangeDecision::NoOp | ChangeDecision::Record if self.resource().handling.follows.is_some() => {
                 ChangeDecision::NoOp
             }
-            _ => until_ready(verdict, object),
+            _ => until_ready(decision, object),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Plans *cleanups*: the deletes of deposed objects. They run last.
 
-use super::declare::existing;
+use super::declare::row_ref;
 use super::draft::{CleanupDraft, PlanDraft, blank_step};
 use formwork_core_model::{Action, Condition, DeletionPolicy, NativeId, OperationKind, Row, Step};
 
@@ -16,7 +16,7 @@ impl PlanDraft<'_, '_> {
         self.pin_name(&draft.type_name);
         let action = Action::Cleanup { native_id: draft.native_id };
         let mut step =
-            blank_step(&row.stack, &row.label, existing(row), draft.type_name, draft.target, action);
+            blank_step(&row.stack, &row.label, row_ref(row), draft.type_name, draft.target, action);
         if let Condition::Replaced(on) = draft.when {
             step.after_steps.push(on);
         }

@@ -10,7 +10,7 @@ use super::links::for_each_ref;
 use super::marking::SecrecyChanges;
 use super::request_index::Referent;
 use super::resolve::{Resolver, SecretSource, Sources};
-use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, grown, provider};
+use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, merged_into_existing, provider};
 use crate::opinion::{Opinion, Opinions, Piece, Question, QuestionKey, QuestionTarget, QuestionValue};
 use crate::{PluginFindings, ProviderValue};
 use formwork_core_model::reserved::ANNOUNCED_HOOKS;
@@ -92,13 +92,13 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
     pub(crate) fn consult_create(
         &mut self,
         case: &DeclaredResource<'_, 'a>,
-        bag: &DeclaredProperties<'_>,
+        properties: &DeclaredProperties<'_>,
         previous: Option<&'a Stored>,
     ) -> Vec<PatchOp> {
         if !(case.node.abilities.plans || case.node.abilities.dry_runs) {
             return Vec::new();
         }
-        let asked = self.ask(case, bag.to_planned(), None, previous, ReferenceValues::Planned);
+        let asked = self.ask(case, properties.to_planned(), None, previous, ReferenceValues::Planned);
         let is_new_group = case.is_group() && case.object().is_none() && !case.is_resolving();
         match self.rely_on(case, asked) {
             QuestionState::Answered(opinion) if case.is_group() => {
@@ -115,35 +115,35 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         }
     }
 
-    /// The verdict on an existing object after consulting its provider. `own` is the verdict of the generic
+    /// The decision on an existing object after consulting its provider. `own` is the decision of the generic
     /// change rule.
     pub(crate) fn consult(
         &mut self,
         case: &DeclaredResource<'_, 'a>,
-        subject: &ExistingObject<'_>,
-        bag: &DeclaredProperties<'_>,
+        existing: &ExistingObject<'_>,
+        properties: &DeclaredProperties<'_>,
         own: ChangeDecision,
     ) -> ChangeDecision {
         let abilities = case.node.abilities;
-        let object = subject.object;
+        let object = existing.object;
         let is_dry_run = abilities.dry_runs
             && match own {
                 ChangeDecision::Update { .. } => true,
                 ChangeDecision::Replace { .. } => self.may_try_in_place(case),
                 ChangeDecision::Undetermined { .. } => {
-                    case.adopts || self.awaits_draw(case.node.stack, &bag.to_planned())
+                    case.adopts || self.awaits_draw(case.node.stack, &properties.to_planned())
                 }
                 _ => false,
             };
-        if subject.certainty == Certainty::Tainted || !(abilities.plans || is_dry_run) {
+        if existing.certainty == Certainty::Tainted || !(abilities.plans || is_dry_run) {
             return own;
         }
-        if abilities.plans && self.is_trusted_as_sent(case, bag, &object.sent) {
+        if abilities.plans && self.is_trusted_as_sent(case, properties, &object.sent) {
             return ChangeDecision::NoOp;
         }
         // Ask about the object as it was read or, without a read, as the last write returned it.
         let prior = Some((&object.native_id, case.live().unwrap_or(&object.echo)));
-        let planned = case.as_updated(bag.to_planned(), object);
+        let planned = case.as_updated(properties.to_planned(), object);
         let previous = case.object().map(|object| &object.sent);
         let is_known = planned.is_known();
         let asked = self.ask(case, planned, prior, previous, ReferenceValues::Planned);
@@ -156,7 +156,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         // A dry run only adjusts the generic decision. The answer of a provider that plans replaces it.
         let opinion = match (self.rely_on(case, asked), own) {
             (QuestionState::Answered(opinion), ChangeDecision::Update { patch }) if !abilities.plans => {
-                return self.after_dry_run(case, subject, patch, opinion);
+                return self.after_dry_run(case, existing, patch, opinion);
             }
             (_, own) if !abilities.plans => return own,
             (QuestionState::Answered(opinion), _) => opinion,
@@ -170,8 +170,11 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         let mut with_last_values = None;
         if !is_known && !opinion.changes.is_empty() && !opinion.replaces_for_stand_in {
             let (present, _) = self.resolve_quietly(case.index, previous, ReferenceValues::Present);
-            let present =
-                if subject.ownership == Ownership::Additive { grown(subject, present) } else { present };
+            let present = if existing.ownership == Ownership::Additive {
+                merged_into_existing(existing, present)
+            } else {
+                present
+            };
             let present = case.as_updated(present.to_planned(), object);
             if present.is_known()
                 && let QuestionState::Answered(last) =
@@ -181,55 +184,56 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
                     Some(last).filter(|last| last.failure.is_none() && last.problems.is_empty());
             }
         }
-        let verdict = provider::verdict(subject, bag, self.world.request.key, opinion, with_last_values);
-        match verdict {
+        let decision =
+            provider::decide(existing, properties, self.world.request.key, opinion, with_last_values);
+        match decision {
             // The earlier call may still change the object, so the provider is asked again after it.
             ChangeDecision::NoOp | ChangeDecision::Record if case.is_resolving() => {
                 ChangeDecision::Update { patch: Vec::new() }
             }
-            ChangeDecision::NoOp if self.has_new_outputs(case, subject) => ChangeDecision::Record,
+            ChangeDecision::NoOp if self.has_new_outputs(case, existing) => ChangeDecision::Record,
             ChangeDecision::Update { .. } | ChangeDecision::Undetermined { .. } if !case.is_resolving() => {
                 self.consultation.foreseen.insert(case.index, opinion);
-                verdict
+                decision
             }
-            _ => verdict,
+            _ => decision,
         }
     }
 
-    /// The verdict on an update that was tried. The dry run may have named what it leaves unchanged.
+    /// The decision on an update that was tried. The dry run may have named what it leaves unchanged.
     fn after_dry_run(
         &mut self,
         case: &DeclaredResource<'_, '_>,
-        subject: &ExistingObject<'_>,
+        existing: &ExistingObject<'_>,
         patch: Vec<PatchOp>,
         opinion: &Opinion,
     ) -> ChangeDecision {
-        let verdict = provider::after_dry_run(patch, opinion);
-        let ChangeDecision::Update { patch } = &verdict else { return verdict };
+        let decision = provider::after_dry_run(patch, opinion);
+        let ChangeDecision::Update { patch } = &decision else { return decision };
         // A restore may change values back although its dry run reports them as unchanged.
         if self.consultation.opinions.ignores_dry_runs {
-            return verdict;
+            return decision;
         }
         if case.adopts {
             return ChangeDecision::Update { patch: provider::changes_of_adoption(patch, opinion) };
         }
         // The dry run compares with the live object. An earlier write may have changed the object without reaching the
         // resources that refer to it.
-        if subject.certainty != Certainty::Certain || case.is_resolving() {
-            return verdict;
+        if existing.certainty != Certainty::Certain || case.is_resolving() {
+            return decision;
         }
         // An unchanged path that was never sent is a secret output.
         let (outputs, properties): (Vec<Path>, Vec<Path>) =
-            provider::unchanged(opinion).partition(|path| subject.object.sent.at(path).is_none());
+            provider::unchanged(opinion).partition(|path| existing.object.sent.at(path).is_none());
         if !outputs.is_empty() {
             self.consultation.unchanged.insert(case.index, outputs);
         }
         let needs_no_write =
             |change: &PatchOp| !change.drift && properties.iter().any(|path| path.contains(&change.path));
-        if !patch.is_empty() && patch.iter().all(needs_no_write) { ChangeDecision::Record } else { verdict }
+        if !patch.is_empty() && patch.iter().all(needs_no_write) { ChangeDecision::Record } else { decision }
     }
 
-    /// The verdict on an object whose only changes are unknown, after a dry run with stand-ins for generated values.
+    /// The decision on an object whose only changes are unknown, after a dry run with stand-ins for generated values.
     fn after_dry_run_of_draw(
         &mut self,
         case: &DeclaredResource<'_, '_>,
@@ -263,17 +267,17 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
     fn is_trusted_as_sent(
         &self,
         case: &DeclaredResource<'_, '_>,
-        bag: &DeclaredProperties<'_>,
+        properties: &DeclaredProperties<'_>,
         sent: &Stored,
     ) -> bool {
         if !case.row.is_some_and(|row| self.consultation.opinions.trusted.contains(&row.id)) {
             return false;
         }
         let is_literal = case.resource().properties.as_plain().is_some();
-        if is_literal && sent.as_plain().is_some_and(|sent| bag.are_literals_of(sent)) {
+        if is_literal && sent.as_plain().is_some_and(|sent| properties.are_literals_of(sent)) {
             return true;
         }
-        let declared = bag.to_planned();
+        let declared = properties.to_planned();
         // A secret that another object holds is known only by a mark, which may stay the same when the secret changes.
         let may_have_changed = |on: &u32| {
             !self.world.node(*on).resource.is_target()
@@ -308,12 +312,12 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         own: ChangeDecision,
     ) -> ChangeDecision {
         let QuestionState::Answered(opinion) = asked else { return own };
-        let verdict = provider::in_place_if_accepted(own, opinion);
+        let decision = provider::in_place_if_accepted(own, opinion);
         let asks_for_it = opinion.problems.is_empty() && !opinion.replace_paths.is_empty();
-        if opinion.failure.is_some() || asks_for_it || matches!(verdict, ChangeDecision::Update { .. }) {
+        if opinion.failure.is_some() || asks_for_it || matches!(decision, ChangeDecision::Update { .. }) {
             self.rely_on(case, asked);
         }
-        verdict
+        decision
     }
 
     /// Whether a dry run has asked for a whole new object, as it does for one that has removed itself, or may still do so.
@@ -325,9 +329,9 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
 
     /// Whether an observed value that others refer to differs from the stored one, which their steps would be
     /// sent.
-    fn has_new_outputs(&mut self, case: &DeclaredResource<'_, '_>, subject: &ExistingObject<'_>) -> bool {
-        let echo = &subject.object.echo;
-        let Some(observed) = subject.observed.filter(|observed| *observed != echo) else { return false };
+    fn has_new_outputs(&mut self, case: &DeclaredResource<'_, '_>, existing: &ExistingObject<'_>) -> bool {
+        let echo = &existing.object.echo;
+        let Some(observed) = existing.observed.filter(|observed| *observed != echo) else { return false };
         let world = self.world;
         // Collect, once, the top-level properties that any declaration or stack output refers to.
         let referred = self.consultation.referred.get_or_insert_with(|| {
@@ -358,7 +362,10 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         };
         // A reference to a secret that the row keeps does not depend on the response.
         let is_kept = |name: &str| {
-            matches!(subject.object.sent.at(&Path::of([name])), Some(Stored::Leaf(StoredLeaf::Sealed { .. })))
+            matches!(
+                existing.object.sent.at(&Path::of([name])),
+                Some(Stored::Leaf(StoredLeaf::Sealed { .. }))
+            )
         };
         let [omitted_before, omitted] =
             [echo, observed].map(|state| omitted_secrets(state).unwrap_or_default());
@@ -655,8 +662,8 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
             secret_source: SecretSource::MustSend,
             found: &mut Diagnostics::default(),
         };
-        let bag = resolver.bag();
-        (bag, sources)
+        let properties = resolver.properties();
+        (properties, sources)
     }
 
     /// Reports the problems and warnings of the answers that the plan relies on. A message that many

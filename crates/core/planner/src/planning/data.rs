@@ -29,7 +29,7 @@ impl<'a> PlanDraft<'_, 'a> {
             return;
         }
         let previous = case.object().map(|object| &object.sent);
-        let planned = self.bag(case, previous, SecretSource::MustSend).to_planned();
+        let planned = self.resolve_properties(case, previous, SecretSource::MustSend).to_planned();
         let target = resource.target.as_ref().map_or("", |name| name.as_str());
         // The stored read, if it was made with the same inputs, type and target.
         let applied: Option<&Object> = case.object().filter(|object| {

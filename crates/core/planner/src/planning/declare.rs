@@ -11,7 +11,7 @@ use super::inputs::Binder;
 use super::request_index::{ReadResult, is_tombstone};
 use super::resolve::{Resolver, SecretSource};
 use crate::change::{
-    ChangeDecision, DeclaredProperties, ExistingObject, MergeRules, grow, grown, growth_base,
+    ChangeDecision, DeclaredProperties, ExistingObject, MergeRules, merge, merge_base, merged_into_existing,
 };
 use formwork_core_model::{
     Action, Cause, CauseKind, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, ImmutableRule,
@@ -115,8 +115,8 @@ impl<'a> PlanDraft<'_, 'a> {
     ) {
         self.reject_missing_previous(case, before);
         self.reject_incomplete(case);
-        let (bag, inputs) = self.resolved(case, before, SecretSource::MustSend);
-        let inner = self.consult_create(case, &bag, before);
+        let (properties, inputs) = self.resolved(case, before, SecretSource::MustSend);
+        let inner = self.consult_create(case, &properties, before);
         let mut step = self.step(case, Action::Create);
         step.guard = match case.row {
             Some(_) if case.is_resolving() => Guard::None,
@@ -127,7 +127,7 @@ impl<'a> PlanDraft<'_, 'a> {
             step.patch = Patch::Final(inner);
         }
         step.before = before.cloned();
-        step.after = Some(bag.to_planned());
+        step.after = Some(properties.to_planned());
         step.inputs = Some(inputs);
         step.omit_repeated_inputs();
         step.undo = self.undo_of_create(case);
@@ -152,7 +152,7 @@ impl<'a> PlanDraft<'_, 'a> {
         let hints = self.world.request.hints;
         let unshared =
             case.observed().and_then(|seen| crate::without_shared(case.schema, hints, row, seen, rows));
-        let subject = ExistingObject {
+        let existing = ExistingObject {
             schema: case.schema,
             capabilities: case.capabilities,
             ownership: case
@@ -167,50 +167,54 @@ impl<'a> PlanDraft<'_, 'a> {
         };
         // With additive ownership, compare the declaration merged into the existing values, and keep the unmerged
         // one for the inputs.
-        let owned = |declared: DeclaredProperties<'a>| match subject.ownership {
-            Ownership::Additive => (grown(&subject, declared.clone()), Some(declared)),
+        let owned = |declared: DeclaredProperties<'a>| match existing.ownership {
+            Ownership::Additive => (merged_into_existing(&existing, declared.clone()), Some(declared)),
             _ => (declared, None),
         };
         let errors = self.found.error_count();
-        let (mut bag, mut plain) = owned(self.bag(case, Some(&object.sent), case.secret_source()));
-        let mut verdict = case.judge(&subject, &bag);
+        let (mut properties, mut plain) =
+            owned(self.resolve_properties(case, Some(&object.sent), case.secret_source()));
+        let mut decision = case.decide(&existing, &properties);
         // A write-once secret whose plaintext is lost cannot be sent again, so use the newly declared value.
-        let lacks = || case.secret_source() == SecretSource::Lost && !kept_paths(&bag).is_empty();
-        if verdict != ChangeDecision::NoOp && lacks() && self.found.error_count() == errors {
-            (bag, plain) = owned(self.bag(case, Some(&object.sent), SecretSource::MustSend));
-            verdict = case.judge(&subject, &bag);
+        let lacks = || case.secret_source() == SecretSource::Lost && !kept_paths(&properties).is_empty();
+        if decision != ChangeDecision::NoOp && lacks() && self.found.error_count() == errors {
+            (properties, plain) =
+                owned(self.resolve_properties(case, Some(&object.sent), SecretSource::MustSend));
+            decision = case.decide(&existing, &properties);
         }
         // An ignored value that becomes secret is only recorded so: an update could overwrite the live one.
-        let marked = self.with_ignored_secrets(case, &bag, subject.object);
-        let subject = ExistingObject { object: marked.as_ref().unwrap_or(subject.object), ..subject };
+        let marked = self.with_ignored_secrets(case, &properties, existing.object);
+        let existing = ExistingObject { object: marked.as_ref().unwrap_or(existing.object), ..existing };
         if marked.is_some() {
-            verdict = case.judge(&subject, &bag);
+            decision = case.decide(&existing, &properties);
         }
         // A value that only becomes secret, or ceases to be, must not cause a replacement.
-        let verdict = self.without_secrecy_changes(case, &subject, &bag, verdict);
-        // From here on, `bag` has the last sent values at ignored paths, and `declared` has the original, if any.
-        let declared =
-            case.as_sent(&bag, subject.object).map(|compared| std::mem::replace(&mut bag, compared));
-        let mut verdict = case.until_ready(self.consult(case, &subject, &bag, verdict), object);
+        let decision = self.without_secrecy_changes(case, &existing, &properties, decision);
+        // From here on, `properties` has the last sent values at ignored paths, and `declared` has the original, if any.
+        let declared = case
+            .as_sent(&properties, existing.object)
+            .map(|compared| std::mem::replace(&mut properties, compared));
+        let mut decision = case.until_ready(self.consult(case, &existing, &properties, decision), object);
         let is_new_login = case.resource().is_target()
-            && matches!(verdict, ChangeDecision::Update { .. } | ChangeDecision::Undetermined { .. })
-            && self.only_logs_in_again(case, object, &bag.to_planned());
-        if is_new_login || verdict == ChangeDecision::NoOp && (marked.is_some() || case.covers_more(object)) {
-            verdict = ChangeDecision::Record;
+            && matches!(decision, ChangeDecision::Update { .. } | ChangeDecision::Undetermined { .. })
+            && self.only_logs_in_again(case, object, &properties.to_planned());
+        if is_new_login || decision == ChangeDecision::NoOp && (marked.is_some() || case.covers_more(object))
+        {
+            decision = ChangeDecision::Record;
         }
         // Some objects are written although nothing differs, such as a grant that must cover a new table.
-        if matches!(verdict, ChangeDecision::NoOp | ChangeDecision::Record)
+        if matches!(decision, ChangeDecision::NoOp | ChangeDecision::Record)
             && (case.resource().handling.rewrites
                 || self.gains_coverage(case, object)
                 || self.obstacles.overlap(self.world, object))
         {
-            verdict = ChangeDecision::Update { patch: Vec::new() };
+            decision = ChangeDecision::Update { patch: Vec::new() };
         }
-        self.warn_taken_as_given(case, &subject, &bag, &verdict);
-        let verdict = self.note_dropped_defaults(case, &subject, &bag, verdict);
-        let verdict = self.with_repair(case, verdict);
+        self.warn_taken_as_given(case, &existing, &properties, &decision);
+        let decision = self.note_dropped_defaults(case, &existing, &properties, decision);
+        let decision = self.with_repair(case, decision);
         let amendments = if case.adopts { Vec::new() } else { self.amendments(case, row, object) };
-        if verdict == ChangeDecision::NoOp && amendments.is_empty() && !case.adopts {
+        if decision == ChangeDecision::NoOp && amendments.is_empty() && !case.adopts {
             // A rename waits for the resource's dependencies, as this step would. A move does not.
             if case.is_renamed() && !case.node.row.is_some_and(|at| self.world.moved.contains(&at)) {
                 return;
@@ -220,7 +224,7 @@ impl<'a> PlanDraft<'_, 'a> {
             return;
         }
         // An ignored value may be from a reference that is no longer declared, and only a record with inputs drops that.
-        if verdict == ChangeDecision::NoOp
+        if decision == ChangeDecision::NoOp
             && !case.adopts
             && (declared.is_none() || self.keeps_references(case, row))
         {
@@ -228,13 +232,13 @@ impl<'a> PlanDraft<'_, 'a> {
         }
         let mut inputs = self.bind(case, Some(&object.sent), case.secret_source());
         if let Some(plain) = plain {
-            inputs = grown_inputs(&subject, &plain, inputs);
+            inputs = merged_inputs(&existing, &plain, inputs);
         }
-        let change = PendingChange { row, object, bag, declared, inputs };
+        let change = PendingChange { row, object, properties, declared, inputs };
         if !case.resource().handling.fixed.is_empty() {
-            return self.replace_for_fixed_paths(case, change, verdict);
+            return self.replace_for_fixed_paths(case, change, decision);
         }
-        match verdict {
+        match decision {
             // An adopted object that matches its declaration still needs that declaration recorded as sent.
             ChangeDecision::NoOp | ChangeDecision::Record => self.record(case, change, amendments),
             ChangeDecision::Update { patch }
@@ -371,7 +375,7 @@ impl<'a> PlanDraft<'_, 'a> {
         mut patch: Vec<PatchOp>,
         when: Condition,
     ) {
-        self.reject_removed_content(case, &change.bag, &patch);
+        self.reject_removed_content(case, &change.properties, &patch);
         self.locate(case.resource(), &mut patch);
         let mut step = self.step(case, Action::Update);
         step.cause = Cause(self.change_links(case, &patch));
@@ -499,11 +503,11 @@ impl<'a> PlanDraft<'_, 'a> {
         previous: Option<&'a Stored>,
         secret_source: SecretSource,
     ) -> (DeclaredProperties<'a>, Inputs) {
-        (self.bag(case, previous, secret_source), self.bind(case, previous, secret_source))
+        (self.resolve_properties(case, previous, secret_source), self.bind(case, previous, secret_source))
     }
 
     /// Resolves a declaration into the properties to compare, and reports misplaced secrets in them.
-    pub(crate) fn bag(
+    pub(crate) fn resolve_properties(
         &mut self,
         case: &DeclaredResource<'_, 'a>,
         previous: Option<&'a Stored>,
@@ -525,10 +529,10 @@ impl<'a> PlanDraft<'_, 'a> {
             secret_source,
             found: self.found,
         };
-        let bag = resolver.bag();
-        self.reject_secret_identity(case, &bag);
-        self.reject_embedded_secret(case, &bag);
-        bag
+        let properties = resolver.properties();
+        self.reject_secret_identity(case, &properties);
+        self.reject_embedded_secret(case, &properties);
+        properties
     }
 
     /// Converts a declaration into a step's inputs, with references bound to rows.
@@ -602,8 +606,8 @@ impl<'a> PlanDraft<'_, 'a> {
 pub(crate) struct PendingChange<'a> {
     pub(crate) row: &'a Row,
     pub(crate) object: &'a Object,
-    pub(crate) bag: DeclaredProperties<'a>,
-    /// The declared properties, if `bag` has other values at ignored paths.
+    pub(crate) properties: DeclaredProperties<'a>,
+    /// The declared properties, if `properties` has other values at ignored paths.
     pub(crate) declared: Option<DeclaredProperties<'a>>,
     pub(crate) inputs: Inputs,
 }
@@ -612,7 +616,7 @@ impl PendingChange<'_> {
     /// Sets the step's `before`, `after` and `inputs`.
     pub(crate) fn fill(self, case: &DeclaredResource<'_, '_>, step: &mut Step) {
         step.before = Some(case.observed().unwrap_or(&self.object.sent).clone());
-        step.after = Some(self.bag.to_planned());
+        step.after = Some(self.properties.to_planned());
         step.inputs = Some(self.inputs);
     }
 }
@@ -655,23 +659,23 @@ fn changes_type_or_target(case: &DeclaredResource<'_, '_>, object: &Object) -> b
     object.type_name != resource.type_name || object.target.name.as_str() != target
 }
 
-/// Merges the inputs into the existing values, as [`grown`] does for the compared properties.
-fn grown_inputs(subject: &ExistingObject<'_>, declared: &DeclaredProperties<'_>, inputs: Inputs) -> Inputs {
+/// Merges the inputs into the existing values, as [`merged_into_existing`] does for the compared properties.
+fn merged_inputs(existing: &ExistingObject<'_>, declared: &DeclaredProperties<'_>, inputs: Inputs) -> Inputs {
     let Some(members) = inputs.members() else { return inputs };
-    let grown = members.into_iter().map(|(name, value)| {
+    let merged = members.into_iter().map(|(name, value)| {
         let desired = declared.0.iter().find(|(declared, _)| **declared == *name);
-        let grown = desired.zip(growth_base(subject, &name)).map(|((_, member), base)| {
-            grow(&base, &member.to_planned(), &value, MergeRules::of(subject.schema, &name))
+        let merged = desired.zip(merge_base(existing, &name)).map(|((_, member), base)| {
+            merge(&base, &member.to_planned(), &value, MergeRules::of(existing.schema, &name))
         });
-        (name, grown.unwrap_or(value))
+        (name, merged.unwrap_or(value))
     });
-    Tree::object(grown.collect())
+    Tree::object(merged.collect())
 }
 
 /// The paths of the kept secrets, which are stored only as digests.
-pub(crate) fn kept_paths(bag: &DeclaredProperties<'_>) -> Vec<Path> {
+pub(crate) fn kept_paths(properties: &DeclaredProperties<'_>) -> Vec<Path> {
     let mut kept = Vec::new();
-    for (name, member) in &bag.0 {
+    for (name, member) in &properties.0 {
         let value = member.to_planned();
         value.for_each_leaf(&mut |path, leaf| {
             if matches!(leaf, formwork_core_model::PlannedLeaf::Kept(_)) {
@@ -683,6 +687,6 @@ pub(crate) fn kept_paths(bag: &DeclaredProperties<'_>) -> Vec<Path> {
 }
 
 /// A reference to an existing row, for steps that do not come from a declaration.
-pub(crate) fn existing(row: &Row) -> RowRef {
+pub(crate) fn row_ref(row: &Row) -> RowRef {
     RowRef::Existing(row.id.clone())
 }

@@ -14,26 +14,27 @@ impl PlanDraft<'_, '_> {
     pub(super) fn note_dropped_defaults(
         &mut self,
         case: &DeclaredResource<'_, '_>,
-        subject: &ExistingObject<'_>,
-        bag: &DeclaredProperties<'_>,
-        verdict: ChangeDecision,
+        existing: &ExistingObject<'_>,
+        properties: &DeclaredProperties<'_>,
+        decision: ChangeDecision,
     ) -> ChangeDecision {
         let resource = case.resource();
         // Templates, rollbacks and restores have warnings of their own.
         let is_of_forma = self.world.stack(case.node.stack).matching != Matching::Label
             && Subject::at(&resource.path).is_none();
-        if !is_of_forma || case.adopts || subject.ownership != Ownership::Full {
-            return verdict;
+        if !is_of_forma || case.adopts || existing.ownership != Ownership::Full {
+            return decision;
         }
-        let patch = match &verdict {
-            ChangeDecision::Replace { .. } => return verdict,
+        let patch = match &decision {
+            ChangeDecision::Replace { .. } => return decision,
             ChangeDecision::NoOp | ChangeDecision::Record => &[][..],
             ChangeDecision::Update { patch } | ChangeDecision::Undetermined { patch, .. } => patch,
         };
         let mut dropped = Vec::new();
-        for (name, sent) in View::of(&subject.object.sent).members() {
+        for (name, sent) in View::of(&existing.object.sent).members() {
             let Some(property) = case.schema.property(name) else { continue };
-            let declared = bag.0.iter().find(|(own, _)| **own == *name).map(|(_, member)| member.view());
+            let declared =
+                properties.0.iter().find(|(own, _)| **own == *name).map(|(_, member)| member.view());
             dropped.extend(dropped_in(name, &property.hint, property.within.as_deref(), sent, declared));
         }
         dropped.retain(|path| {
@@ -47,7 +48,11 @@ impl PlanDraft<'_, '_> {
             let hint = "to reset it, declare the value that it should have, or run `formwork rollback`";
             self.found.push(warning.at(declaration_place(self.world, resource)).hint(hint));
         }
-        if verdict == ChangeDecision::NoOp && !dropped.is_empty() { ChangeDecision::Record } else { verdict }
+        if decision == ChangeDecision::NoOp && !dropped.is_empty() {
+            ChangeDecision::Record
+        } else {
+            decision
+        }
     }
 }
 

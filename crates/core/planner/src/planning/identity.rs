@@ -34,12 +34,12 @@ impl<'a> PlanDraft<'_, 'a> {
     pub(crate) fn reject_secret_identity(
         &mut self,
         case: &DeclaredResource<'_, 'a>,
-        bag: &DeclaredProperties<'_>,
+        properties: &DeclaredProperties<'_>,
     ) {
         let Some(rules) = &self.world.kind(case.node.kind).rules else { return };
         let resource = case.resource();
         for path in rules.identity() {
-            if !declared_at(bag, path).is_some_and(|value| self.is_secret(case, value)) {
+            if !declared_at(properties, path).is_some_and(|value| self.is_secret(case, value)) {
                 continue;
             }
             let full = resource.properties_path.join(path);
@@ -64,7 +64,7 @@ impl<'a> PlanDraft<'_, 'a> {
     pub(crate) fn reject_embedded_secret(
         &mut self,
         case: &DeclaredResource<'_, 'a>,
-        bag: &DeclaredProperties<'_>,
+        properties: &DeclaredProperties<'_>,
     ) {
         let resource = case.resource();
         if !resource.is_target() {
@@ -79,7 +79,7 @@ impl<'a> PlanDraft<'_, 'a> {
             };
             let references: Vec<Ref> = parts.iter().filter_map(unmarked).collect();
             let full = resource.properties_path.join(path);
-            if declared_at(bag, path).is_some_and(|value| value.as_plain().is_none())
+            if declared_at(properties, path).is_some_and(|value| value.as_plain().is_none())
                 && self.world.leads_to_secret(case.node.stack, &references)
                 && self.found.errors().all(|found| found.path != full)
             {
@@ -204,9 +204,9 @@ fn leaves_at<'t, L>(tree: &'t Tree<L>, path: &[Segment]) -> Vec<&'t L> {
 }
 
 /// The declared value at `path`, or the closest enclosing value that is not an object with leaves.
-fn declared_at<'b>(bag: &'b DeclaredProperties<'_>, path: &Path) -> Option<&'b Planned> {
+fn declared_at<'b>(properties: &'b DeclaredProperties<'_>, path: &Path) -> Option<&'b Planned> {
     let (Segment::Key(first), rest) = path.segments().split_first()? else { return None };
-    let (_, member) = bag.0.iter().find(|(name, _)| **name == **first)?;
+    let (_, member) = properties.0.iter().find(|(name, _)| **name == **first)?;
     let Member::Planned(value) = member else { return None };
     let mut at: &Planned = value;
     for segment in rest {

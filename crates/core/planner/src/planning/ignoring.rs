@@ -5,7 +5,7 @@ use super::cause::declaration_place;
 use super::declare::PendingChange;
 use super::draft::PlanDraft;
 use super::request_index::{ReadResult, RequestIndex};
-use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, judge};
+use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, decide};
 use formwork_core_model::{
     CHANGED_SECRETS, Certainty, Diagnostic, DiagnosticCode, Object, Ownership, PatchOp, Path, Planned, Stored,
 };
@@ -59,14 +59,14 @@ impl<'a> DeclaredResource<'_, 'a> {
     }
 
     /// Decides between an update, a replacement and nothing, disregarding the ignored paths.
-    pub(super) fn judge(
+    pub(super) fn decide(
         &self,
-        subject: &ExistingObject<'_>,
+        existing: &ExistingObject<'_>,
         declared: &DeclaredProperties<'_>,
     ) -> ChangeDecision {
-        match self.as_sent(declared, subject.object) {
-            Some(compared) => judge(subject, &compared),
-            None => judge(subject, declared),
+        match self.as_sent(declared, existing.object) {
+            Some(compared) => decide(existing, &compared),
+            None => decide(existing, declared),
         }
     }
 
@@ -80,8 +80,8 @@ impl<'a> DeclaredResource<'_, 'a> {
     /// Gives a replacement the declared values, and returns the changes that this adds to its patch.
     pub(super) fn stop_ignoring(&self, change: &mut PendingChange<'a>, patch: &[PatchOp]) -> Vec<PatchOp> {
         let Some(declared) = change.declared.take() else { return Vec::new() };
-        change.bag = declared;
-        let subject = ExistingObject {
+        change.properties = declared;
+        let existing = ExistingObject {
             schema: self.schema,
             capabilities: self.capabilities,
             ownership: Ownership::DeclaredOnly,
@@ -92,7 +92,7 @@ impl<'a> DeclaredResource<'_, 'a> {
         };
         let (ChangeDecision::Update { patch: all }
         | ChangeDecision::Replace { patch: all, .. }
-        | ChangeDecision::Undetermined { patch: all, .. }) = judge(&subject, &change.bag)
+        | ChangeDecision::Undetermined { patch: all, .. }) = decide(&existing, &change.properties)
         else {
             return Vec::new();
         };

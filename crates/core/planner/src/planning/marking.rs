@@ -31,12 +31,12 @@ impl<'a> PlanDraft<'_, 'a> {
     pub(super) fn with_ignored_secrets(
         &mut self,
         case: &DeclaredResource<'_, 'a>,
-        bag: &DeclaredProperties<'_>,
+        properties: &DeclaredProperties<'_>,
         object: &Object,
     ) -> Option<Object> {
         let request = self.world.request;
         let ignored = case.node.ignored.as_ref()?;
-        let secrets = ignored.newly_secret(case.schema, &bag.to_planned(), &object.sent, request.key);
+        let secrets = ignored.newly_secret(case.schema, &properties.to_planned(), &object.sent, request.key);
         if secrets.is_empty() {
             return None;
         }
@@ -50,23 +50,23 @@ impl<'a> PlanDraft<'_, 'a> {
         Some(Object { sent: with_values(&object.sent, &secrets), ..object.clone() })
     }
 
-    /// The verdict without the changes of create-only values that differ only in their secrecy. Also notes the values that
+    /// The decision without the changes of create-only values that differ only in their secrecy. Also notes the values that
     /// become secret, for the resources that refer to them.
     pub(super) fn without_secrecy_changes(
         &mut self,
         case: &DeclaredResource<'_, 'a>,
-        subject: &ExistingObject<'_>,
-        bag: &DeclaredProperties<'_>,
-        verdict: ChangeDecision,
+        existing: &ExistingObject<'_>,
+        properties: &DeclaredProperties<'_>,
+        decision: ChangeDecision,
     ) -> ChangeDecision {
         let (ChangeDecision::Update { patch }
         | ChangeDecision::Replace { patch, .. }
-        | ChangeDecision::Undetermined { patch, .. }) = &verdict
+        | ChangeDecision::Undetermined { patch, .. }) = &decision
         else {
-            return verdict;
+            return decision;
         };
-        let object = subject.object;
-        let declared = case.as_sent(bag, object).as_ref().unwrap_or(bag).to_planned();
+        let object = existing.object;
+        let declared = case.as_sent(properties, object).as_ref().unwrap_or(properties).to_planned();
         // A provider that keeps the secrets itself has to be sent them.
         let is_decisive =
             case.capabilities.secrets == SecretKeeping::Ledger && patch.iter().any(|change| change.immutable);
@@ -78,13 +78,13 @@ impl<'a> PlanDraft<'_, 'a> {
                 .or(computed.map(|computed| computed.sent));
         }
         self.note_secrecy_changes(case, object, &declared, patch);
-        // Judge again as if the create-only values had been sent with their new secrecy. If nothing else differs,
+        // Decide again as if the create-only values had been sent with their new secrecy. If nothing else differs,
         // the state still has to record that secrecy.
-        let Some(sent) = sent else { return verdict };
+        let Some(sent) = sent else { return decision };
         let object = Object { sent, ..object.clone() };
-        match case.judge(&ExistingObject { object: &object, ..*subject }, bag) {
+        match case.decide(&ExistingObject { object: &object, ..*existing }, properties) {
             ChangeDecision::NoOp => ChangeDecision::Record,
-            verdict => verdict,
+            decision => decision,
         }
     }
 

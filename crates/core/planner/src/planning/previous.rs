@@ -106,14 +106,14 @@ impl PlanDraft<'_, '_> {
     pub(super) fn reject_removed_content(
         &mut self,
         case: &DeclaredResource<'_, '_>,
-        bag: &DeclaredProperties<'_>,
+        properties: &DeclaredProperties<'_>,
         patch: &[PatchOp],
     ) {
         let resource = case.resource();
         let contents = self.world.request.hints.contents(&resource.type_name);
         for content in contents.iter().filter(|content| content.required) {
             let mut spellings = content.properties.iter().chain(&content.secret_property);
-            if spellings.clone().any(|spelling| bag.0.iter().any(|(name, _)| **name == **spelling)) {
+            if spellings.clone().any(|spelling| properties.0.iter().any(|(name, _)| **name == **spelling)) {
                 continue;
             }
             let is_removed = |name: &&String| patch.iter().any(|change| change.path == Path::of([*name]));

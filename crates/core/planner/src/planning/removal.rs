@@ -4,7 +4,7 @@
 //! Also plans the steps that resolve open intents.
 
 use super::cleanup::DELETES;
-use super::declare::existing;
+use super::declare::row_ref;
 use super::draft::{CleanupDraft, PlanDraft, blank_step};
 use super::request_index::ReadResult;
 use crate::change::baseline;
@@ -32,7 +32,7 @@ impl PlanDraft<'_, '_> {
             let type_name = intent.type_name.clone();
             let target = intent.target.clone();
             let mut step =
-                blank_step(&row.stack, &row.label, existing(row), type_name, target, Action::Resolve);
+                blank_step(&row.stack, &row.label, row_ref(row), type_name, target, Action::Resolve);
             step.deletion_policy = intent.deletion_policy;
             step.position = row.position;
             let text =
@@ -238,7 +238,7 @@ impl PlanDraft<'_, '_> {
     fn removal_step(&self, row: &Row, type_name: &TypeName, target: &TargetRev, action: Action) -> Step {
         let type_name = type_name.clone();
         let target = target.clone();
-        let mut step = blank_step(&row.stack, &row.label, existing(row), type_name, target, action);
+        let mut step = blank_step(&row.stack, &row.label, row_ref(row), type_name, target, action);
         step.wave = if self.world.request.kind == OperationKind::Delete { 0 } else { DELETES };
         step.position = row.position;
         step

@@ -3,7 +3,7 @@
 use super::case::DeclaredResource;
 use super::cause::{declaration_place, link};
 use super::containment::has_natural_key;
-use super::declare::{PendingChange, disposal_policy, existing, kept_paths, settled_patch};
+use super::declare::{PendingChange, disposal_policy, kept_paths, row_ref, settled_patch};
 use super::draft::{CleanupDraft, NativeIdEffect, PlanDraft, PlannedOutcome, blank_step};
 use super::edges::rows_bound_to;
 use super::links::for_each_ref;
@@ -40,8 +40,8 @@ impl<'a> PlanDraft<'_, 'a> {
         // Properties of another type cannot serve as previous values.
         let previous = (!retyped).then_some(&object.sent);
         self.reject_missing_previous(case, previous);
-        let (bag, inputs) = self.resolved(case, previous, SecretSource::MustSend);
-        let change = PendingChange { row, object, bag, declared: None, inputs };
+        let (properties, inputs) = self.resolved(case, previous, SecretSource::MustSend);
+        let change = PendingChange { row, object, properties, declared: None, inputs };
         self.replace(case, change, Vec::new(), Condition::Always, Some(text));
     }
 
@@ -51,9 +51,9 @@ impl<'a> PlanDraft<'_, 'a> {
         &mut self,
         case: &DeclaredResource<'_, 'a>,
         change: PendingChange<'a>,
-        verdict: ChangeDecision,
+        decision: ChangeDecision,
     ) {
-        let mut patch = match verdict {
+        let mut patch = match decision {
             ChangeDecision::NoOp | ChangeDecision::Record => Vec::new(),
             ChangeDecision::Update { patch }
             | ChangeDecision::Replace { patch, .. }
@@ -96,7 +96,7 @@ impl<'a> PlanDraft<'_, 'a> {
             self.reject_name_of_retained(case);
         }
         self.reject_incomplete(case);
-        for path in kept_paths(&change.bag) {
+        for path in kept_paths(&change.properties) {
             // Only the provider has a kept secret's plaintext, so it cannot be sent for a new object.
             self.found.push(unavailable(self.world, resource, &path));
         }
@@ -131,7 +131,7 @@ impl<'a> PlanDraft<'_, 'a> {
         patch.extend(no_longer_ignored);
         // A group's patch lists the inner objects that its provider would create.
         if case.is_group() {
-            patch = self.consult_create(case, &change.bag, Some(&object.sent));
+            patch = self.consult_create(case, &change.properties, Some(&object.sent));
         }
         step.patch = settled_patch(case, patch);
         let keeps_id = self.declares_old_id(case, &change) || chooses_old_id(case, &change);
@@ -157,7 +157,7 @@ impl<'a> PlanDraft<'_, 'a> {
     fn names_another_object(&self, case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
         let Some(rules) = self.world.kind(case.node.kind).rules.as_deref() else { return false };
         let object = change.object;
-        let declared = change.bag.to_planned();
+        let declared = change.properties.to_planned();
         let before = |path: &Path| text_at(&object.sent, path);
         // A value that is not known yet may turn out the same.
         let after = |path: &Path| text_at(&declared, path).or_else(|| before(path));
@@ -184,7 +184,7 @@ impl<'a> PlanDraft<'_, 'a> {
         if object.type_name != case.resource().type_name {
             return false;
         }
-        let declared = change.bag.to_planned();
+        let declared = change.properties.to_planned();
         // A value that is removed, or not known yet, equals nothing.
         let text = |path: &Path| {
             let is_set = declared.at(path).is_some() || object.sent.at(path).is_some();
@@ -293,7 +293,7 @@ impl<'a> PlanDraft<'_, 'a> {
         let type_name = intent.type_name.clone();
         let target = intent.target.clone();
         let action = Action::Delete { replacing: true };
-        let mut step = blank_step(&row.stack, &row.label, existing(row), type_name, target, action);
+        let mut step = blank_step(&row.stack, &row.label, row_ref(row), type_name, target, action);
         step.patch = Patch::AtRuntime;
         step.before = Some(intent.sent.clone());
         step.after_steps.extend(self.resolving.get(&at));
@@ -371,7 +371,7 @@ impl<'a> PlanDraft<'_, 'a> {
         let action = Action::Delete { replacing: true };
         let type_name = object.type_name.clone();
         let target = object.target.clone();
-        let mut step = blank_step(stack, &row.label, existing(row), type_name, target, action);
+        let mut step = blank_step(stack, &row.label, row_ref(row), type_name, target, action);
         step.guard = case.unchanged(row, object);
         step.when = when;
         step.after_steps = self.after(case.index);
@@ -506,7 +506,7 @@ impl<'a> PlanDraft<'_, 'a> {
 /// Whether the declaration chooses the id, and keeps it.
 fn chooses_old_id(case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
     let LookupRule::ByNativeId(path) = &case.capabilities.lookup else { return false };
-    text_at(&change.bag.to_planned(), path).is_some_and(|id| id == change.object.native_id.as_str())
+    text_at(&change.properties.to_planned(), path).is_some_and(|id| id == change.object.native_id.as_str())
 }
 
 /// Whether the declaration chooses the id, and changes it. A collision is then with an unrelated object, so

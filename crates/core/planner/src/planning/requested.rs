@@ -5,7 +5,7 @@ use super::cause::declaration_place;
 use super::declare::PendingChange;
 use super::draft::PlanDraft;
 use super::resolve::SecretSource;
-use crate::change::{ChangeDecision, ExistingObject, judge};
+use crate::change::{ChangeDecision, ExistingObject, decide};
 use formwork_core_model::{
     Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, LookupRule, Object, PatchOp,
     Path, PlanOverrides, Row,
@@ -65,8 +65,8 @@ impl<'a> PlanDraft<'_, 'a> {
         why: &str,
     ) {
         self.reject_missing_previous(case, Some(&object.sent));
-        let (bag, inputs) = self.resolved(case, Some(&object.sent), SecretSource::MustSend);
-        let subject = ExistingObject {
+        let (properties, inputs) = self.resolved(case, Some(&object.sent), SecretSource::MustSend);
+        let existing = ExistingObject {
             schema: case.schema,
             capabilities: case.capabilities,
             ownership: self.world.stack(case.node.stack).ownership,
@@ -75,7 +75,7 @@ impl<'a> PlanDraft<'_, 'a> {
             certainty: case.certainty(),
             adopts: case.adopts,
         };
-        let patch = match judge(&subject, &bag) {
+        let patch = match decide(&existing, &properties) {
             ChangeDecision::NoOp | ChangeDecision::Record => Vec::new(),
             ChangeDecision::Update { patch }
             | ChangeDecision::Replace { patch, .. }
@@ -87,7 +87,7 @@ impl<'a> PlanDraft<'_, 'a> {
         let why = format!("`{}` {why}", case.resource().label);
         self.replace(
             case,
-            PendingChange { row, object, bag, declared: None, inputs },
+            PendingChange { row, object, properties, declared: None, inputs },
             patch,
             Condition::Always,
             Some(why),

@@ -34,22 +34,22 @@ struct Naming {
 }
 
 impl<'a> PlanDraft<'_, 'a> {
-    /// Turns the verdict on an unchanged object into a conditional update, if a replacement may affect it.
+    /// Turns the decision on an unchanged object into a conditional update, if a replacement may affect it.
     pub(super) fn with_repair(
         &mut self,
         case: &DeclaredResource<'_, 'a>,
-        verdict: ChangeDecision,
+        decision: ChangeDecision,
     ) -> ChangeDecision {
         if case.adopts
             || case.is_group()
             || !case.capabilities.read
-            || !matches!(verdict, ChangeDecision::NoOp | ChangeDecision::Record)
+            || !matches!(decision, ChangeDecision::NoOp | ChangeDecision::Record)
         {
-            return verdict;
+            return decision;
         }
         let waits_for: Vec<Ref> = self.namings(case).into_iter().map(|naming| naming.reference).collect();
         if waits_for.is_empty() {
-            return verdict;
+            return decision;
         }
         ChangeDecision::Undetermined { patch: Vec::new(), waits_for, may_replace: false }
     }

@@ -96,7 +96,7 @@ pub(crate) struct Resolver<'r, 'a> {
 
 impl<'a> Resolver<'_, 'a> {
     /// The declared properties, as far as they are known.
-    pub(crate) fn bag(&mut self) -> DeclaredProperties<'a> {
+    pub(crate) fn properties(&mut self) -> DeclaredProperties<'a> {
         match &self.resource.properties {
             Expr::Plain(Json::Object(members)) => DeclaredProperties(
                 members.iter().map(|(name, value)| (name.into(), self.literal(name, value))).collect(),

@@ -3,7 +3,7 @@
 //! A *safeguard* is the policy `protect` or `retain`.
 
 use super::case::DeclaredResource;
-use super::declare::existing;
+use super::declare::row_ref;
 use super::draft::{PlanDraft, blank_step};
 use super::request_index::{ReadResult, RequestIndex};
 use formwork_core_model::{
@@ -118,7 +118,7 @@ fn policy_record(row: &Row, object: &Object, policy: DeletionPolicy) -> Step {
     let label = &row.label;
     let type_name = object.type_name.clone();
     let mut step =
-        blank_step(&row.stack, label, existing(row), type_name, object.target.clone(), Action::Record);
+        blank_step(&row.stack, label, row_ref(row), type_name, object.target.clone(), Action::Record);
     step.guard =
         Guard::Unchanged { native_id: object.native_id.clone(), generation: row.generation, baseline: None };
     step.deletion_policy = policy;

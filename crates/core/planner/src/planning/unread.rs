@@ -11,19 +11,19 @@ impl PlanDraft<'_, '_> {
     pub(super) fn warn_taken_as_given(
         &mut self,
         case: &DeclaredResource<'_, '_>,
-        subject: &ExistingObject<'_>,
-        bag: &DeclaredProperties<'_>,
-        verdict: &ChangeDecision,
+        existing: &ExistingObject<'_>,
+        properties: &DeclaredProperties<'_>,
+        decision: &ChangeDecision,
     ) {
         let stays = matches!(
-            verdict,
+            decision,
             ChangeDecision::Record | ChangeDecision::Update { .. } | ChangeDecision::Undetermined { .. }
         );
         if !stays || case.node.abilities.plans || !has_unread(case.schema) {
             return;
         }
         let resource = case.resource();
-        for path in taken_as_given(subject, bag) {
+        for path in taken_as_given(existing, properties) {
             let mut is_reference = false;
             resource.properties.for_each_leaf(&mut |at, leaf| {
                 is_reference |= (path.contains(at) || at.contains(&path))

@@ -65,81 +65,83 @@ impl<'s> MergeRules<'s> {
 
 /// Merges a declared value into `base`. Objects and arrays keep their existing members.
 ///
-/// `desired` is used to match elements, and the result is built from `carry`, which is the same declaration
-/// in the output's phase. A leaf in `carry` replaces the existing value.
-pub(crate) fn grow<L: Lifted>(
+/// `desired` is used to match elements, and the result is built from `declared`, which is the same declaration
+/// in the output's phase. A leaf in `declared` replaces the existing value.
+pub(crate) fn merge<L: Lifted>(
     base: &Stored,
     desired: &Planned,
-    carry: &Tree<L>,
-    growth: MergeRules<'_>,
+    declared: &Tree<L>,
+    rules: MergeRules<'_>,
 ) -> Tree<L> {
-    if *growth.method == UpdateMethod::Atomic {
-        return carry.clone();
+    if *rules.method == UpdateMethod::Atomic {
+        return declared.clone();
     }
-    if let (Some(base), Some(desired), Some(carry)) = (base.members(), desired.members(), carry.members()) {
-        return grow_object(base, &desired.into_iter().collect(), &carry.into_iter().collect(), growth);
+    if let (Some(base), Some(desired), Some(declared)) =
+        (base.members(), desired.members(), declared.members())
+    {
+        return merge_objects(base, &desired.into_iter().collect(), &declared.into_iter().collect(), rules);
     }
-    match (items(base), items(desired), items(carry)) {
-        (Some(base), Some(desired), Some(carry)) => grow_array(&base, &desired, &carry, growth),
-        _ => carry.clone(),
+    match (items(base), items(desired), items(declared)) {
+        (Some(base), Some(desired), Some(declared)) => merge_arrays(&base, &desired, &declared, rules),
+        _ => declared.clone(),
     }
 }
 
 /// Merges two objects: the existing members keep their order, and new ones are appended.
-fn grow_object<L: Lifted>(
+fn merge_objects<L: Lifted>(
     base: Vec<(std::sync::Arc<str>, Stored)>,
     desired: &IndexMap<std::sync::Arc<str>, Planned>,
-    carry: &IndexMap<std::sync::Arc<str>, Tree<L>>,
-    growth: MergeRules<'_>,
+    declared: &IndexMap<std::sync::Arc<str>, Tree<L>>,
+    rules: MergeRules<'_>,
 ) -> Tree<L> {
-    let mut grown = IndexMap::new();
+    let mut merged = IndexMap::new();
     for (name, value) in base {
-        let member = match (desired.get(&name), carry.get(&name)) {
-            (Some(desired), Some(carry)) => grow(&value, desired, carry, growth.key(&name)),
+        let member = match (desired.get(&name), declared.get(&name)) {
+            (Some(desired), Some(declared)) => merge(&value, desired, declared, rules.key(&name)),
             _ => lift(&value),
         };
-        grown.insert(name, member);
+        merged.insert(name, member);
     }
-    for (name, value) in carry {
-        grown.entry(name.clone()).or_insert_with(|| value.clone());
+    for (name, value) in declared {
+        merged.entry(name.clone()).or_insert_with(|| value.clone());
     }
-    Tree::object(grown)
+    Tree::object(merged)
 }
 
 /// Keeps all existing elements, and appends the declared ones that match none. In an entity set, an
 /// existing element is merged with its match.
-fn grow_array<L: Lifted>(
+fn merge_arrays<L: Lifted>(
     base: &[Stored],
     desired: &[Planned],
-    carry: &[Tree<L>],
-    growth: MergeRules<'_>,
+    declared: &[Tree<L>],
+    rules: MergeRules<'_>,
 ) -> Tree<L> {
     let mut taken = vec![false; desired.len()];
-    let mut grown = Vec::with_capacity(base.len() + carry.len());
+    let mut merged = Vec::with_capacity(base.len() + declared.len());
     for item in base {
-        let found = desired.iter().position(|wanted| is_same_element(item, wanted, growth));
+        let found = desired.iter().position(|wanted| is_same_element(item, wanted, rules));
         if let Some(at) = found {
             taken[at] = true;
         }
-        grown.push(match (found, growth.method) {
-            (Some(at), UpdateMethod::EntitySet(_)) if at < carry.len() => {
-                grow(item, &desired[at], &carry[at], growth.element())
+        merged.push(match (found, rules.method) {
+            (Some(at), UpdateMethod::EntitySet(_)) if at < declared.len() => {
+                merge(item, &desired[at], &declared[at], rules.element())
             }
             _ => lift(item),
         });
     }
-    let rest = carry.iter().zip(&taken).filter(|(_, taken)| !**taken);
-    grown.extend(rest.map(|(item, _)| item.clone()));
-    Tree::array(grown)
+    let rest = declared.iter().zip(&taken).filter(|(_, taken)| !**taken);
+    merged.extend(rest.map(|(item, _)| item.clone()));
+    Tree::array(merged)
 }
 
 /// Whether an existing element is the declared one: by key in an entity set, and otherwise by value.
-fn is_same_element(item: &Stored, wanted: &Planned, growth: MergeRules<'_>) -> bool {
-    if let UpdateMethod::EntitySet(index) = growth.method {
+fn is_same_element(item: &Stored, wanted: &Planned, rules: MergeRules<'_>) -> bool {
+    if let UpdateMethod::EntitySet(index) = rules.method {
         let key = entity_key(&index.0, View::of(item));
         return key.is_some() && key == entity_key(&index.0, View::of(wanted));
     }
-    let answer = match growth.hints {
+    let answer = match rules.hints {
         Some(hints) => {
             compare_hinted(hints, View::of(wanted), View::of(item), CompareOptions::new(Operands::Sent))
         }
