@@ -63,10 +63,9 @@ pub use opinion::{
     QuestionValue, SecretOutputs, data_id, is_null_output,
 };
 pub use partial_text::{PartialText, TextPart};
-pub use planning::previous::is_placeholder;
 pub use planning::{
-    RowEdit, RowMove, add_edit, adopted_certainty, can_rename, conceal_like, name_hooks_again, plan_move,
-    refers_to_replaced, renames_object, replaced_in_group, request_replacement,
+    RowEdit, RowMove, add_edit, adopted_certainty, can_rename, conceal_like, is_placeholder,
+    name_hooks_again, plan_move, refers_to_replaced, renames_object, replaced_in_group, request_replacement,
 };
 pub use provider_value::ProviderValue;
 pub use reference_names::ReferenceNames;

@@ -3,10 +3,12 @@
 mod acyclic;
 mod csr;
 mod cycle;
+mod topological;
 
 pub(crate) use acyclic::Acyclic;
 pub(crate) use csr::{Csr, Stuck, components, kahn};
 pub(crate) use cycle::shortest_cycle;
+pub(crate) use topological::topological_order;
 
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, EdgeKind, Label, Path, SourceMap, Suggest,

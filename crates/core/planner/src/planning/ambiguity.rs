@@ -7,12 +7,15 @@
 //! Rows and nodes are identified by their indices.
 
 use super::cause::declaration_place;
+use super::consult::Consultation;
 use super::draft::PlanDraft;
 use super::links::Links;
 use super::matching::UncheckedMove;
-use super::move_step::stack_key;
-use super::request_index::RequestIndex;
-use crate::{Opinions, Question};
+use super::request_index::{RequestIndex, stack_key};
+use super::resource::ResourcePlanner;
+use super::safeguards::UndeclaredPolicies;
+use super::shifted_list::ShiftedLists;
+use crate::opinion::{Opinions, Question};
 use formwork_core_model::{Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Matching, Patch};
 use rustc_hash::FxHashSet;
 
@@ -30,13 +33,12 @@ impl RequestIndex<'_> {
         if self.partings.is_empty() {
             return Vec::new();
         }
-        let shifted = self.shifted_nodes();
+        let shifted = ShiftedLists::find(self);
         let is_guessed = |parting: &Parting| {
             let taker = self.row_nodes[parting.row].map(|node| node as usize);
             let is_written =
                 self.has_aliased_row(parting.node) || taker.is_some_and(|node| self.has_aliased_row(node));
-            let is_shifted = shifted.contains(&parting.node) && !self.resembles_only_own_row(*parting);
-            !is_written && !is_shifted
+            !is_written && !shifted.explain(*parting)
         };
         self.partings.iter().copied().filter(is_guessed).collect()
     }
@@ -127,12 +129,14 @@ pub(super) fn reject_possible_renames(
     let staying: FxHashSet<usize> = guessed.iter().map(|parting| parting.node).collect();
     let by_labels = RequestIndex::build(world.request, UncheckedMove::Impossible, staying);
     let Some(links) = Links::new(&by_labels, &mut unreported) else { return };
-    let mut draft = PlanDraft::new(&by_labels, &links, opinions, &mut unreported);
-    draft.add_resolves();
+    let mut draft = PlanDraft::new(&by_labels, &links);
+    draft.add_resolves(&UndeclaredPolicies::new(&by_labels));
+    let mut consultation = Consultation::new(&by_labels, opinions);
+    let mut planner = ResourcePlanner::new(&mut draft, &mut consultation, &mut unreported);
     for node in &links.order {
-        draft.declare(*node);
+        planner.plan_resource(*node);
     }
-    questions.append(&mut draft.consultation.questions);
+    questions.extend(consultation.take_questions());
     // The edit is ambiguous if pairing by label would rename the object in place.
     for parting in guessed {
         let Some(outcome) = draft.planned_outcomes[parting.node] else { continue };

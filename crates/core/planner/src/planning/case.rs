@@ -1,6 +1,6 @@
 //! A declared resource with its row and the observation of its object.
 
-use super::request_index::{Node, ReadResult};
+use super::request_index::{Node, ReadResult, RequestIndex};
 use super::resolve::SecretSource;
 use crate::change::{ChangeDecision, baseline, until_ready};
 use formwork_core_model::{
@@ -20,7 +20,22 @@ pub(crate) struct DeclaredResource<'w, 'a> {
     pub(crate) adopts: bool,
 }
 
-impl<'a> DeclaredResource<'_, 'a> {
+impl<'w, 'a> DeclaredResource<'w, 'a> {
+    /// The resource with this index; `None` if its type is unknown.
+    pub(crate) fn new(world: &'w RequestIndex<'a>, index: u32) -> Option<Self> {
+        let node = world.node(index);
+        let entry = world.kind(node.kind);
+        Some(Self {
+            index,
+            node,
+            schema: entry.schema()?,
+            capabilities: entry.capabilities()?,
+            row: node.row.map(|row| &world.request.rows[row]),
+            seen: node.row.map_or(ReadResult::NotRead, |row| world.seen[row]),
+            adopts: false,
+        })
+    }
+
     pub(crate) fn resource(&self) -> &'a ResourceDesired {
         self.node.resource
     }

@@ -1,9 +1,7 @@
 //! The resources that a schema or a hint places inside another, and the values by which one may name another.
 //!
-//! Only the former are deleted with a replaced object. The latter is a guess, which leads to a new read (`reread.rs`).
+//! Only the former are deleted with a replaced object. The latter is a guess, which leads to a new read (`resource/reread.rs`).
 
-use super::case::DeclaredResource;
-use super::draft::PlanDraft;
 use super::edges::dotted;
 use super::request_index::{Referent, RequestIndex};
 use super::resolve::property;
@@ -12,8 +10,8 @@ use crate::opinion::overlap;
 use formwork_core_model::group::{InnerAction, RESOURCES, inner_path, is_action, is_state_only};
 use formwork_core_model::setting_names::REFERENCED_NAMES;
 use formwork_core_model::{
-    Action, DependentFate, Expr, ExprLeaf, Json, Label, LookupRule, Parent, Part, Patch, PatchOp, Path,
-    Planned, Ref, ResourceDesired, Segment, Step, Stored, TypeCapabilities, TypeName,
+    Action, DependentFate, Expr, ExprLeaf, Json, LookupRule, Parent, Part, Patch, PatchOp, Path, Planned,
+    Ref, ResourceDesired, Segment, Step, Stored, TypeCapabilities, TypeName,
 };
 use formwork_rules::{is_in_id, without_id_suffix};
 use serde_json::json;
@@ -180,24 +178,4 @@ fn names_object(value: &Json, id: &str, names: &[String]) -> bool {
 
 fn planned_changes(step: &Step) -> &[PatchOp] {
     if let (Action::Update, Patch::Final(patch)) = (&step.action, &step.patch) { patch } else { &[] }
-}
-
-impl PlanDraft<'_, '_> {
-    /// The label of a resource's container, if the plan deletes that and then creates it again. The reference to it may
-    /// not change, and the change rule would then see no difference.
-    pub(super) fn recreated_parent(&self, case: &DeclaredResource<'_, '_>) -> Option<Label> {
-        let world = self.world;
-        if !self.any_goes_first {
-            return None;
-        }
-        let is_recreated = |index: u32| {
-            self.planned_outcomes[index as usize]
-                .is_some_and(|outcome| outcome.replaced && outcome.goes_first)
-                && world.kind(world.node(index).kind).capabilities().is_some_and(has_natural_key)
-        };
-        let mut dependencies = self.links.nodes.of(case.index as usize).iter().copied();
-        let parent = dependencies
-            .find(|on| is_recreated(*on) && world.lies_inside(case.node.stack, case.resource(), *on))?;
-        Some(world.node(parent).resource.label.clone())
-    }
 }

@@ -4,13 +4,13 @@
 //! so no row records them.
 
 use super::case::DeclaredResource;
-use super::draft::PlanDraft;
 use super::links::Links;
 use super::request_index::RequestIndex;
 use super::tiers::text_at;
 use crate::change::newest::differ_only_in_newest;
 use formwork_core_model::{
-    Action, Cause, CoverageHint, Guard, Object, Patch, PatchOp, Path, Step, Stored, TargetRev, TextAt,
+    Action, Cause, CoverageHint, Guard, Object, Patch, PatchOp, Path, PluginHints, Step, Stored, TargetRev,
+    TextAt,
 };
 
 /// The declared resources in an order that has dependencies first, and covering resources as late as it can.
@@ -39,51 +39,54 @@ impl DeclaredResource<'_, '_> {
     }
 }
 
-impl PlanDraft<'_, '_> {
-    /// Whether an earlier step gives an object more to cover.
-    pub(super) fn gains_coverage(&self, case: &DeclaredResource<'_, '_>, object: &Object) -> bool {
-        let hints = self.world.request.hints.coverage(&object.type_name);
-        if hints.is_empty() || case.adopts {
-            return false;
-        }
-        let properties = |path: &Path| stored_text(&object.sent, path);
-        self.steps.iter().any(|step| extends(hints, &object.target, &properties, step))
+/// Whether an earlier step gives an object more to cover.
+pub(super) fn gains_coverage(
+    plugins: &PluginHints,
+    steps: &[Step],
+    case: &DeclaredResource<'_, '_>,
+    object: &Object,
+) -> bool {
+    let hints = plugins.coverage(&object.type_name);
+    if hints.is_empty() || case.adopts {
+        return false;
     }
+    let properties = |path: &Path| stored_text(&object.sent, path);
+    steps.iter().any(|step| extends(hints, &object.target, &properties, step))
+}
 
-    /// Makes the writes of covering resources wait for the steps that give them more to cover.
-    pub(super) fn wait_for_covered(&mut self) {
-        for at in 0..self.steps.len() {
-            let step = &self.steps[at];
-            let hints = self.world.request.hints.coverage(&step.type_name);
-            if hints.is_empty() || step.action == Action::NoOp {
-                continue;
-            }
-            let before = step.before.as_ref().map(|before| |path: &Path| stored_text(before, path));
-            let after = step.after.as_ref().map(|after| |path: &Path| text_at(after, path));
-            let is_covered = |other: &&Step| {
-                before.as_ref().is_some_and(|before| extends(hints, &step.target, before, other))
-                    || after.as_ref().is_some_and(|after| extends(hints, &step.target, after, other))
-            };
-            // The steps that add an object which this resource covers, by its old or its new properties.
-            let covered: Vec<&Step> = self.steps.iter().filter(is_covered).collect();
-            let Some(first) = covered.first() else { continue };
-            let cause = format!("`{}` must also cover `{}`", step.label, first.label);
-            let earlier: Vec<_> = covered.iter().map(|other| other.id).filter(|id| *id < step.id).collect();
+/// Makes the writes of covering resources wait for the steps that give them more to cover.
+pub(super) fn wait_for_covered(plugins: &PluginHints, steps: &mut [Step]) {
+    for at in 0..steps.len() {
+        let step = &steps[at];
+        let hints = plugins.coverage(&step.type_name);
+        if hints.is_empty() || step.action == Action::NoOp {
+            continue;
+        }
+        let before = step.before.as_ref().map(|before| |path: &Path| stored_text(before, path));
+        let after = step.after.as_ref().map(|after| |path: &Path| text_at(after, path));
+        let is_covered = |other: &&Step| {
+            before.as_ref().is_some_and(|before| extends(hints, &step.target, before, other))
+                || after.as_ref().is_some_and(|after| extends(hints, &step.target, after, other))
+        };
+        // The steps that add an object which this resource covers, by its old or its new properties.
+        let covered: Vec<&Step> = steps.iter().filter(is_covered).collect();
+        let Some(first) = covered.first() else { continue };
+        let cause = format!("`{}` must also cover `{}`", step.label, first.label);
+        let earlier: Vec<_> = covered.iter().map(|other| other.id).filter(|id| *id < step.id).collect();
 
-            let step = &mut self.steps[at];
-            // The object reads differently once those steps have run, which is no change from outside.
-            if let Guard::Unchanged { baseline, .. } = &mut step.guard {
-                *baseline = None;
-            }
-            if matches!(step.action, Action::Create | Action::Update | Action::Replace) {
-                step.after_steps.extend(earlier);
-                step.after_steps.sort_unstable();
-                step.after_steps.dedup();
-            }
-            // An update without changes of its own exists only to cover the new objects.
-            if step.action == Action::Update && step.patch == Patch::Final(Vec::new()) {
-                step.cause = Cause::of(cause, step.place.clone());
-            }
+        let step = &mut steps[at];
+        // The object reads differently once those steps have run, which is no change from outside.
+        if let Guard::Unchanged { baseline, .. } = &mut step.guard {
+            *baseline = None;
+        }
+        if matches!(step.action, Action::Create | Action::Update | Action::Replace) {
+            step.after_steps.extend(earlier);
+            step.after_steps.sort_unstable();
+            step.after_steps.dedup();
+        }
+        // An update without changes of its own exists only to cover the new objects.
+        if step.action == Action::Update && step.patch == Patch::Final(Vec::new()) {
+            step.cause = Cause::of(cause, step.place.clone());
         }
     }
 }

@@ -10,11 +10,10 @@
 //!
 //! A *late* step is one after the first wave.
 
-use super::delete_order::topological_order;
 use super::edges::{Bond, bond};
 use super::in_place::renames;
 use super::request_index::RequestIndex;
-use crate::graph::Acyclic;
+use crate::graph::{Acyclic, topological_order};
 use formwork_core_model::{
     Action, BaseRow, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, OperationKind,
     Patch, Path, ResourceKind, Row, RowId, RowRef, Step, StepId, generator,

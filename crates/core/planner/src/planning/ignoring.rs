@@ -1,14 +1,10 @@
 //! Plans a resource with `ignoreChanges`. The rule itself is [`IgnoredChanges`](crate::IgnoredChanges).
 
 use super::case::DeclaredResource;
-use super::cause::declaration_place;
-use super::declare::PendingChange;
-use super::draft::PlanDraft;
 use super::request_index::{ReadResult, RequestIndex};
+use super::resource::PendingChange;
 use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, decide};
-use formwork_core_model::{
-    CHANGED_SECRETS, Certainty, Diagnostic, DiagnosticCode, Object, Ownership, PatchOp, Path, Planned, Stored,
-};
+use formwork_core_model::{CHANGED_SECRETS, Certainty, Object, Ownership, PatchOp, Path, Planned, Stored};
 
 /// For each resource whose observation differs at ignored paths: the index of its node, and the observation
 /// with those differences undone.
@@ -104,18 +100,5 @@ impl<'a> DeclaredResource<'_, 'a> {
             .filter(is_new)
             .map(|change| PatchOp { drift: false, immutable: false, ..change })
             .collect()
-    }
-}
-
-impl PlanDraft<'_, '_> {
-    /// Rejects `ignoreChanges` on a data source, which has no changes of its own.
-    pub(super) fn reject_ignoring(&mut self, case: &DeclaredResource<'_, '_>) {
-        if case.node.ignored.is_some() {
-            let resource = case.resource();
-            let text = format!("`{}` is a data source, so it has no changes to ignore", resource.label);
-            let error = Diagnostic::error(DiagnosticCode::InvalidValue, resource.path.clone(), text);
-            self.found
-                .push(error.at(declaration_place(self.world, resource)).hint("remove the ignored paths"));
-        }
     }
 }

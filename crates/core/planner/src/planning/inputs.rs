@@ -1,13 +1,12 @@
 //! Builds a step's inputs: the declaration with references bound to rows and secrets in slots.
 
-use super::draft::Slots;
 use super::request_index::{Referent, RequestIndex};
 use super::resolve::{SecretSource, marked_once, subtree};
 use crate::change::Lifted;
 use crate::secrecy::Secrecy;
 use formwork_core_model::{
-    BoundRef, Expr, ExprLeaf, InputLeaf, InputPart, Inputs, Json, Part, Path, Ref, RowRef, Secret, Segment,
-    Stored, StoredLeaf, digest_of,
+    BoundRef, Digest, Expr, ExprLeaf, InputLeaf, InputPart, Inputs, Json, Part, Path, Ref, RowRef, Secret,
+    SecretSlots, Segment, SlotId, Stored, StoredLeaf, digest_of,
 };
 use indexmap::IndexMap;
 
@@ -22,6 +21,22 @@ impl Lifted for InputLeaf {
             }
             StoredLeaf::Digest(digest) | StoredLeaf::Held { digest, .. } => Inputs::Leaf(Self::Kept(*digest)),
         }
+    }
+}
+
+/// The plaintexts of the secrets in a plan's inputs, one slot for each distinct secret. Slots are named after
+/// the digest, so that they cannot collide with those that a row keeps from an earlier plan.
+#[derive(Default)]
+pub(crate) struct Slots {
+    pub(crate) secrets: SecretSlots,
+}
+
+impl Slots {
+    /// Stores a secret's plaintext, unless it is there already, and returns its slot.
+    pub(crate) fn keep(&mut self, digest: Digest, plaintext: impl FnOnce() -> Secret<Json>) -> SlotId {
+        let slot = SlotId::new(digest.short());
+        self.secrets.entry(slot.clone()).or_insert_with(plaintext);
+        slot
     }
 }
 
@@ -129,7 +144,7 @@ impl Binder<'_, '_> {
     }
 
     /// Stores a secret, and returns its slot and digest.
-    fn slot(&mut self, value: &Json) -> (formwork_core_model::SlotId, formwork_core_model::Digest) {
+    fn slot(&mut self, value: &Json) -> (SlotId, Digest) {
         let digest = digest_of(self.world.request.key, value);
         (self.slots.keep(digest, || Secret::new(value.clone())), digest)
     }

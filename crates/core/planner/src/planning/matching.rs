@@ -12,9 +12,8 @@
 
 use super::ambiguity::Parting;
 use super::in_place::name_paths;
-use super::move_step::stack_key;
 use super::new_labels::Pair;
-use super::request_index::RequestIndex;
+use super::request_index::{RequestIndex, stack_key};
 use crate::graph::narrow;
 use crate::moves::{in_clear, referred_operand, referred_value};
 use crate::object_name::unique_paths;

@@ -1,5 +1,5 @@
 //! Builds a plan: indexes the request, builds the dependency graph, then plans each resource in dependency
-//! order, so that the outcomes of its dependencies are known.
+//! order, so that the outcomes of its dependencies are known. `make.rs` has the phases in order.
 //!
 //! # Terms
 //!
@@ -10,55 +10,42 @@
 //! - A *parting* is a declaration that matching by name has separated from the row with its label.
 //! - *Marking* is a change of secrecy: a value becomes secret, or ceases to be.
 
-mod adopt;
 mod ambiguity;
-mod amend;
 mod by_name;
 mod case;
 mod cause;
-mod cleanup;
+mod checks;
 mod consult;
 mod containment;
 mod coverage;
-mod data;
-mod declare;
-mod delete_order;
 mod draft;
 mod draws;
-mod dropped_defaults;
 mod early_deletes;
 mod edges;
 mod hooks;
-mod identity;
 mod ignoring;
 mod in_place;
 mod in_the_way;
 mod inputs;
 mod links;
 mod live_secrets;
-mod login;
 mod make;
-mod marking;
 mod matching;
-mod move_step;
 mod new_labels;
-pub(crate) mod previous;
 mod removal;
-mod renamed;
-mod replace;
 mod request_index;
 mod requested;
-mod reread;
 mod resolve;
+mod resource;
 mod row_edit;
 mod row_move;
 mod safeguards;
+mod secret_values;
 mod shifted_list;
+mod stacks;
 mod tiers;
-mod unread;
 
-pub use adopt::adopted_certainty;
-
+pub use checks::is_placeholder;
 pub use containment::{refers_to_replaced, replaced_in_group};
 pub use hooks::name_hooks_again;
 pub use in_place::{can_rename, renames_object};
@@ -68,5 +55,6 @@ pub(crate) use matching::{matched_rows, possible_moves};
 pub(crate) use new_labels::decide_new_labels;
 pub use requested::request_replacement;
 pub(crate) use resolve::select_part;
+pub use resource::adopted_certainty;
 pub use row_edit::{RowEdit, add_edit};
 pub use row_move::{RowMove, plan_move};

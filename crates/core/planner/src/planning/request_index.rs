@@ -619,3 +619,9 @@ fn seen<'a>(request: &'a PlanRequest<'a>, row_index: &FxHashMap<&'a RowId, usize
 pub(crate) fn is_tombstone(row: &Row) -> bool {
     row.status == RowStatus::Deleted && !row.is_live()
 }
+
+/// The stack that a row is in before the plan runs.
+pub(crate) fn stack_key<'a>(world: &RequestIndex<'a>, row: &Row) -> Option<&'a StackKey> {
+    let declared = world.request.desired.stacks.iter().map(|stack| (&stack.key, &stack.id));
+    declared.chain(world.request.known).find(|(_, id)| **id == row.stack).map(|(key, _)| key)
+}

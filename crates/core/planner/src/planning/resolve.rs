@@ -13,12 +13,14 @@ mod repeated;
 mod stand_in;
 mod staying;
 
+pub(crate) use dangling::is_never_reported;
 pub(crate) use foreseen::{Sources, property};
+pub(crate) use partial_texts::partial_texts;
 
+use super::case::DeclaredResource;
 use super::consult::ReferenceValues;
-use super::draft::{NativeIdEffect, PlannedOutcome};
+use super::draft::{NativeIdEffect, PlanDraft, PlannedOutcome, SecrecyChanges};
 use super::in_place::name_paths;
-use super::marking::SecrecyChanges;
 use super::request_index::{Referent, RequestIndex};
 use crate::change::{DeclaredProperties, Derivation, DerivationOperand, Member, View, hint};
 use crate::opinion::{Opinion, Piece};
@@ -94,7 +96,35 @@ pub(crate) struct Resolver<'r, 'a> {
     pub(crate) found: &'r mut Diagnostics,
 }
 
-impl<'a> Resolver<'_, 'a> {
+impl<'r, 'a> Resolver<'r, 'a> {
+    /// A resolver for the values that a resource's references have after the steps of `draft`.
+    pub(crate) fn new(
+        draft: &'r PlanDraft<'_, 'a>,
+        foreseen: &'r FxHashMap<u32, &'r Opinion>,
+        case: &DeclaredResource<'r, 'a>,
+        previous: Option<&'a Stored>,
+        secret_source: SecretSource,
+        found: &'r mut Diagnostics,
+    ) -> Self {
+        let world = draft.world;
+        Self {
+            world,
+            planned_outcomes: &draft.planned_outcomes,
+            steps: &draft.steps,
+            foreseen,
+            marked: &draft.secrecy_changes,
+            values: ReferenceValues::Planned,
+            sources: None,
+            stack: case.node.stack,
+            resource: case.resource(),
+            secrecy: world.secrecy(case, previous),
+            has_private: world.kind(case.node.kind).has_private,
+            previous,
+            secret_source,
+            found,
+        }
+    }
+
     /// The declared properties, as far as they are known.
     pub(crate) fn properties(&mut self) -> DeclaredProperties<'a> {
         match &self.resource.properties {

@@ -22,18 +22,41 @@ struct List {
     nodes: Vec<(usize, usize)>,
 }
 
-impl RequestIndex<'_> {
-    /// The declarations that are items of a shifted list.
-    pub(super) fn shifted_nodes(&self) -> FxHashSet<usize> {
+impl List {
+    /// Whether the labels count up without gaps both before and after the edit, and the edit only adds or only
+    /// removes objects.
+    fn is_shifted(&self, world: &RequestIndex<'_>) -> bool {
+        let counts_from = |first: usize| {
+            [&self.rows, &self.nodes]
+                .iter()
+                .all(|items| items.iter().zip(first..).all(|((position, _), expected)| *position == expected))
+        };
+        let is_long = self.rows.len().max(self.nodes.len()) >= MIN_ITEMS_FROM_ONE;
+        let before: Vec<Option<usize>> = self.rows.iter().map(|(_, row)| Some(*row)).collect();
+        let after: Vec<Option<usize>> = self.nodes.iter().map(|(_, node)| world.nodes[*node].row).collect();
+        (counts_from(0) || is_long && counts_from(1))
+            && (is_subsequence(&before, &after) || is_subsequence(&after, &before))
+    }
+}
+
+/// The shifted lists of a request.
+pub(super) struct ShiftedLists<'w, 'a> {
+    world: &'w RequestIndex<'a>,
+    /// The declarations that are their items.
+    nodes: FxHashSet<usize>,
+}
+
+impl<'w, 'a> ShiftedLists<'w, 'a> {
+    pub(super) fn find(world: &'w RequestIndex<'a>) -> Self {
         let mut lists: FxHashMap<ListKey<'_>, List> = FxHashMap::default();
-        for (at, node) in self.nodes.iter().enumerate() {
+        for (at, node) in world.nodes.iter().enumerate() {
             for (before, position, after) in numbers(node.resource.label.as_str()) {
                 let key = (node.stack, &node.resource.type_name, before, after);
                 lists.entry(key).or_default().nodes.push((position, at));
             }
         }
-        for (at, row) in self.request.rows.iter().enumerate().filter(|(_, row)| row.is_live()) {
-            let Some(stack) = self.stack_with_id(&row.stack) else { continue };
+        for (at, row) in world.request.rows.iter().enumerate().filter(|(_, row)| row.is_live()) {
+            let Some(stack) = world.stack_with_id(&row.stack) else { continue };
             for (before, position, after) in numbers(row.label.as_str()) {
                 lists.entry((stack, &row.type_name, before, after)).or_default().rows.push((position, at));
             }
@@ -42,44 +65,34 @@ impl RequestIndex<'_> {
         for mut list in lists.into_values() {
             list.rows.sort_unstable();
             list.nodes.sort_unstable();
-            if self.is_shifted(&list) {
+            if list.is_shifted(world) {
                 shifted.extend(list.nodes.iter().map(|(_, node)| *node));
             }
         }
-        shifted
+        Self { world, nodes: shifted }
     }
 
-    /// Whether the labels count up without gaps both before and after the edit, and the edit only adds or only
-    /// removes objects.
-    fn is_shifted(&self, list: &List) -> bool {
-        let counts_from = |first: usize| {
-            [&list.rows, &list.nodes]
-                .iter()
-                .all(|items| items.iter().zip(first..).all(|((position, _), expected)| *position == expected))
-        };
-        let is_long = list.rows.len().max(list.nodes.len()) >= MIN_ITEMS_FROM_ONE;
-        let before: Vec<Option<usize>> = list.rows.iter().map(|(_, row)| Some(*row)).collect();
-        let after: Vec<Option<usize>> = list.nodes.iter().map(|(_, node)| self.nodes[*node].row).collect();
-        (counts_from(0) || is_long && counts_from(1))
-            && (is_subsequence(&before, &after) || is_subsequence(&after, &before))
+    /// Whether a declaration has left the row with its label only because its list has shifted.
+    pub(super) fn explain(&self, parting: Parting) -> bool {
+        self.nodes.contains(&parting.node) && !self.resembles_only_own_row(parting)
     }
 
     /// Whether a declaration's other properties stayed with its label. In a list they move along with the name.
-    pub(super) fn resembles_only_own_row(&self, parting: Parting) -> bool {
-        let taken = self.nodes[parting.node].row;
+    fn resembles_only_own_row(&self, parting: Parting) -> bool {
+        let taken = self.world.nodes[parting.node].row;
         self.resembles(parting.node, parting.row)
             && taken.is_some_and(|row| !self.resembles(parting.node, row))
     }
 
     /// Whether a row's object has the known values of a declaration, apart from its name.
     fn resembles(&self, node: usize, row: usize) -> bool {
-        let rules = self.kind(self.nodes[node].kind).rules.as_deref();
+        let rules = self.world.kind(self.world.nodes[node].kind).rules.as_deref();
         let Some(rules) = rules else { return true };
-        let Some(object) = &self.request.rows[row].current else { return true };
-        let name = self.name_of(row).map_or_else(|| unique_paths(rules).to_vec(), |name| name.paths);
+        let Some(object) = &self.world.request.rows[row].current else { return true };
+        let name = self.world.name_of(row).map_or_else(|| unique_paths(rules).to_vec(), |name| name.paths);
         let paths = rules.schema().properties.keys().map(|key| Path::of([key]));
         paths.filter(|path| name.iter().all(|part| !path.contains(part))).all(|path| {
-            let MatchValue::Known(declared) = self.declared(node, &path) else { return true };
+            let MatchValue::Known(declared) = self.world.declared(node, &path) else { return true };
             same(&declared, &object.sent.at(&path).map_or(Json::Null, |sent| sent.comparable()))
         })
     }

@@ -4,10 +4,9 @@
 //! These waits are only a convention of the target, so they come last, and one that would close a cycle is dropped. A write
 //! [only follows](formwork_core_model::Plan::only_follows) an earlier write; a delete needs the steps that it waits for to succeed.
 
-use super::delete_order::topological_order;
 use super::early_deletes::{awaited, renumbered};
 use super::request_index::RequestIndex;
-use crate::graph::Acyclic;
+use crate::graph::{Acyclic, topological_order};
 use formwork_core_model::{Action, BaseRow, Path, RowRef, Step, Tier, Tree};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;

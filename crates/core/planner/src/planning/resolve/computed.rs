@@ -2,6 +2,7 @@
 //!
 //! A *formula* is a computation, such as `split`, on references and secrets. A secret is known here only by its digest.
 
+use super::dangling::is_never_reported;
 use super::foreseen::{Prediction, property};
 use super::{RefValue, Resolver, descend, subtree};
 use crate::change::View;
@@ -127,7 +128,7 @@ impl Resolver<'_, '_> {
 
     /// Whether a reference without a known value will have none when the plan runs either.
     pub(super) fn is_missing(&self, reference: &Ref) -> bool {
-        if self.world.is_never_reported(self.stack, reference) {
+        if is_never_reported(self.world, self.stack, reference) {
             return true;
         }
         let Some(path) = property(reference) else { return false };

@@ -42,7 +42,32 @@ struct Unreported<'a> {
     content: &'a ContentHint,
 }
 
-impl Unreported<'_> {
+impl<'a> Unreported<'a> {
+    /// The content that a reference asks about, if the resource gives it in the secret property of its type.
+    fn find(world: &'a RequestIndex<'_>, stack: usize, reference: &Ref) -> Option<Self> {
+        let asked = property(reference)?;
+        let find = |type_name, is_given: &dyn Fn(&Path) -> bool| {
+            let content = world.request.hints.contents(type_name).iter().find(|content| {
+                content.revealing_keys().any(|key| asked == Path::of([key.as_str()]))
+                    && content.secret_path().is_some_and(|secret| is_given(&secret))
+            })?;
+            Some(Unreported { type_name, content })
+        };
+        match world.find(stack, &reference.to) {
+            Referent::Node(node) => {
+                let resource = world.node(node).resource;
+                find(&resource.type_name, &|secret| {
+                    resource.properties.at(secret).is_some_and(|value| value.as_plain() != Some(&Json::Null))
+                })
+            }
+            Referent::Row(row) => {
+                let (object, _) = world.row_object(row)?;
+                find(&object.type_name, &|secret| matches!(object.sent.at(secret), Some(Stored::Leaf(_))))
+            }
+            Referent::Nothing | Referent::Several => None,
+        }
+    }
+
     /// The end of the message about a reference to the content, and the hint.
     fn explain(&self) -> (String, String) {
         let noun = self.type_name.as_str().rsplit("::").next().unwrap_or_default().to_lowercase();
@@ -57,36 +82,9 @@ impl Unreported<'_> {
     }
 }
 
-impl RequestIndex<'_> {
-    /// Whether a reference asks for a content that is given in its secret spelling, or for its size or checksum.
-    pub(crate) fn is_never_reported(&self, stack: usize, reference: &Ref) -> bool {
-        self.unreported(stack, reference).is_some()
-    }
-
-    /// The content that a reference asks about, if the resource gives it in the secret property of its type.
-    fn unreported(&self, stack: usize, reference: &Ref) -> Option<Unreported<'_>> {
-        let asked = property(reference)?;
-        let find = |type_name, is_given: &dyn Fn(&Path) -> bool| {
-            let content = self.request.hints.contents(type_name).iter().find(|content| {
-                content.revealing_keys().any(|key| asked == Path::of([key.as_str()]))
-                    && content.secret_path().is_some_and(|secret| is_given(&secret))
-            })?;
-            Some(Unreported { type_name, content })
-        };
-        match self.find(stack, &reference.to) {
-            Referent::Node(node) => {
-                let resource = self.node(node).resource;
-                find(&resource.type_name, &|secret| {
-                    resource.properties.at(secret).is_some_and(|value| value.as_plain() != Some(&Json::Null))
-                })
-            }
-            Referent::Row(row) => {
-                let (object, _) = self.row_object(row)?;
-                find(&object.type_name, &|secret| matches!(object.sent.at(secret), Some(Stored::Leaf(_))))
-            }
-            Referent::Nothing | Referent::Several => None,
-        }
-    }
+/// Whether a reference asks for a content that is given in its secret spelling, or for its size or checksum.
+pub(crate) fn is_never_reported(world: &RequestIndex<'_>, stack: usize, reference: &Ref) -> bool {
+    Unreported::find(world, stack, reference).is_some()
 }
 
 impl Resolver<'_, '_> {
@@ -95,7 +93,7 @@ impl Resolver<'_, '_> {
         let known = self.known(reference);
         // A response leaves out secret members.
         let counts = |gap: &Gap| reference.visibility == Visibility::Clear || matches!(gap, Gap::Element(_));
-        let explanation = match self.world.unreported(self.stack, reference) {
+        let explanation = match Unreported::find(self.world, self.stack, reference) {
             Some(unreported) => Some(unreported.explain()),
             None if matches!(known, RefValue::Value(_)) => None,
             None => self.gap_of(reference).filter(counts).map(Gap::explain),

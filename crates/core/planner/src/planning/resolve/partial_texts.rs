@@ -4,89 +4,64 @@
 //! text may be the secret itself: a forma can declare a whole string secret, and that leaves no trace in its parts. A
 //! template cannot, so the text of its `sub` is shown unless the property is secret.
 
-use super::{RefValue, Resolver, SecretSource, property};
+use super::foreseen::property;
+use super::{RefValue, Resolver, SecretSource};
+use crate::graph::narrow;
+use crate::opinion::Opinion;
 use crate::planning::case::DeclaredResource;
-use crate::planning::consult::ReferenceValues;
 use crate::planning::draft::PlanDraft;
-use crate::planning::request_index::{ReadResult, Referent};
+use crate::planning::request_index::Referent;
 use crate::{PartialText, ReferenceNames, TextPart};
 use formwork_core_model::{
     Diagnostics, Expr, ExprLeaf, Formula, InputLeaf, InputPart, Json, Matching, Operand, Path, Planned,
     PlannedLeaf, Ref, Step, Visibility, as_text,
 };
+use rustc_hash::FxHashMap;
 use std::cell::RefCell;
 
 /// Stands in a formula's preview for a part that is not known. A text that has this noncharacter is not shown.
 const GAP: char = '\u{fdd0}';
 
-impl PlanDraft<'_, '_> {
-    /// The partly known strings of all declared resources, in the order of their rows.
-    pub(crate) fn partial_texts(&self) -> Vec<PartialText> {
-        let mut texts = Vec::new();
-        let names = ReferenceNames::of(&self.steps);
-        for (outcome, index) in self.planned_outcomes.iter().zip(0..) {
-            if let Some(step) = outcome.and_then(|outcome| self.steps.get(outcome.step.index())) {
-                self.add_partial_texts(index, step, &names, &mut texts);
-            }
+/// The partly known strings of all declared resources, in the order of their rows.
+pub(crate) fn partial_texts(
+    draft: &PlanDraft<'_, '_>,
+    foreseen: &FxHashMap<u32, &Opinion>,
+) -> Vec<PartialText> {
+    let mut texts = Vec::new();
+    let mut unreported = Diagnostics::default();
+    let names = ReferenceNames::of(&draft.steps);
+    for index in 0..narrow(draft.world.nodes.len()) {
+        if let Some(step) = draft.last_step(index)
+            && step.inputs.is_some()
+            && let Some(case) = DeclaredResource::new(draft.world, index)
+        {
+            let resolver = Resolver::new(draft, foreseen, &case, None, SecretSource::Lost, &mut unreported);
+            resolver.add_partial_texts(step, &names, &mut texts);
         }
-        texts.sort_by(|left, right| left.row.cmp(&right.row));
-        texts
     }
+    texts.sort_by(|left, right| left.row.cmp(&right.row));
+    texts
+}
 
-    /// Appends the partly known strings among the inputs of one resource's step.
-    fn add_partial_texts(
-        &self,
-        index: u32,
-        step: &Step,
-        names: &ReferenceNames<'_>,
-        texts: &mut Vec<PartialText>,
-    ) {
+impl Resolver<'_, '_> {
+    /// Appends the partly known strings among the inputs of the resource's step.
+    fn add_partial_texts(&self, step: &Step, names: &ReferenceNames<'_>, texts: &mut Vec<PartialText>) {
         let Some(inputs) = &step.inputs else { return };
         let Some(after) = &step.after else { return };
-        let node = self.world.node(index);
-        let entry = self.world.kind(node.kind);
-        let Some(schema) = entry.schema() else { return };
-        let Some(capabilities) = entry.capabilities() else { return };
-        let case = DeclaredResource {
-            index,
-            node,
-            schema,
-            capabilities,
-            row: None,
-            seen: ReadResult::NotRead,
-            adopts: false,
-        };
-        let resolver = Resolver {
-            world: self.world,
-            planned_outcomes: &self.planned_outcomes,
-            steps: &self.steps,
-            foreseen: &self.consultation.foreseen,
-            marked: &self.consultation.marked,
-            values: ReferenceValues::Planned,
-            sources: None,
-            stack: node.stack,
-            resource: node.resource,
-            secrecy: self.world.secrecy(&case, None),
-            has_private: entry.has_private,
-            previous: None,
-            secret_source: SecretSource::Lost,
-            found: &mut Diagnostics::default(),
-        };
+
         inputs.for_each_leaf(&mut |path, leaf| {
             let Some(Planned::Leaf(planned)) = after.at(path) else { return };
             let parts = match leaf {
-                InputLeaf::Ref(bound) => resolver.shown_reference(&bound.reference, &planned, names),
+                InputLeaf::Ref(bound) => self.shown_reference(&bound.reference, &planned, names),
                 InputLeaf::Template(_) | InputLeaf::Formula(..) => {
-                    resolver.shown_parts(leaf, &planned, path, names).or_else(|| whole_secret(&planned))
+                    self.shown_parts(leaf, &planned, path, names).or_else(|| whole_secret(&planned))
                 }
                 InputLeaf::Secret { .. } | InputLeaf::Kept(_) => None,
             };
             texts.extend(parts.map(|parts| PartialText { row: step.row.clone(), path: path.clone(), parts }));
         });
     }
-}
 
-impl Resolver<'_, '_> {
     /// The one part of an unknown reference, if more can be shown than its usual name.
     fn shown_reference(
         &self,

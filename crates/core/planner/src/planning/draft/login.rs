@@ -2,9 +2,9 @@
 //!
 //! They are only recorded, so that the run uses them. Any other credential may be that of another user.
 
-use super::case::DeclaredResource;
-use super::draft::PlanDraft;
-use super::request_index::Referent;
+use super::PlanDraft;
+use crate::planning::case::DeclaredResource;
+use crate::planning::request_index::Referent;
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Object, Path, Planned, PlannedLeaf, SettingRole, Stored, StoredLeaf, is_digest,
     same,
@@ -14,7 +14,7 @@ use std::convert::Infallible;
 
 impl PlanDraft<'_, '_> {
     /// Whether the planned properties of a target differ from the stored ones only by a new login.
-    pub(super) fn only_logs_in_again(
+    pub(crate) fn only_logs_in_again(
         &self,
         case: &DeclaredResource<'_, '_>,
         object: &Object,

@@ -1,13 +1,13 @@
 //! Plans a resource in which a value becomes secret, or ceases to be.
 
-use super::case::DeclaredResource;
-use super::consult::ReferenceValues;
-use super::draft::PlanDraft;
-use super::resolve::{Resolver, SecretSource};
+use super::ResourcePlanner;
 use crate::change::{
     ChangeDecision, DeclaredProperties, ExistingObject, is_create_only, newly_secret, with_declared_secrecy,
     with_fixed_secrecy, with_values,
 };
+use crate::planning::case::DeclaredResource;
+use crate::planning::draft::SecrecyChanges;
+use crate::planning::resolve::{Resolver, SecretSource};
 use formwork_core_model::{
     Diagnostics, Object, PatchOp, Path, Planned, PlannedLeaf, SecretKeeping, Segment, Stored, StoredLeaf,
     same,
@@ -15,18 +15,7 @@ use formwork_core_model::{
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
-/// The facts about a resource whose values change their secrecy, for the resources that refer to it.
-#[derive(Clone, Default)]
-pub(crate) struct SecrecyChanges {
-    /// The paths that its declaration makes secret, and that its row has in the clear.
-    pub(crate) paths: Vec<Path>,
-    /// The properties that keep their values, as they are declared.
-    pub(crate) unchanged: Vec<(Arc<str>, Planned)>,
-    /// The checksums that an update makes secret, each with the path of its content.
-    pub(crate) checksums: Vec<(Path, Path)>,
-}
-
-impl<'a> PlanDraft<'_, 'a> {
+impl<'a> ResourcePlanner<'_, '_, 'a> {
     /// The object with a digest for each ignored value that its declaration makes secret; `None` if there is none.
     pub(super) fn with_ignored_secrets(
         &mut self,
@@ -40,7 +29,7 @@ impl<'a> PlanDraft<'_, 'a> {
         if secrets.is_empty() {
             return None;
         }
-        let paths = &mut self.consultation.marked.entry(case.index).or_default().paths;
+        let paths = &mut self.draft.secrecy_changes.entry(case.index).or_default().paths;
         paths.extend(secrets.iter().map(|(path, _)| path.clone()));
         for content in request.hints.contents(&object.type_name) {
             if content.spelling_paths().iter().any(|spelling| paths.contains(spelling)) {
@@ -106,7 +95,7 @@ impl<'a> PlanDraft<'_, 'a> {
         if paths.is_empty() && sent.comparable() == object.sent.comparable() {
             return;
         }
-        let marking = self.consultation.marked.entry(case.index).or_default();
+        let marking = self.draft.secrecy_changes.entry(case.index).or_default();
         for (name, value) in declared.members().unwrap_or_default() {
             let both = value.comparable().zip(sent.child(&Segment::Key(Arc::clone(&name))));
             if both.is_some_and(|(value, sent)| same(&value, &sent.comparable())) {
@@ -142,28 +131,17 @@ impl<'a> PlanDraft<'_, 'a> {
         }
         // The values that this plan conceals are still at hand, so they are resolved as they are stored.
         let unconcealed = self
-            .consultation
-            .marked
+            .draft
+            .secrecy_changes
             .iter()
             .map(|(node, marking)| (*node, SecrecyChanges { paths: Vec::new(), ..marking.clone() }));
         let unconcealed: FxHashMap<u32, SecrecyChanges> = unconcealed.collect();
         let previous = case.object().map(|object| &object.sent);
-        let resolver = Resolver {
-            world: self.world,
-            planned_outcomes: &self.planned_outcomes,
-            steps: &self.steps,
-            foreseen: &self.consultation.foreseen,
-            marked: &unconcealed,
-            values: ReferenceValues::Planned,
-            sources: None,
-            stack: case.node.stack,
-            resource: case.resource(),
-            secrecy: self.world.secrecy(case, previous),
-            has_private: self.world.kind(case.node.kind).has_private,
-            previous,
-            secret_source: SecretSource::MustSend,
-            found: &mut Diagnostics::default(),
-        };
+        let foreseen = self.consultation.foreseen();
+        let mut unreported = Diagnostics::default();
+        let mut resolver =
+            Resolver::new(self.draft, foreseen, case, previous, SecretSource::MustSend, &mut unreported);
+        resolver.marked = &unconcealed;
         let mut unchanged = Vec::new();
         case.resource().properties.for_each_leaf(&mut |path, leaf| {
             let value = match (declared.at(path), object.sent.at(path)) {

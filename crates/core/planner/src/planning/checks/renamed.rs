@@ -1,7 +1,7 @@
 //! Warns of likely renames, where the plan deletes one resource and creates another with the same name.
 
-use super::cause::declaration_place;
-use super::draft::PlanDraft;
+use super::Checks;
+use crate::planning::cause::declaration_place;
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, ErrorCode, Json, Matching, Path, Step, StepId, Tree,
 };
@@ -10,12 +10,11 @@ use rustc_hash::FxHashMap;
 /// The values by which a new object would collide with an old one: the type, the target and the identifier.
 type IdentityKey<'s> = (&'s str, &'s str, String);
 
-impl PlanDraft<'_, '_> {
+impl Checks<'_, '_> {
     /// Warns of creates that a provider is likely to reject, because the object with the same name is deleted
     /// only afterwards.
-    pub(crate) fn warn_of_renames(&mut self) {
-        let going: FxHashMap<IdentityKey<'_>, &Step> = self
-            .steps
+    pub(super) fn warn_of_renames(&mut self, steps: &[Step]) {
+        let going: FxHashMap<IdentityKey<'_>, &Step> = steps
             .iter()
             .filter(|step| step.action == Action::Delete { replacing: false })
             .filter_map(|step| Some((self.identity_key(step, self.sent(step)?)?, step)))
@@ -23,7 +22,7 @@ impl PlanDraft<'_, '_> {
         if going.is_empty() {
             return;
         }
-        let made = self.steps.iter().filter(|step| step.action == Action::Create && !step.recreates_lost());
+        let made = steps.iter().filter(|step| step.action == Action::Create && !step.recreates_lost());
         let renamed: Vec<(StepId, StepId)> = made
             .filter_map(|step| {
                 let after = step.after.as_ref()?;
@@ -32,8 +31,8 @@ impl PlanDraft<'_, '_> {
             })
             .collect();
         for (made, gone) in renamed {
-            let made = &self.steps[made.index()];
-            let gone = &self.steps[gone.index()];
+            let made = &steps[made.index()];
+            let gone = &steps[gone.index()];
             let message = format!(
                 "`{}` is created with the same name as `{}`, which is only deleted afterwards: most \
                  providers reject that",
@@ -48,9 +47,9 @@ impl PlanDraft<'_, '_> {
     }
 
     /// Warns of an alias that matches nothing, where the plan deletes a resource of the same type that it may have meant.
-    pub(crate) fn warn_of_unused_aliases(&mut self) {
+    pub(super) fn warn_of_unused_aliases(&mut self, steps: &[Step]) {
         let mut deleted: FxHashMap<&str, &Step> = FxHashMap::default();
-        for step in self.steps.iter().filter(|step| step.action == Action::Delete { replacing: false }) {
+        for step in steps.iter().filter(|step| step.action == Action::Delete { replacing: false }) {
             deleted.entry(step.type_name.as_str()).or_insert(step);
         }
         let new = self.world.nodes.iter().filter(|node| node.row.is_none()).map(|node| node.resource);

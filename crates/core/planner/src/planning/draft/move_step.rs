@@ -1,14 +1,10 @@
 //! The step that moves a row to another stack or target. It calls no provider, and the row's other steps follow it.
 
-use super::case::DeclaredResource;
-use super::cause::cause_about;
-use super::draft::{NativeIdEffect, PlanDraft};
-use super::request_index::{Referent, RequestIndex};
-use formwork_core_model::{
-    Action, BaseRow, Diagnostic, DiagnosticCode, ErrorCode, Patch, PlannedStack, Row, RowRef, StackKey, Step,
-    TargetName, TargetRev,
-};
-use indexmap::IndexMap;
+use super::{NativeIdEffect, PlanDraft};
+use crate::planning::case::DeclaredResource;
+use crate::planning::cause::cause_about;
+use crate::planning::request_index::{Referent, stack_key};
+use formwork_core_model::{Action, BaseRow, Patch, Row, RowRef, Step, TargetName, TargetRev};
 
 impl PlanDraft<'_, '_> {
     /// Adds the step that moves and renames a resource's row. Returns `false` if the resource does not move.
@@ -56,52 +52,8 @@ impl PlanDraft<'_, '_> {
         true
     }
 
-    /// Warns if objects are assumed to exist at a target's new address. A copy of a server may report the same
-    /// *scope* (the id of the place behind a target) as its original, and the objects at the old address are
-    /// then orphaned.
-    pub(crate) fn warn_of_other_addresses(&mut self) {
-        let world = self.world;
-        for ((old, new), keys) in &world.request.moves.other_addresses {
-            // Two different targets are worth a warning only if a row moves between them.
-            let crosses = |row: &usize| {
-                world.request.rows[*row].target() == Some(old) && world.new_target(*row) == Some(new)
-            };
-            if old != new && !world.moved.iter().any(crosses) {
-                continue;
-            }
-            let keys = keys.join("`, `");
-            let change = if old == new {
-                format!("Target `{new}` gets another address")
-            } else {
-                format!("Resources move from target `{old}` to `{new}`, which has another address")
-            };
-            let message = format!(
-                "{change} (`{keys}`). Its plugin reports the same place, so nothing is created at the new address or deleted at the old one"
-            );
-            let mut declared = world.nodes.iter().map(|node| node.resource);
-            let target =
-                declared.find(|resource| resource.is_target() && resource.label.as_str() == new.as_str());
-            let path = target.map(|resource| resource.path.clone()).unwrap_or_default();
-            let place = target.and_then(|resource| world.request.desired.source_map.place(&resource.path));
-            let settings = world.request.hints.clone_settings();
-            let examples: Vec<String> =
-                settings.map(|(namespace, setting)| format!("{namespace}: `{setting}`")).collect();
-            let examples =
-                if examples.is_empty() { String::new() } else { format!(" ({})", examples.join("; ")) };
-            let hint = format!(
-                "if the new address is a copy, such as a restored snapshot, say so in its configuration{examples}"
-            );
-            self.found.push(
-                Diagnostic::warning(DiagnosticCode::AmbiguousName, path, message)
-                    .refined(ErrorCode::SameScope)
-                    .at(place)
-                    .hint(hint),
-            );
-        }
-    }
-
     /// The references of a row once it has moved: its new target takes the place of the old one.
-    pub(crate) fn references_after_move(&self, at: usize) -> Vec<RowRef> {
+    pub(super) fn references_after_move(&self, at: usize) -> Vec<RowRef> {
         let world = self.world;
         let row = &world.request.rows[at];
         let references = row.references.iter();
@@ -123,7 +75,7 @@ impl PlanDraft<'_, '_> {
     }
 
     /// Puts a step of a row that moves into the new stack and, if it comes after the move, on the new target.
-    pub(crate) fn follow_move(&self, step: &mut Step, at: usize) {
+    pub(super) fn follow_move(&self, step: &mut Step, at: usize) {
         let world = self.world;
         if !world.moved.contains(&at) {
             return;
@@ -138,29 +90,4 @@ impl PlanDraft<'_, '_> {
             step.target = TargetRev { name: new.clone(), revision: 0 };
         }
     }
-}
-
-/// The undeclared stacks that rows move out of. The operation must lock them too.
-pub(crate) fn source_stacks(world: &RequestIndex<'_>) -> Vec<PlannedStack> {
-    let mut moved: Vec<usize> = world.moved.iter().copied().collect();
-    moved.sort_unstable();
-    let sources = world.request.known.iter().filter_map(|(key, id)| {
-        let row = moved.iter().find(|at| world.request.rows[**at].stack == *id)?;
-        let destination = world.stack(world.row_stacks[*row]?);
-        Some(PlannedStack {
-            id: id.clone(),
-            key: key.clone(),
-            on_failure: destination.on_failure,
-            ownership: destination.ownership,
-            outputs: IndexMap::new(),
-            metadata: None,
-        })
-    });
-    sources.collect()
-}
-
-/// The stack that a row is in before the plan runs.
-pub(crate) fn stack_key<'a>(world: &RequestIndex<'a>, row: &Row) -> Option<&'a StackKey> {
-    let declared = world.request.desired.stacks.iter().map(|stack| (&stack.key, &stack.id));
-    declared.chain(world.request.known).find(|(_, id)| **id == row.stack).map(|(key, _)| key)
 }

@@ -1,14 +1,14 @@
 //! Warns of a declared value that can be neither read nor changed, and that an existing object was never sent.
 
-use super::case::DeclaredResource;
-use super::cause::declaration_place;
-use super::draft::PlanDraft;
+use super::Checks;
 use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, has_unread, taken_as_given};
+use crate::planning::case::DeclaredResource;
+use crate::planning::cause::declaration_place;
 use formwork_core_model::{Diagnostic, DiagnosticCode, ExprLeaf};
 
-impl PlanDraft<'_, '_> {
+impl Checks<'_, '_> {
     /// Warns of each such value. An import describes an object that exists, so it gets a warning only for a reference.
-    pub(super) fn warn_taken_as_given(
+    pub(crate) fn warn_taken_as_given(
         &mut self,
         case: &DeclaredResource<'_, '_>,
         existing: &ExistingObject<'_>,

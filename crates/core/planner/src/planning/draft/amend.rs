@@ -1,8 +1,8 @@
 //! Changes to a declaration that affect no property, and so update only the state.
 
-use super::case::DeclaredResource;
-use super::cause::cause_about;
-use super::draft::{NativeIdEffect, PlanDraft};
+use super::{NativeIdEffect, PlanDraft};
+use crate::planning::case::DeclaredResource;
+use crate::planning::cause::cause_about;
 use formwork_core_model::{Action, Json, Object, Row, RowId, RowRef, same};
 use std::collections::BTreeSet;
 
@@ -80,7 +80,7 @@ impl PlanDraft<'_, '_> {
     }
 
     /// Whether a resource depends on the same rows as before.
-    pub(super) fn keeps_references(&self, case: &DeclaredResource<'_, '_>, row: &Row) -> bool {
+    pub(crate) fn keeps_references(&self, case: &DeclaredResource<'_, '_>, row: &Row) -> bool {
         match self.source_row(case.index) {
             Some(source) => !source.references.iter().any(|id| self.is_leaving(id)),
             None => self.same_references(case.index, row),

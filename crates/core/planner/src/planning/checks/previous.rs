@@ -2,17 +2,17 @@
 //!
 //! A declaration can ask to keep the *previous* value of a property: the one that was last sent.
 
-use super::case::DeclaredResource;
-use super::cause::declaration_place;
-use super::draft::PlanDraft;
-use super::resolve::subtree;
+use super::Checks;
 use crate::change::{DeclaredProperties, hint, is_private};
+use crate::planning::case::DeclaredResource;
+use crate::planning::cause::declaration_place;
+use crate::planning::resolve::subtree;
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Matching, Ownership, Patch, PatchOp, Path,
     Planned, ResourceDesired, Schema, Segment, Step, Stored, Subject, Tree,
 };
 
-impl<'a> PlanDraft<'_, 'a> {
+impl<'a> Checks<'_, 'a> {
     /// Rejects a new object that needs a previous secret whose plaintext is not stored. This fails at plan time rather
     /// than during the apply. Other fields that were never stored are dropped.
     pub(crate) fn reject_missing_previous(
@@ -30,19 +30,15 @@ impl<'a> PlanDraft<'_, 'a> {
             self.found.push(error.at(place));
         }
     }
-}
 
-impl PlanDraft<'_, '_> {
     /// Rejects the placeholders of a planned resource that have no previous value, where leaving them out may remove one.
-    pub(crate) fn reject_empty_placeholders(&mut self, index: u32) {
+    pub(crate) fn reject_empty_placeholders(&mut self, index: u32, step: &Step) {
         let world = self.world;
         let node = world.node(index);
-        let Some(outcome) = self.planned_outcomes[index as usize] else { return };
         let Some(schema) = world.kind(node.kind).schema() else { return };
         if world.request.incomplete {
             return;
         }
-        let step = &self.steps[outcome.step.index()];
         let object = node.row.and_then(|row| world.request.rows[row].current.as_ref());
         let previous = object.filter(|object| object.type_name == step.type_name).map(|object| &object.sent);
         let declared = &node.resource.properties;
@@ -103,7 +99,7 @@ impl PlanDraft<'_, '_> {
 
     /// Rejects an update that removes an object's required content, such as a file's text. The provider would
     /// leave the content as it is.
-    pub(super) fn reject_removed_content(
+    pub(crate) fn reject_removed_content(
         &mut self,
         case: &DeclaredResource<'_, '_>,
         properties: &DeclaredProperties<'_>,

@@ -4,14 +4,14 @@
 //!
 //! The steps of a stack run in waves: writes, then deletes, then the cleanups of deposed objects.
 
+use super::RemovalPlanner;
 use super::cleanup::{CLEANUPS, deposed_id};
-use super::draft::{CleanupDraft, PlanDraft};
-use super::edges::reached_through;
-use crate::graph::{Csr, components, narrow};
+use crate::graph::{Csr, components, narrow, topological_order};
+use crate::planning::draft::CleanupDraft;
+use crate::planning::edges::reached_through;
 use formwork_core_model::{Json, OperationKind, Row, StackId, StepId, Stored, TargetRev};
 use rustc_hash::FxHashMap;
-use std::cmp::Reverse;
-use std::collections::{BTreeSet, BinaryHeap};
+use std::collections::BTreeSet;
 
 /// A row or deposed object that the plan removes.
 enum Removal {
@@ -21,9 +21,9 @@ enum Removal {
     Object(Box<CleanupDraft>),
 }
 
-impl PlanDraft<'_, '_> {
+impl RemovalPlanner<'_, '_, '_> {
     /// Adds the steps that remove undeclared rows and deposed objects.
-    pub(crate) fn add_removals(&mut self) {
+    pub(super) fn add_removals(&mut self) {
         let going = self.removal_order();
         let removals = self.removals(going);
         let freed = self.cross_stack_referrers(removals.iter().map(Removal::row));
@@ -36,14 +36,14 @@ impl PlanDraft<'_, '_> {
         for at in topological_order(&before) {
             let (step, row) = match removals[at].take() {
                 Some(Removal::Row(row)) => (self.removal(row), row),
-                Some(Removal::Object(draft)) => {
-                    let row = draft.row;
-                    (Some(self.cleanup(*draft)), row)
+                Some(Removal::Object(cleanup)) => {
+                    let row = cleanup.row;
+                    (Some(self.cleanup(*cleanup)), row)
                 }
                 None => continue,
             };
             let Some(mut step) = step else { continue };
-            step.after_steps.extend(self.resolving.get(&row));
+            step.after_steps.extend(self.draft.resolving.get(&row));
             step.after_steps.extend(freed.get(&row).into_iter().flatten());
             let mut behind = BTreeSet::new();
             for on in before[at].iter().filter(|on| steps[**on].is_some()) {
@@ -60,17 +60,17 @@ impl PlanDraft<'_, '_> {
                 }
             }
             late[at] = behind;
-            steps[at] = Some(self.push(step, Some(row)));
+            steps[at] = Some(self.draft.push(step, Some(row)));
         }
     }
 
     /// All removals, in the order that they would have without any references.
     fn removals(&mut self, going: Vec<usize>) -> Vec<Removal> {
         // Cleanups were queued in dependency order, so reversing them puts dependents first.
-        let objects = std::mem::take(&mut self.cleanups)
+        let objects = std::mem::take(&mut self.draft.cleanups)
             .into_iter()
             .rev()
-            .map(|draft| Removal::Object(Box::new(draft)));
+            .map(|cleanup| Removal::Object(Box::new(cleanup)));
         let rows = going.into_iter().map(Removal::Row);
         if self.world.request.kind == OperationKind::Delete {
             objects.chain(rows).collect()
@@ -114,7 +114,7 @@ impl PlanDraft<'_, '_> {
                 }
                 let is_named = match &removals[*other] {
                     Removal::Row(_) => true,
-                    Removal::Object(draft) => deposed_id(draft, rows).is_some_and(|id| {
+                    Removal::Object(cleanup) => deposed_id(cleanup, rows).is_some_and(|id| {
                         let sent = sent.get_or_insert_with(|| sent_by(&rows[*referrer]));
                         sent.iter().any(|sent| mentions(sent, id.as_str()))
                     }),
@@ -130,7 +130,7 @@ impl PlanDraft<'_, '_> {
     /// Orders by the declaration: the deposed objects of a resource's dependents are deleted before its own.
     fn order_by_dependents(&self, removals: &[Removal], before: &mut [Vec<usize>]) {
         let node = |one: &Removal| match one {
-            Removal::Object(draft) => draft.node,
+            Removal::Object(cleanup) => cleanup.node,
             Removal::Row(_) => None,
         };
         let mut of_node: FxHashMap<u32, Vec<usize>> = FxHashMap::default();
@@ -142,7 +142,7 @@ impl PlanDraft<'_, '_> {
         if of_node.is_empty() {
             return;
         }
-        let dependents = self.links.nodes.reversed();
+        let dependents = self.draft.links.nodes.reversed();
         for (at, one) in removals.iter().enumerate() {
             let nodes = node(one).map_or(&[][..], |node| dependents.of(node as usize));
             before[at].extend(nodes.iter().filter_map(|node| of_node.get(node)).flatten());
@@ -154,7 +154,7 @@ impl Removal {
     fn row(&self) -> usize {
         match self {
             Self::Row(row) => *row,
-            Self::Object(draft) => draft.row,
+            Self::Object(cleanup) => cleanup.row,
         }
     }
 }
@@ -180,15 +180,15 @@ fn order_by_sent_ids(removals: &[Removal], rows: &[Row], before: &mut [Vec<usize
     for (at, one) in removals.iter().enumerate() {
         let id = match one {
             Removal::Row(row) => rows[*row].current.as_ref().map(|object| &object.native_id),
-            Removal::Object(draft) => deposed_id(draft, rows),
+            Removal::Object(cleanup) => deposed_id(cleanup, rows),
         };
         if let Some(id) = id {
             of_id.entry(id.as_str()).or_default().push(at);
         }
     }
     for (at, one) in removals.iter().enumerate() {
-        let Removal::Object(draft) = one else { continue };
-        let Some(sent) = &draft.before else { continue };
+        let Removal::Object(cleanup) = one else { continue };
+        let Some(sent) = &cleanup.before else { continue };
         for_each_text(&sent.comparable(), &mut |text| {
             for named in of_id.get(text).into_iter().flatten().filter(|named| **named != at) {
                 before[*named].push(at);
@@ -218,7 +218,7 @@ fn order_by_targets(removals: &[Removal], rows: &[Row], before: &mut [Vec<usize>
         };
         let lives_at: Vec<&TargetRev> = match one {
             Removal::Row(_) => of_row(),
-            Removal::Object(draft) => vec![&draft.target],
+            Removal::Object(cleanup) => vec![&cleanup.target],
         };
         let on = lives_at.iter().filter_map(|target| targets.get(&(&row.stack, target.name.as_str())));
         on.filter(|target| **target != at).for_each(|target| before[*target].push(at));
@@ -246,42 +246,4 @@ fn for_each_text(value: &Json, visit: &mut impl FnMut(&str)) {
         Json::Object(members) => members.values().for_each(|member| for_each_text(member, visit)),
         Json::Null | Json::Bool(_) | Json::Number(_) => {}
     }
-}
-
-/// Sorts the indices topologically: each comes after those in its `before` list, and otherwise in ascending
-/// order. A cycle, which only a damaged state contains, is broken at the lowest remaining index.
-pub(super) fn topological_order(before: &[Vec<usize>]) -> Vec<usize> {
-    let count = before.len();
-    let mut waiting: Vec<usize> = before.iter().map(Vec::len).collect();
-    let mut freed = vec![Vec::new(); count];
-    for (at, list) in before.iter().enumerate() {
-        for on in list {
-            freed[*on].push(at);
-        }
-    }
-    let mut ready: BinaryHeap<Reverse<u32>> =
-        (0..count).filter(|at| waiting[*at] == 0).map(|at| Reverse(narrow(at))).collect();
-    let mut done = vec![false; count];
-    let mut order = Vec::with_capacity(count);
-    let mut next = 0;
-    while order.len() < count {
-        // If nothing is ready, the remaining indices contain a cycle.
-        let Some(chosen) = ready.pop().map(|Reverse(at)| at as usize).or_else(|| {
-            next += (next..count).take_while(|at| done[*at]).count();
-            (next < count).then_some(next)
-        }) else {
-            break;
-        };
-        if std::mem::replace(&mut done[chosen], true) {
-            continue;
-        }
-        order.push(chosen);
-        for at in &freed[chosen] {
-            waiting[*at] = waiting[*at].saturating_sub(1);
-            if waiting[*at] == 0 && !done[*at] {
-                ready.push(Reverse(narrow(*at)));
-            }
-        }
-    }
-    order
 }

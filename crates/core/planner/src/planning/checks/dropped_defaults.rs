@@ -1,17 +1,17 @@
 //! The properties with a provider's default that a forma has stopped declaring. Omitting one does not reset it.
 
-use super::case::DeclaredResource;
-use super::cause::declaration_place;
-use super::draft::PlanDraft;
+use super::Checks;
 use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, View, is_private};
+use crate::planning::case::DeclaredResource;
+use crate::planning::cause::declaration_place;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, FieldHint, Json, Matching, NestedHints, Ownership, Path, PlannedLeaf,
     StoredLeaf, Subject,
 };
 
-impl PlanDraft<'_, '_> {
+impl Checks<'_, '_> {
     /// Warns of each such property whose live value stays. The state then records the omission, so the warning is given once.
-    pub(super) fn note_dropped_defaults(
+    pub(crate) fn note_dropped_defaults(
         &mut self,
         case: &DeclaredResource<'_, '_>,
         existing: &ExistingObject<'_>,

@@ -3,21 +3,22 @@
 //! One is read while planning if its inputs are known and nothing that it depends on changes. A `Record` step then stores
 //! exactly the values that the plan was made with. Otherwise a `Read` step reads it during the apply.
 
-use super::case::DeclaredResource;
-use super::cause::{cause_about, declaration_place};
-use super::consult::{QuestionState, ReferenceValues};
-use super::draft::{NativeIdEffect, PlanDraft};
-use super::live_secrets::concealed_arguments;
-use super::resolve::SecretSource;
+use super::ResourcePlanner;
 use crate::opinion::data_id;
+use crate::planning::case::DeclaredResource;
+use crate::planning::cause::{cause_about, declaration_place};
+use crate::planning::consult::QuestionState;
+use crate::planning::draft::NativeIdEffect;
+use crate::planning::live_secrets::concealed_arguments;
+use crate::planning::resolve::SecretSource;
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, ErrorCode, Object, Patch, PatchOp, Path, Planned, Stored, same,
 };
 use indexmap::IndexSet;
 
-impl<'a> PlanDraft<'_, 'a> {
+impl<'a> ResourcePlanner<'_, '_, 'a> {
     /// Plans a declared data source.
-    pub(crate) fn read_data(&mut self, case: &DeclaredResource<'_, 'a>) {
+    pub(super) fn read_data(&mut self, case: &DeclaredResource<'_, 'a>) {
         let resource = case.resource();
         if case.row.is_some_and(|row| self.has_objects(row)) {
             let text = format!("`{}` is a managed resource, and cannot become a data source", resource.label);
@@ -37,17 +38,10 @@ impl<'a> PlanDraft<'_, 'a> {
                 planned.comparable().is_some_and(|inputs| same(&inputs, &object.sent.comparable()));
             is_as_sent && object.type_name == resource.type_name && object.target.name.as_str() == target
         });
-        // A caller who may only plan must not make the provider read with inputs that were never applied.
-        let may_read = applied.is_some() || !self.consultation.opinions.restricted;
-        let asked = if planned.is_known() && may_read && !self.has_pending_dependencies(case) {
-            self.ask(case, planned.clone(), None, previous, ReferenceValues::Planned)
-        } else {
-            QuestionState::Impossible
-        };
+        let asked = self.consultation.read_data_source(self.draft, case, &planned, applied.is_some());
         // The native id is a hash of the values, so an equal id means that the state has them already.
-        let (values, is_stored) = match self.rely_on(case, asked) {
+        let (values, is_stored) = match asked {
             QuestionState::Answered(opinion) => {
-                self.consultation.foreseen.insert(case.index, opinion);
                 let values = opinion.values.as_ref();
                 (
                     values,
@@ -57,13 +51,13 @@ impl<'a> PlanDraft<'_, 'a> {
             QuestionState::Open => (None, applied.is_some()),
             QuestionState::Impossible => (None, false),
         };
-        let is_unchanged = |(row, object)| is_stored && self.amendments(case, row, object).is_empty();
+        let is_unchanged = |(row, object)| is_stored && self.draft.amendments(case, row, object).is_empty();
         if case.row.zip(applied).is_some_and(is_unchanged) {
-            let step = self.step(case, Action::NoOp);
-            self.push_with_outcome(case, step, NativeIdEffect::Stays, true);
+            let step = self.draft.step(case, Action::NoOp);
+            self.draft.push_with_outcome(case, step, NativeIdEffect::Stays, true);
             return;
         }
-        let mut step = self.step(case, if values.is_some() { Action::Record } else { Action::Read });
+        let mut step = self.draft.step(case, if values.is_some() { Action::Record } else { Action::Read });
         step.cause = cause_about(
             self.world,
             resource,
@@ -78,7 +72,7 @@ impl<'a> PlanDraft<'_, 'a> {
         step.after = Some(planned);
         step.inputs = Some(self.bind(case, previous, SecretSource::MustSend));
         let identity = if values.is_some() { NativeIdEffect::Stays } else { NativeIdEffect::MayChange };
-        self.push_with_outcome(case, step, identity, values.is_some());
+        self.draft.push_with_outcome(case, step, identity, values.is_some());
     }
 
     /// The arguments that differ from those of the last read, or may do so. They are only shown.
@@ -102,7 +96,7 @@ impl<'a> PlanDraft<'_, 'a> {
                 patch.push(PatchOp { path, before, after, drift: false, immutable: false, place: None });
             }
         }
-        self.locate(case.resource(), &mut patch);
+        self.draft.locate(case.resource(), &mut patch);
         patch
     }
 

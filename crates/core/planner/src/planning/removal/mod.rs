@@ -1,92 +1,44 @@
 //! Plans the removal of rows that are not declared. The object is deleted, or the row is only *forgotten* and the
 //! object left alone.
-//!
-//! Also plans the steps that resolve open intents.
 
-use super::cleanup::DELETES;
-use super::declare::row_ref;
-use super::draft::{CleanupDraft, PlanDraft, blank_step};
-use super::request_index::ReadResult;
+mod cleanup;
+mod delete_order;
+mod gained_policies;
+
+use super::cause::link;
+use super::draft::{PlanDraft, blank_step, row_ref};
+use super::request_index::{ReadResult, RequestIndex};
+use super::safeguards::UndeclaredPolicies;
 use crate::change::baseline;
+use cleanup::DELETES;
 use formwork_core_model::{
-    Action, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, IntentKind, Object,
-    OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName, is_target_stack,
-    stricter,
+    Action, Cause, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Guard, Object, OpenIntent,
+    OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName,
 };
 use rustc_hash::FxHashMap;
 
-impl PlanDraft<'_, '_> {
-    /// Adds a `Resolve` step for every row with an open intent. These steps come first, and each blocks only
-    /// its own row's steps and their dependents.
-    pub(crate) fn add_resolves(&mut self) {
-        let rows = self.world.request.rows;
-        for (at, row) in rows.iter().enumerate() {
-            let Some(intent) = &row.intent else { continue };
-            if self.world.row_stacks[at].is_none() {
-                continue;
-            }
-            if self.world.is_reaped_target(&intent.target.name) || self.is_unrelated_target(at) {
-                continue;
-            }
-            self.pin_name(&intent.type_name);
-            let type_name = intent.type_name.clone();
-            let target = intent.target.clone();
-            let mut step =
-                blank_step(&row.stack, &row.label, row_ref(row), type_name, target, Action::Resolve);
-            step.deletion_policy = intent.deletion_policy;
-            step.position = row.position;
-            let text =
-                format!("the outcome of an earlier {} of `{}` is not known", effect(intent.kind), row.label);
-            step.cause = Cause::of(text, None);
-            let id = self.push(step, Some(at));
-            self.resolving.insert(at, id);
-            // An unresolved create beside a current object is a replacement. If it took effect, the old object must be
-            // cleaned up.
-            if let (IntentKind::Create, Some(object)) = (intent.kind, &row.current) {
-                let declared =
-                    self.world.row_nodes[at].map(|node| self.world.node(node).resource.deletion_policy);
-                let policy =
-                    self.removal_policy(at, stricter(object.deletion_policy, declared.unwrap_or_default()));
-                self.cleanups.push(replaced_before(row, at, object, policy, id));
-            }
-        }
-    }
+/// Adds the steps for undeclared rows and deposed objects. The declared resources must have been planned.
+pub(super) fn plan_removals(
+    draft: &mut PlanDraft<'_, '_>,
+    policies: &UndeclaredPolicies,
+    found: &mut Diagnostics,
+) {
+    let mut planner = RemovalPlanner { world: draft.world, draft, policies, found };
+    planner.record_gained_policies();
+    planner.add_removals();
+}
 
-    /// Queues the cleanup of the deposed objects of undeclared rows.
-    pub(crate) fn queue_undeclared_cleanups(&mut self) {
-        let rows = self.world.request.rows;
-        for (at, row) in rows.iter().enumerate() {
-            if self.world.row_stacks[at].is_none()
-                || self.world.row_nodes[at].is_some()
-                || self.is_unrelated_target(at)
-            {
-                continue;
-            }
-            let declared = self.removal_policy(at, DeletionPolicy::Delete);
-            self.cleanups.extend(row.deposed.iter().map(|object| CleanupDraft {
-                node: None,
-                row: at,
-                native_id: Some(object.native_id.clone()),
-                type_name: object.type_name.clone(),
-                target: object.target.clone(),
-                policy: super::declare::disposal_policy(stricter(object.deletion_policy, declared)),
-                when: Condition::Always,
-                before: Some(object.sent.clone()),
-                cause: Cause::of(format!("`{}` was replaced by an earlier operation", row.label), None),
-            }));
-        }
-    }
+/// Adds the steps that remove rows and objects to a draft.
+struct RemovalPlanner<'p, 'w, 'a> {
+    world: &'w RequestIndex<'a>,
+    draft: &'p mut PlanDraft<'w, 'a>,
+    policies: &'p UndeclaredPolicies,
+    found: &'p mut Diagnostics,
+}
 
-    /// Whether a row is a shared target that the plan neither declares nor removes. Another operation may be changing it.
-    fn is_unrelated_target(&self, at: usize) -> bool {
-        let world = self.world;
-        is_target_stack(&world.request.rows[at].stack)
-            && world.row_nodes[at].is_none()
-            && !world.is_removed(at)
-    }
-
+impl RemovalPlanner<'_, '_, '_> {
     /// The rows to remove, in reverse order of declaration.
-    pub(crate) fn removal_order(&self) -> Vec<usize> {
+    fn removal_order(&self) -> Vec<usize> {
         let world = self.world;
         let rows = world.request.rows;
         let mut going: Vec<usize> = (0..rows.len())
@@ -102,17 +54,14 @@ impl PlanDraft<'_, '_> {
 
     /// For each of these rows, the steps of declared resources in other stacks that referred to it. The row's
     /// objects are deleted after those steps. Within a stack, the waves give this order.
-    pub(crate) fn cross_stack_referrers(
-        &self,
-        rows: impl Iterator<Item = usize>,
-    ) -> FxHashMap<usize, Vec<StepId>> {
+    fn cross_stack_referrers(&self, rows: impl Iterator<Item = usize>) -> FxHashMap<usize, Vec<StepId>> {
         let world = self.world;
         let going: FxHashMap<_, _> = rows.map(|at| (&world.request.rows[at].id, at)).collect();
         let mut freed: FxHashMap<usize, Vec<StepId>> = FxHashMap::default();
         if going.is_empty() {
             return freed;
         }
-        for (node, planned_outcome) in world.nodes.iter().zip(&self.planned_outcomes) {
+        for (node, planned_outcome) in world.nodes.iter().zip(&self.draft.planned_outcomes) {
             let Some(row) = node.row else { continue };
             let Some(planned_outcome) = planned_outcome else { continue };
             let references = &world.request.rows[row].references;
@@ -126,7 +75,7 @@ impl PlanDraft<'_, '_> {
     }
 
     /// The step that removes one row; `None` if the row is protected.
-    pub(crate) fn removal(&mut self, at: usize) -> Option<Step> {
+    fn removal(&mut self, at: usize) -> Option<Step> {
         let row = &self.world.request.rows[at];
         let seen = self.world.seen[at];
         // A reaped target has stayed unreachable, so no call is made to it.
@@ -143,7 +92,7 @@ impl PlanDraft<'_, '_> {
         if matches!(seen, ReadResult::Gone) {
             return Some(self.forget(row, &object.type_name, object.deletion_policy, "is gone already"));
         }
-        match self.removal_policy(at, object.deletion_policy) {
+        match self.policies.for_row(at, object.deletion_policy) {
             DeletionPolicy::Retain => {
                 Some(self.forget(row, &object.type_name, DeletionPolicy::Retain, "is retained"))
             }
@@ -157,7 +106,7 @@ impl PlanDraft<'_, '_> {
 
     /// The step that deletes a row's current object. Warns if its type is unknown or its read failed.
     fn delete(&mut self, at: usize, row: &Row, object: &Object) -> Step {
-        let known = self.pin_name(&object.type_name);
+        let known = self.draft.pin_name(&object.type_name);
         let path = Path::of(["resources"]).key(row.label.as_str());
         if !known {
             let text = format!(
@@ -199,7 +148,7 @@ impl PlanDraft<'_, '_> {
     /// Removes a row whose create has an unknown outcome. The intent is resolved first, and the object
     /// deleted if it exists.
     fn remove_unresolved(&mut self, at: usize, row: &Row, intent: &OpenIntent) -> Option<Step> {
-        match self.removal_policy(at, intent.deletion_policy) {
+        match self.policies.for_row(at, intent.deletion_policy) {
             DeletionPolicy::Retain => {
                 return Some(self.forget(row, &intent.type_name, DeletionPolicy::Retain, "is retained"));
             }
@@ -209,7 +158,7 @@ impl PlanDraft<'_, '_> {
             }
             DeletionPolicy::Delete => {}
         }
-        self.pin_name(&intent.type_name);
+        self.draft.pin_name(&intent.type_name);
         let mut step =
             self.removal_step(row, &intent.type_name, &intent.target, Action::Delete { replacing: false });
         step.before = Some(intent.sent.clone());
@@ -221,7 +170,7 @@ impl PlanDraft<'_, '_> {
     /// The step that drops a row from the state without calling its provider. `why` continues a sentence that
     /// begins with the label.
     fn forget(&mut self, row: &Row, type_name: &TypeName, policy: DeletionPolicy, why: &str) -> Step {
-        self.pin_name(type_name);
+        self.draft.pin_name(type_name);
         let target = row.current.as_ref().map(|object| object.target.clone()).unwrap_or_default();
         let mut step = self.removal_step(row, type_name, &target, Action::Forget);
         step.deletion_policy = policy;
@@ -230,7 +179,7 @@ impl PlanDraft<'_, '_> {
         if policy != DeletionPolicy::Retain || !self.is_destroyed(row) {
             step.cause = self.removal_cause(row);
         }
-        step.cause.0.insert(0, super::cause::link(format!("`{}` {why}", row.label), None));
+        step.cause.0.insert(0, link(format!("`{}` {why}", row.label), None));
         step
     }
 
@@ -276,36 +225,5 @@ impl PlanDraft<'_, '_> {
         let kind = self.world.kind_of(type_name);
         kind.and_then(|kind| self.world.kind(kind).capabilities())
             .is_some_and(|capabilities| capabilities.read)
-    }
-}
-
-/// The cleanup of a row's current object, in case an unresolved create turns out to have replaced it.
-fn replaced_before(
-    row: &Row,
-    at: usize,
-    object: &Object,
-    policy: DeletionPolicy,
-    resolve: StepId,
-) -> CleanupDraft {
-    let text = format!("an earlier operation may have replaced `{}`", row.label);
-    CleanupDraft {
-        node: None,
-        row: at,
-        native_id: Some(object.native_id.clone()),
-        type_name: object.type_name.clone(),
-        target: object.target.clone(),
-        policy: super::declare::disposal_policy(policy),
-        when: Condition::Replaced(resolve),
-        before: Some(object.sent.clone()),
-        cause: Cause::of(text, None),
-    }
-}
-
-/// The noun for a kind of call, for messages.
-fn effect(kind: IntentKind) -> &'static str {
-    match kind {
-        IntentKind::Create => "creation",
-        IntentKind::Update => "update",
-        IntentKind::Delete | IntentKind::Cleanup | IntentKind::Undo => "deletion",
     }
 }

@@ -1,17 +1,25 @@
-//! A plan under construction. The other modules of `planning` add their steps to it.
+//! A plan under construction: its steps so far, and the facts that later steps need about them.
+//!
+//! A draft asks no provider and reports nothing.
 
-use super::consult::Consultation;
-use super::in_the_way::Obstacles;
+mod amend;
+mod login;
+mod move_step;
+mod replace_order;
+mod unfinished;
+
+use super::case::DeclaredResource;
+use super::cause::declaration_place;
 use super::links::Links;
-use super::request_index::RequestIndex;
-use crate::{ImportKey, Opinions};
-use formwork_core_model::{Action, Guard, Json, Metadata, Patch, Undo};
+use super::request_index::{Referent, RequestIndex};
 use formwork_core_model::{
-    BaseRow, Cause, Condition, DeletionPolicy, Diagnostics, Digest, Label, NativeId, PinnedType, RowRef,
-    Secret, SecretSlots, SlotId, StackId, Step, StepId, Stored, TargetRev, TypeName,
+    Action, BaseRow, Cause, Condition, DeletionPolicy, Guard, Label, Metadata, NativeId, Patch, Path,
+    PinnedType, Planned, Ref, Row, RowRef, StackId, Step, StepId, Stored, TargetName, TargetRev, TypeName,
+    Undo,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The planned outcome of a declared resource, as needed to plan the resources that refer to it.
 #[derive(Clone, Copy, Debug)]
@@ -43,6 +51,17 @@ pub(crate) enum NativeIdEffect {
     Changes,
 }
 
+/// The facts about a resource whose values change their secrecy, for the resources that refer to it.
+#[derive(Clone, Default)]
+pub(crate) struct SecrecyChanges {
+    /// The paths that its declaration makes secret, and that its row has in the clear.
+    pub(crate) paths: Vec<Path>,
+    /// The properties that keep their values, as they are declared.
+    pub(crate) unchanged: Vec<(Arc<str>, Planned)>,
+    /// The checksums that an update makes secret, each with the path of its content.
+    pub(crate) checksums: Vec<(Path, Path)>,
+}
+
 /// The deletion of an object that is, or will be, deposed.
 pub(crate) struct CleanupDraft {
     /// The declared resource it belonged to.
@@ -58,79 +77,46 @@ pub(crate) struct CleanupDraft {
     pub(crate) cause: Cause,
 }
 
-/// The plaintexts of the secrets in a plan's inputs, one slot for each distinct secret. Slots are named after
-/// the digest, so that they cannot collide with those that a row keeps from an earlier plan.
-#[derive(Default)]
-pub(crate) struct Slots {
-    pub(crate) secrets: SecretSlots,
-}
-
-impl Slots {
-    /// Stores a secret's plaintext, unless it is there already, and returns its slot.
-    pub(crate) fn keep(&mut self, digest: Digest, plaintext: impl FnOnce() -> Secret<Json>) -> SlotId {
-        let slot = SlotId::new(digest.short());
-        self.secrets.entry(slot.clone()).or_insert_with(plaintext);
-        slot
-    }
-}
-
 /// A plan under construction.
 pub(crate) struct PlanDraft<'w, 'a> {
     /// The request, with its declarations matched to rows.
     pub(crate) world: &'w RequestIndex<'a>,
     pub(crate) links: &'w Links,
-    pub(crate) consultation: Consultation<'w>,
     pub(crate) steps: Vec<Step>,
     pub(crate) bases: Vec<BaseRow>,
-    pub(crate) slots: Slots,
-    /// The errors and warnings so far.
-    pub(crate) found: &'w mut Diagnostics,
     /// The outcome of each declared resource, once it is planned.
     pub(crate) planned_outcomes: Vec<Option<PlannedOutcome>>,
+    /// By declared resource: the values that its declaration makes secret.
+    pub(crate) secrecy_changes: FxHashMap<u32, SecrecyChanges>,
     /// Whether any replacement so far is delete-first.
     pub(crate) any_goes_first: bool,
     /// The step that resolves each row's open intent.
     pub(crate) resolving: FxHashMap<usize, StepId>,
     /// The step that moves each row that moves.
-    pub(crate) move_steps: FxHashMap<usize, StepId>,
+    move_steps: FxHashMap<usize, StepId>,
     pub(crate) cleanups: Vec<CleanupDraft>,
-    pub(super) obstacles: Obstacles,
     pub(crate) types: BTreeMap<TypeName, PinnedType>,
     pinned: FxHashSet<usize>,
     /// Rows that have a base already.
     based: FxHashSet<usize>,
-    /// The declared resource that adopts each object.
-    pub(crate) adopted: BTreeMap<ImportKey, u32>,
-    /// The safeguards that the source declares for rows which the plan removes.
-    pub(crate) undeclared_policies: FxHashMap<usize, DeletionPolicy>,
 }
 
 impl<'w, 'a> PlanDraft<'w, 'a> {
-    pub(crate) fn new(
-        world: &'w RequestIndex<'a>,
-        links: &'w Links,
-        opinions: &'w Opinions,
-        found: &'w mut Diagnostics,
-    ) -> Self {
+    pub(crate) fn new(world: &'w RequestIndex<'a>, links: &'w Links) -> Self {
         Self {
             world,
             links,
-            consultation: Consultation::new(opinions),
             steps: Vec::with_capacity(world.nodes.len()),
             bases: Vec::with_capacity(world.nodes.len()),
-            slots: Slots::default(),
-            found,
             planned_outcomes: vec![None; world.nodes.len()],
+            secrecy_changes: FxHashMap::default(),
             any_goes_first: false,
             resolving: FxHashMap::default(),
             move_steps: FxHashMap::default(),
             cleanups: Vec::new(),
-            obstacles: Obstacles::of(world),
             types: BTreeMap::new(),
             pinned: FxHashSet::default(),
             based: FxHashSet::default(),
-            adopted: BTreeMap::new(),
-            undeclared_policies: world.policies_of_undeclared(),
         }
     }
 
@@ -160,6 +146,43 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         }
         self.steps.push(step);
         id
+    }
+
+    /// Adds the step and records its outcome for the resources that refer to this one.
+    pub(crate) fn push_with_outcome(
+        &mut self,
+        case: &DeclaredResource<'_, '_>,
+        step: Step,
+        identity: NativeIdEffect,
+        settled: bool,
+    ) -> StepId {
+        let replaced = step.action == Action::Replace && step.when == Condition::Always;
+        let id = self.push(step, case.node.row);
+        self.planned_outcomes[case.index as usize] = Some(PlannedOutcome {
+            step: id,
+            identity,
+            settled,
+            replaced,
+            goes_first: false,
+            keeps_id: false,
+        });
+        id
+    }
+
+    /// Adds the step of a row that is not in the request, with its base and its type.
+    pub(crate) fn push_for_excluded(&mut self, step: Step, row: &Row) {
+        if let Some(rules) = self.world.request.catalog.get(&step.type_name) {
+            self.types.entry(step.type_name.clone()).or_insert_with(|| PinnedType::of(&*rules));
+        }
+        let id = self.next_id();
+        self.steps.push(Step { id, ..step });
+        self.bases.push(BaseRow {
+            step: id,
+            stack: row.stack.clone(),
+            label: row.label.clone(),
+            row: Some((row.id.clone(), row.revision)),
+            beside: Vec::new(),
+        });
     }
 
     /// Copies a type's schema and capabilities into the plan (*pins* it), once. `kind` is the type's index.
@@ -195,6 +218,71 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
             after.extend(row.and_then(|row| self.resolving.get(&row)));
         }
         after
+    }
+
+    /// A step for a declared resource, with every field that follows from the declaration.
+    pub(crate) fn step(&self, case: &DeclaredResource<'_, '_>, action: Action) -> Step {
+        let world = self.world;
+        let node = case.node;
+        let resource = node.resource;
+        let stack = &world.stack(node.stack).id;
+        let place = if action == Action::NoOp { None } else { declaration_place(world, resource) };
+        let row = node.name.clone();
+        let type_name = resource.type_name.clone();
+        let mut step = blank_step(stack, &resource.label, row, type_name, target_of(case), action);
+        step.deletion_policy = resource.deletion_policy;
+        step.after_steps = self.after(case.index);
+        // It follows the resource's own earlier step, such as a rename or an adoption.
+        if let Some(before) = self.planned_outcomes[case.index as usize] {
+            step.after_steps.push(before.step);
+        }
+        step.references = self.references(case.index);
+        step.metadata.clone_from(&resource.metadata);
+        step.ownership = resource.handling.ownership;
+        step.position = node.position;
+        step.place = place;
+        step
+    }
+
+    /// The last step of a declared resource, once it is planned.
+    pub(crate) fn last_step(&self, node: u32) -> Option<&Step> {
+        self.steps.get(self.planned_outcomes[node as usize]?.step.index())
+    }
+
+    /// The planned outcome of the declared resource that a reference names.
+    pub(crate) fn planned_outcome_of(
+        &self,
+        case: &DeclaredResource<'_, '_>,
+        reference: &Ref,
+    ) -> Option<PlannedOutcome> {
+        match self.world.find(case.node.stack, &reference.to) {
+            Referent::Node(node) => self.planned_outcomes[node as usize],
+            _ => None,
+        }
+    }
+
+    /// Whether an earlier step changes a resource that this one depends on, other than its target.
+    pub(crate) fn has_pending_dependencies(&self, case: &DeclaredResource<'_, '_>) -> bool {
+        let target =
+            case.resource().target.as_ref().map(|name| self.world.find_target(case.node.stack, name));
+        let mut dependencies = self.links.nodes.of(case.index as usize).iter();
+        dependencies.any(|on| {
+            target != Some(Referent::Node(*on))
+                && self.planned_outcomes[*on as usize].is_some_and(|outcome| !outcome.settled)
+        })
+    }
+
+    /// Whether an earlier step changes a resource that this one names in `dependsOn`.
+    pub(crate) fn has_pending_depends_on(&self, case: &DeclaredResource<'_, '_>) -> bool {
+        let resource = case.resource();
+        let mut named =
+            resource.dependencies().map(|(on, _)| on).chain(resource.handling.awaited.iter().cloned());
+        named.any(|on| match self.world.find(case.node.stack, &on) {
+            Referent::Node(node) => {
+                self.planned_outcomes[node as usize].is_some_and(|outcome| !outcome.settled)
+            }
+            _ => false,
+        })
     }
 }
 
@@ -236,4 +324,20 @@ pub(crate) fn blank_step(
         cause: Cause::default(),
         place: None,
     }
+}
+
+/// The target for a resource's step: the object's own revision if it is on the declared target.
+fn target_of(case: &DeclaredResource<'_, '_>) -> TargetRev {
+    let declared = case.resource().target.as_ref();
+    match case.object() {
+        Some(object) if object.target.name.as_str() == declared.map_or("", TargetName::as_str) => {
+            object.target.clone()
+        }
+        _ => declared.map_or_else(TargetRev::default, |name| TargetRev { name: name.clone(), revision: 0 }),
+    }
+}
+
+/// A reference to an existing row, for steps that do not come from a declaration.
+pub(crate) fn row_ref(row: &Row) -> RowRef {
+    RowRef::Existing(row.id.clone())
 }

@@ -3,16 +3,17 @@
 //! A claim outlasts its storage class, a role goes with its auth method, and a member loses its group. So the plan deletes
 //! none of them. After the replacement each is read again, updated if it differs, and created if it is gone.
 
-use super::case::DeclaredResource;
-use super::cause::{cause_about, declaration_place};
-use super::consult::{QuestionState, ReferenceValues};
-use super::containment::replaced_in_group;
-use super::draft::{NativeIdEffect, PlanDraft};
-use super::links::for_each_ref;
-use super::request_index::{ReadResult, Referent};
-use super::resolve::{property, unavailable};
+use super::ResourcePlanner;
 use crate::change::ChangeDecision;
 use crate::opinion::overlap;
+use crate::planning::case::DeclaredResource;
+use crate::planning::cause::{cause_about, declaration_place};
+use crate::planning::consult::{QuestionState, ReferenceValues};
+use crate::planning::containment::replaced_in_group;
+use crate::planning::draft::NativeIdEffect;
+use crate::planning::links::for_each_ref;
+use crate::planning::request_index::{ReadResult, Referent};
+use crate::planning::resolve::{property, unavailable};
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, DependentFate, Diagnostic, DiagnosticCode, DiagnosticDetail,
     ErrorCode, Expr, Guard, Label, Object, Patch, Path, Planned, PlannedLeaf, Ref, ResourceKind, RowRef,
@@ -33,7 +34,7 @@ struct Naming {
     is_fixed: bool,
 }
 
-impl<'a> PlanDraft<'_, 'a> {
+impl<'a> ResourcePlanner<'_, '_, 'a> {
     /// Turns the decision on an unchanged object into a conditional update, if a replacement may affect it.
     pub(super) fn with_repair(
         &mut self,
@@ -56,10 +57,10 @@ impl<'a> PlanDraft<'_, 'a> {
 
     /// Makes a resource's steps, which begin at `first`, allow for the replacement of the objects that it names.
     pub(super) fn plan_for_loss(&mut self, case: &DeclaredResource<'_, 'a>, first: StepId) {
-        let Some(outcome) = self.planned_outcomes[case.index as usize] else { return };
+        let Some(outcome) = self.draft.planned_outcomes[case.index as usize] else { return };
         let Some((object, _)) = self.world.object_of(case.index) else { return };
         let is_adopted =
-            self.steps[first.index()..].iter().any(|step| matches!(step.action, Action::Adopt { .. }));
+            self.draft.steps[first.index()..].iter().any(|step| matches!(step.action, Action::Adopt { .. }));
         if outcome.replaced && outcome.goes_first || matches!(case.seen, ReadResult::Gone) && !is_adopted {
             return;
         }
@@ -82,14 +83,17 @@ impl<'a> PlanDraft<'_, 'a> {
         }
         let rows = self.affecting_rows(&namings);
         let only_repairs = !case.is_group() && self.describe_repair(case, outcome.step, named);
-        for step in self.steps[first.index()..].iter_mut().filter(|step| step.action.has_effect()) {
+        for step in self.draft.steps[first.index()..].iter_mut().filter(|step| step.action.has_effect()) {
             step.rereads_after.clone_from(&rows);
         }
         if case.is_group() && !outcome.settled {
             let why = format!(
                 "names `{named}`; objects that differ only in that name are created again only if they are lost"
             );
-            self.steps[outcome.step.index()].cause.0.extend(cause_about(self.world, case.resource(), &why).0);
+            self.draft.steps[outcome.step.index()]
+                .cause
+                .0
+                .extend(cause_about(self.world, case.resource(), &why).0);
         }
         if naming.is_fixed
             && !outcome.replaced
@@ -97,7 +101,7 @@ impl<'a> PlanDraft<'_, 'a> {
             && !case.is_resolving()
         {
             self.recreate_if_lost(case, outcome.step, named);
-        } else if only_repairs && let Some(outcome) = &mut self.planned_outcomes[case.index as usize] {
+        } else if only_repairs && let Some(outcome) = &mut self.draft.planned_outcomes[case.index as usize] {
             outcome.settled = outcome.identity == NativeIdEffect::Stays;
         }
     }
@@ -107,7 +111,7 @@ impl<'a> PlanDraft<'_, 'a> {
         let world = self.world;
         let resource = case.resource();
         let mut namings = Vec::new();
-        if self.links.nodes.of(case.index as usize).iter().all(|on| self.replacement_of(*on).is_none())
+        if self.draft.links.nodes.of(case.index as usize).iter().all(|on| self.replacement_of(*on).is_none())
             || matches!(
                 ResourceKind::of(&resource.type_name, case.node.abilities),
                 ResourceKind::Target | ResourceKind::Generator
@@ -138,7 +142,7 @@ impl<'a> PlanDraft<'_, 'a> {
 
     /// The step that gives a resource or a group a new object, if the old one may be deleted.
     fn replacement_of(&self, node: u32) -> Option<&Step> {
-        let step = self.steps.get(self.planned_outcomes[node as usize]?.step.index())?;
+        let step = self.draft.steps.get(self.draft.planned_outcomes[node as usize]?.step.index())?;
         if !step.may_replace() {
             return (self.world.node(node).is_group() && replaced_in_group(step).next().is_some())
                 .then_some(step);
@@ -156,7 +160,7 @@ impl<'a> PlanDraft<'_, 'a> {
         }
         let Some(path) = property(reference) else {
             return step.recreates_lost()
-                || self.planned_outcomes[node as usize].is_some_and(|outcome| outcome.keeps_id);
+                || self.draft.planned_outcomes[node as usize].is_some_and(|outcome| outcome.keeps_id);
         };
         let old = self
             .world
@@ -182,13 +186,23 @@ impl<'a> PlanDraft<'_, 'a> {
     fn ask_which_are_fixed(&mut self, case: &DeclaredResource<'_, 'a>, namings: &mut [Naming]) {
         let Some((object, live)) = self.world.object_of(case.index) else { return };
         let previous = case.object().map(|object| &object.sent);
-        let mut planned = self.resolve_quietly(case.index, previous, ReferenceValues::Planned).0.to_planned();
+        let mut planned = self
+            .consultation
+            .resolve_quietly(self.draft, case.index, previous, ReferenceValues::Planned)
+            .0
+            .to_planned();
         for naming in namings.iter() {
             let unknown = PlannedLeaf::Unknown { from: vec![naming.reference.clone()], secret: false };
             planned = with_value(&planned, &naming.path, Some(Planned::Leaf(unknown)));
         }
-        let asked =
-            self.ask(case, planned, Some((&object.native_id, live)), previous, ReferenceValues::Planned);
+        let asked = self.consultation.ask(
+            self.draft,
+            case,
+            planned,
+            Some((&object.native_id, live)),
+            previous,
+            ReferenceValues::Planned,
+        );
         for naming in namings {
             naming.is_fixed = match asked {
                 QuestionState::Open => false,
@@ -223,7 +237,7 @@ impl<'a> PlanDraft<'_, 'a> {
 
     /// Completes the update that [`with_repair`](Self::with_repair) asked for. Returns whether the step is one.
     fn describe_repair(&mut self, case: &DeclaredResource<'_, '_>, id: StepId, named: &Label) -> bool {
-        let step = &mut self.steps[id.index()];
+        let step = &mut self.draft.steps[id.index()];
         let has_no_changes = match &step.patch {
             Patch::Final(changes) => changes.is_empty(),
             Patch::None | Patch::AtRuntime => case.node.abilities.plans,
@@ -240,16 +254,19 @@ impl<'a> PlanDraft<'_, 'a> {
     /// Adds the create that runs if the object of the step `last` is gone. Like a replacement, it has no undo.
     fn recreate_if_lost(&mut self, case: &DeclaredResource<'_, 'a>, last: StepId, named: &Label) {
         let Some(row) = case.row else { return };
-        self.reject_incomplete(case);
-        let mut step = self.step(case, Action::Create);
-        let last = &self.steps[last.index()];
+        self.checks().reject_incomplete(case);
+        let mut step = self.draft.step(case, Action::Create);
+        let last = &self.draft.steps[last.index()];
         step.when = Condition::Lost;
         step.guard = Guard::Absent { generation: row.generation };
         step.before.clone_from(&last.before);
         // A new object gets the declared values at ignored paths.
         step.after = match (&case.node.ignored, case.object()) {
             (Some(_), Some(object)) => Some(
-                self.resolve_quietly(case.index, Some(&object.sent), ReferenceValues::Planned).0.to_planned(),
+                self.consultation
+                    .resolve_quietly(self.draft, case.index, Some(&object.sent), ReferenceValues::Planned)
+                    .0
+                    .to_planned(),
             ),
             _ => last.after.clone(),
         };
@@ -266,7 +283,7 @@ impl<'a> PlanDraft<'_, 'a> {
                 }
             });
         }
-        self.push_with_outcome(case, step, NativeIdEffect::MayChange, false);
+        self.draft.push_with_outcome(case, step, NativeIdEffect::MayChange, false);
     }
 
     /// Reports a protected, retained or newly imported object that may be lost.

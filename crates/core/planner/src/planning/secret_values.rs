@@ -1,15 +1,9 @@
-//! Rejects secrets in identifying properties, because ids and labels are stored, listed and shown in
-//! plaintext, and in the strings of a target's configuration.
+//! Finds out which declared values are secret, also through a chain of references.
 
 use super::case::DeclaredResource;
-use super::draft::PlanDraft;
 use super::request_index::{Referent, RequestIndex};
-use crate::change::{DeclaredProperties, Member};
 use crate::secrecy::Secrecy;
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ExprLeaf, Part, Path, Planned, PlannedLeaf, Ref, RefPath, Segment, Stored,
-    Tree, Visibility,
-};
+use formwork_core_model::{ExprLeaf, Part, Path, Ref, RefPath, Segment, Stored, Tree, Visibility};
 use std::collections::BTreeSet;
 
 impl RequestIndex<'_> {
@@ -27,86 +21,7 @@ impl RequestIndex<'_> {
             stored: previous.map(|sent| (sent, self.request.key)),
         }
     }
-}
 
-impl<'a> PlanDraft<'_, 'a> {
-    /// Rejects a secret in a property from which the provider derives the object's id.
-    pub(crate) fn reject_secret_identity(
-        &mut self,
-        case: &DeclaredResource<'_, 'a>,
-        properties: &DeclaredProperties<'_>,
-    ) {
-        let Some(rules) = &self.world.kind(case.node.kind).rules else { return };
-        let resource = case.resource();
-        for path in rules.identity() {
-            if !declared_at(properties, path).is_some_and(|value| self.is_secret(case, value)) {
-                continue;
-            }
-            let full = resource.properties_path.join(path);
-            let known = |found: &Diagnostic| found.code == DiagnosticCode::ExposedCredential;
-            // A declaration may be resolved more than once; report the error only once.
-            if self.found.errors().any(|found| known(found) && found.path == full) {
-                continue;
-            }
-            let message = format!(
-                "`{}.{path}` is a secret, but it identifies a `{}`: it would be stored and shown in \
-                 plaintext",
-                resource.label, resource.type_name
-            );
-            let place = self.world.request.desired.source_map.place(&full);
-            let error = Diagnostic::error(DiagnosticCode::ExposedCredential, full, message).at(place);
-            self.found.push(error.hint("use a value that is not secret"));
-        }
-    }
-
-    /// Rejects a string in a target's configuration that embeds a reference which turns out to yield a secret. Only
-    /// its digest would be stored, so the target could not be reached.
-    pub(crate) fn reject_embedded_secret(
-        &mut self,
-        case: &DeclaredResource<'_, 'a>,
-        properties: &DeclaredProperties<'_>,
-    ) {
-        let resource = case.resource();
-        if !resource.is_target() {
-            return;
-        }
-        resource.properties.for_each_leaf(&mut |path, leaf| {
-            let (ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) = leaf else { return };
-            // The target's type has rejected the references that are marked as secret.
-            let unmarked = |part: &Part| match part {
-                Part::Ref(reference) if reference.visibility == Visibility::Clear => Some(reference.clone()),
-                _ => None,
-            };
-            let references: Vec<Ref> = parts.iter().filter_map(unmarked).collect();
-            let full = resource.properties_path.join(path);
-            if declared_at(properties, path).is_some_and(|value| value.as_plain().is_none())
-                && self.world.leads_to_secret(case.node.stack, &references)
-                && self.found.errors().all(|found| found.path != full)
-            {
-                let message = format!("`{}.{path}` embeds a secret, but a secret in a target's configuration must be a whole value", resource.label);
-                let place = self.world.request.desired.source_map.place(&full);
-                let error = Diagnostic::error(DiagnosticCode::InvalidValue, full, message).at(place);
-                self.found.push(error.hint("refer to a property that holds the whole value"));
-            }
-        });
-    }
-
-    /// Whether a value contains a secret or is derived from one.
-    fn is_secret(&self, case: &DeclaredResource<'_, 'a>, value: &Planned) -> bool {
-        let mut found = false;
-        value.for_each_leaf(&mut |_, leaf| {
-            found |= match leaf {
-                PlannedLeaf::Secret(_) | PlannedLeaf::Kept(_) => true,
-                PlannedLeaf::Unknown { from, secret } => {
-                    *secret || self.world.leads_to_secret(case.node.stack, from)
-                }
-            };
-        });
-        found
-    }
-}
-
-impl RequestIndex<'_> {
     /// Whether one of a stack's references yields a secret, directly or through further references. A value is secret
     /// by its type, by its declaration or by its stored form.
     pub(super) fn leads_to_secret(&self, stack: usize, references: &[Ref]) -> bool {
@@ -201,19 +116,4 @@ fn leaves_at<'t, L>(tree: &'t Tree<L>, path: &[Segment]) -> Vec<&'t L> {
         _ => return Vec::new(),
     };
     child.map_or_else(Vec::new, |child| leaves_at(child, rest))
-}
-
-/// The declared value at `path`, or the closest enclosing value that is not an object with leaves.
-fn declared_at<'b>(properties: &'b DeclaredProperties<'_>, path: &Path) -> Option<&'b Planned> {
-    let (Segment::Key(first), rest) = path.segments().split_first()? else { return None };
-    let (_, member) = properties.0.iter().find(|(name, _)| **name == **first)?;
-    let Member::Planned(value) = member else { return None };
-    let mut at: &Planned = value;
-    for segment in rest {
-        at = match (at, segment) {
-            (Planned::Object(members), Segment::Key(name)) => members.get(name)?,
-            _ => break,
-        };
-    }
-    Some(at)
 }

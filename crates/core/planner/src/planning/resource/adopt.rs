@@ -4,12 +4,13 @@
 //! is then compared like any other, and a difference from the declaration becomes an update. If it does not exist, it is
 //! created only where the declaration determines its id.
 
-use super::case::DeclaredResource;
-use super::cause::{cause_about, declaration_place};
-use super::draft::{NativeIdEffect, PlanDraft};
-use super::request_index::{ReadResult, matches_target};
-use super::resolve::SecretSource;
-use super::tiers::text_at;
+use super::ResourcePlanner;
+use crate::planning::case::DeclaredResource;
+use crate::planning::cause::{cause_about, declaration_place};
+use crate::planning::draft::NativeIdEffect;
+use crate::planning::request_index::{ReadResult, matches_target};
+use crate::planning::resolve::SecretSource;
+use crate::planning::tiers::text_at;
 use crate::{Import, ImportKey};
 use formwork_core_model::{
     Action, CauseKind, Certainty, Diagnostic, DiagnosticCode, DiagnosticDetail, Guard, Metadata, NativeId,
@@ -29,10 +30,10 @@ pub fn adopted_certainty(step: &Step) -> Certainty {
     if is_tainted { Certainty::Tainted } else { Certainty::Certain }
 }
 
-impl<'a> PlanDraft<'_, 'a> {
+impl<'a> ResourcePlanner<'_, '_, 'a> {
     /// Plans a resource that has an `import`. Returns `false` if it has none, or already manages the object
     /// and is planned like any other resource.
-    pub(crate) fn plan_import(&mut self, case: &DeclaredResource<'_, 'a>) -> bool {
+    pub(super) fn plan_import(&mut self, case: &DeclaredResource<'_, 'a>) -> bool {
         let Some(native_id) = &case.resource().import else { return false };
         let found = self.world.request.imports.get(&ImportKey::new(case.resource(), native_id));
         // An object that was renamed by hand is gone under its old id, and is imported under the new one.
@@ -119,7 +120,7 @@ impl<'a> PlanDraft<'_, 'a> {
             return self.reject_import(case, native_id, "was not read", None);
         };
         self.adopted.insert(ImportKey::new(case.resource(), native_id), case.index);
-        let mut step = self.step(case, Action::Adopt { native_id: native_id.clone() });
+        let mut step = self.draft.step(case, Action::Adopt { native_id: native_id.clone() });
         step.guard = Guard::Unchanged {
             native_id: native_id.clone(),
             generation: row.generation,
@@ -139,7 +140,7 @@ impl<'a> PlanDraft<'_, 'a> {
         if object.certainty == Certainty::Tainted {
             step.metadata = tainted_mark();
         }
-        self.push_with_outcome(case, step, NativeIdEffect::Stays, false);
+        self.draft.push_with_outcome(case, step, NativeIdEffect::Stays, false);
         let key = ImportKey::new(case.resource(), native_id);
         if matches!(self.world.request.imports.get(&key), Some(Import::AsItIs(_))) {
             return self.record_as_it_is(case, object, false);
@@ -160,7 +161,7 @@ impl<'a> PlanDraft<'_, 'a> {
 
     /// Records the declaration of an adopted object as sent, without comparing the two, unless that was done before.
     fn record_as_it_is(&mut self, case: &DeclaredResource<'_, 'a>, object: &'a Object, is_done: bool) {
-        let mut step = self.step(case, if is_done { Action::NoOp } else { Action::Record });
+        let mut step = self.draft.step(case, if is_done { Action::NoOp } else { Action::Record });
         if !is_done {
             let (properties, inputs) = self.resolved(case, Some(&object.sent), SecretSource::MustSend);
             step.before = Some(object.echo.clone());
@@ -168,11 +169,11 @@ impl<'a> PlanDraft<'_, 'a> {
             step.inputs = Some(inputs);
             step.cause = cause_about(self.world, case.resource(), "is adopted as it is");
         }
-        self.push_with_outcome(case, step, NativeIdEffect::Stays, true);
+        self.draft.push_with_outcome(case, step, NativeIdEffect::Stays, true);
     }
 
     /// Reports an import that would require a replacement. An imported object is never replaced.
-    pub(crate) fn reject_replacing(&mut self, case: &DeclaredResource<'_, '_>, patch: &[PatchOp]) {
+    pub(super) fn reject_replacing(&mut self, case: &DeclaredResource<'_, '_>, patch: &[PatchOp]) {
         let Some(native_id) = &case.resource().import else { return };
         let fixed: Vec<String> = (patch.iter().filter(|change| change.immutable))
             .map(|change| format!("`{}`", change.path))

@@ -1,0 +1,57 @@
+//! Errors and warnings about declarations and their steps. A check adds no step, and asks no provider.
+
+mod dropped_defaults;
+mod identity;
+mod immutable;
+mod other_addresses;
+mod previous;
+mod renamed;
+mod unread;
+
+pub use previous::is_placeholder;
+
+use super::case::DeclaredResource;
+use super::cause::declaration_place;
+use super::request_index::{ReadResult, RequestIndex};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Step};
+
+/// Reports the faults of a request.
+pub(crate) struct Checks<'c, 'a> {
+    world: &'c RequestIndex<'a>,
+    found: &'c mut Diagnostics,
+}
+
+impl<'c, 'a> Checks<'c, 'a> {
+    pub(crate) fn new(world: &'c RequestIndex<'a>, found: &'c mut Diagnostics) -> Self {
+        Self { world, found }
+    }
+
+    /// Warns of the deletes and moves that may not be what the user meant. `steps` are all steps of the plan.
+    pub(crate) fn warn_of_likely_mistakes(&mut self, steps: &[Step]) {
+        self.warn_of_renames(steps);
+        self.warn_of_unused_aliases(steps);
+        self.warn_of_other_addresses();
+    }
+
+    /// Warns if the read of a resource's object has failed.
+    pub(crate) fn warn_of_failed_read(&mut self, case: &DeclaredResource<'_, '_>) {
+        let ReadResult::Failed(message) = case.seen else { return };
+        let label = &case.resource().label;
+        let text =
+            format!("`{label}` could not be read ({message}); planned from its last state in the ledger");
+        let path = case.resource().path.clone();
+        let place = declaration_place(self.world, case.resource());
+        self.found.push(Diagnostic::warning(DiagnosticCode::UnreadableResource, path, text).at(place));
+    }
+
+    /// Rejects `ignoreChanges` on a data source, which has no changes of its own.
+    pub(crate) fn reject_ignoring(&mut self, case: &DeclaredResource<'_, '_>) {
+        if case.node.ignored.is_some() {
+            let resource = case.resource();
+            let text = format!("`{}` is a data source, so it has no changes to ignore", resource.label);
+            let error = Diagnostic::error(DiagnosticCode::InvalidValue, resource.path.clone(), text);
+            self.found
+                .push(error.at(declaration_place(self.world, resource)).hint("remove the ignored paths"));
+        }
+    }
+}

@@ -1,0 +1,215 @@
+//! Builds the question to a provider about one resource, and looks up its answer.
+
+use super::{Consultation, MarkedTarget, QuestionState, ReferenceValues};
+use crate::change::DeclaredProperties;
+use crate::opinion::{Piece, Question, QuestionKey, QuestionTarget, QuestionValue};
+use crate::planning::case::DeclaredResource;
+use crate::planning::draft::PlanDraft;
+use crate::planning::draws::Draws;
+use crate::planning::request_index::Referent;
+use crate::planning::resolve::{Resolver, SecretSource, Sources};
+use formwork_core_model::{
+    Diagnostics, NativeId, Planned, PlannedLeaf, Ref, Row, StackId, Stored, TargetName,
+};
+use std::sync::Arc;
+
+impl<'w, 'a> Consultation<'w, 'a> {
+    /// Looks up the answer to a question, and notes the question if there is none.
+    pub(crate) fn ask(
+        &mut self,
+        draft: &PlanDraft<'_, 'a>,
+        case: &DeclaredResource<'_, 'a>,
+        planned: Planned,
+        object: Option<(&NativeId, &Stored)>,
+        previous: Option<&'a Stored>,
+        values: ReferenceValues,
+    ) -> QuestionState<'w> {
+        let Some((target, target_mark)) = self.question_target(draft, case) else {
+            return QuestionState::Impossible;
+        };
+        let resource = case.resource();
+        let stack = &self.world.stack(case.node.stack).id;
+        let pending_dependencies = if case.is_group() {
+            draft.has_pending_depends_on(case)
+        } else {
+            case.node.abilities.dry_runs && draft.has_pending_dependencies(case)
+        };
+        let key = QuestionKey(self.world.request.key.token(&[
+            stack.as_str().as_bytes(),
+            resource.label.as_str().as_bytes(),
+            resource.type_name.as_str().as_bytes(),
+            target.name.as_str().as_bytes(),
+            &target_mark,
+            object.map_or("", |(native_id, _)| native_id.as_str()).as_bytes(),
+            &[u8::from(pending_dependencies)],
+            &serde_json::to_vec(&planned).unwrap_or_default(),
+            &serde_json::to_vec(&resource.handling.requested.as_deref()).unwrap_or_default(),
+        ]));
+        if let Some(opinion) = self.opinions.answers.get(&key) {
+            return QuestionState::Answered(opinion);
+        }
+        if self.questions.last().is_some_and(|question| question.key == key) {
+            return QuestionState::Open;
+        }
+        // A dependency is a new group whose outputs the next round will know, so this question would be asked again.
+        if draft.links.nodes.of(case.index as usize).iter().any(|on| self.awaited.contains(on)) {
+            return QuestionState::Open;
+        }
+        let properties = self.question_value(draft, case.index, planned, previous, values);
+        // A caller who may only plan must not have another stack's secret sent to a provider.
+        if self.opinions.restricted && has_new_cross_stack_secret(&properties, stack, case.row) {
+            return QuestionState::Impossible;
+        }
+        let needs_stand_in = object.is_some()
+            && Draws::new(draft, &self.foreseen).are_awaited_by(case.node.stack, &properties.planned);
+        let question = Question {
+            stand_in: if needs_stand_in {
+                self.with_stand_ins(draft, case, &properties, previous)
+            } else {
+                None
+            },
+            key,
+            stack: stack.clone(),
+            label: resource.label.clone(),
+            type_name: resource.type_name.clone(),
+            target,
+            properties,
+            object: object.map(|(native_id, properties)| (native_id.clone(), properties.clone())),
+            pending_dependencies,
+            requested: resource.handling.requested.clone(),
+            dependencies: draft
+                .references(case.index)
+                .iter()
+                .filter_map(|row| row.existing().cloned())
+                .collect(),
+        };
+        self.questions.push(question);
+        QuestionState::Open
+    }
+
+    /// The properties of an update, with stand-ins for the values that generators are yet to draw.
+    fn with_stand_ins(
+        &self,
+        draft: &PlanDraft<'_, 'a>,
+        case: &DeclaredResource<'_, 'a>,
+        asked: &QuestionValue,
+        previous: Option<&'a Stored>,
+    ) -> Option<Box<QuestionValue>> {
+        let (resolved, sources) = self.resolve_quietly(draft, case.index, previous, ReferenceValues::StandIn);
+        let resolved = resolved.to_planned();
+        // The known parts stay as they are asked, since they may have been merged with the object's values.
+        let Ok(planned) = asked.planned.try_map::<_, std::convert::Infallible>(&mut |path, leaf| {
+            let stand_in = if matches!(leaf, PlannedLeaf::Unknown { .. }) { resolved.at(path) } else { None };
+            Ok(stand_in.or_else(|| Some(Planned::Leaf(leaf.clone()))))
+        });
+        let properties =
+            QuestionValue { planned: planned?, secrets: sources.into_inner(), row: asked.row.clone() };
+        let stack = &self.world.stack(case.node.stack).id;
+        if self.opinions.restricted
+            && (has_new_cross_stack_secret(&properties, stack, case.row)
+                || self.awaits_new_cross_stack_output(case, &asked.planned))
+        {
+            return None;
+        }
+        Some(Box::new(properties))
+    }
+
+    /// Whether a value waits for an output of a group in another stack, to which its resource has no applied reference. The stand-in
+    /// for that output may contain the group's real secrets.
+    fn awaits_new_cross_stack_output(&self, case: &DeclaredResource<'_, '_>, value: &Planned) -> bool {
+        let stack = case.node.stack;
+        let is_such = |reference: &Ref| {
+            let Referent::Node(node) = self.world.find(stack, &reference.to) else { return false };
+            let source = self.world.node(node);
+            let id = self.world.find_row(stack, &reference.to).map(|row| &self.world.request.rows[row].id);
+            let is_applied = case.row.zip(id).is_some_and(|(row, id)| row.references.contains(id));
+            source.is_group() && source.stack != stack && !is_applied
+        };
+        let mut awaits = false;
+        value.for_each_leaf(&mut |_, leaf| {
+            if let PlannedLeaf::Unknown { from, .. } = leaf {
+                awaits |= from.iter().any(is_such);
+            }
+        });
+        awaits
+    }
+
+    /// The target for a question, and a fingerprint of its declaration if the plan changes it.
+    fn question_target(
+        &mut self,
+        draft: &PlanDraft<'_, 'a>,
+        case: &DeclaredResource<'_, '_>,
+    ) -> Option<MarkedTarget> {
+        let name = case.resource().target.clone().unwrap_or_else(|| TargetName::from(""));
+        let changes =
+            |node: u32| draft.planned_outcomes[node as usize].is_some_and(|outcome| !outcome.settled);
+        let node = match self.world.find_target(case.node.stack, &name) {
+            Referent::Node(node) if changes(node) => node,
+            _ => return Some((Arc::new(QuestionTarget { name, declared: None }), Vec::new())),
+        };
+        if let Some(known) = self.targets.get(&node) {
+            return known.clone();
+        }
+        let previous = self.world.object_of(node).map(|(object, _)| &object.sent);
+        let planned = self.resolve_quietly(draft, node, previous, ReferenceValues::Planned).0.to_planned();
+        let target = (planned.is_known() && !self.opinions.restricted).then(|| {
+            let mark = self.world.request.key.token(&[&serde_json::to_vec(&planned).unwrap_or_default()]);
+            let declared =
+                Some(self.question_value(draft, node, planned, previous, ReferenceValues::Planned));
+            (Arc::new(QuestionTarget { name, declared }), mark.to_vec())
+        });
+        self.targets.insert(node, target.clone());
+        target
+    }
+
+    /// Pairs a resource's planned properties with the sources of their secrets' plaintexts.
+    fn question_value(
+        &self,
+        draft: &PlanDraft<'_, 'a>,
+        node: u32,
+        planned: Planned,
+        previous: Option<&'a Stored>,
+        values: ReferenceValues,
+    ) -> QuestionValue {
+        let mut has_secrets = false;
+        planned.for_each_leaf(&mut |_, leaf| has_secrets |= !matches!(leaf, PlannedLeaf::Unknown { .. }));
+        let secrets = if has_secrets {
+            self.resolve_quietly(draft, node, previous, values).1.into_inner()
+        } else {
+            Vec::new()
+        };
+        let row = self.world.row_of(Referent::Node(node)).map(|row| row.id.clone());
+        QuestionValue { planned, secrets, row }
+    }
+
+    /// Resolves a declaration once more, for the sources of its secrets or with other values. Its errors were reported
+    /// the first time.
+    pub(crate) fn resolve_quietly(
+        &self,
+        draft: &PlanDraft<'_, 'a>,
+        index: u32,
+        previous: Option<&'a Stored>,
+        values: ReferenceValues,
+    ) -> (DeclaredProperties<'a>, Sources) {
+        let sources = Sources::default();
+        let Some(case) = DeclaredResource::new(self.world, index) else {
+            return (DeclaredProperties::default(), sources);
+        };
+        let mut unreported = Diagnostics::default();
+        let mut resolver =
+            Resolver::new(draft, &self.foreseen, &case, previous, SecretSource::MustSend, &mut unreported);
+        resolver.values = values;
+        resolver.sources = Some(&sources);
+        let properties = resolver.properties();
+        (properties, sources)
+    }
+}
+
+/// Whether a value has a secret from a resource of another stack that the row does not refer to yet.
+fn has_new_cross_stack_secret(value: &QuestionValue, stack: &StackId, row: Option<&Row>) -> bool {
+    value.secrets.iter().flat_map(|(_, pieces)| pieces).any(|piece| {
+        let Piece::Lent(lender) = piece else { return false };
+        let is_applied = row.zip(lender.row.as_ref()).is_some_and(|(row, id)| row.references.contains(id));
+        lender.stack != *stack && !is_applied
+    })
+}
