@@ -13,11 +13,11 @@ use formwork_core_model::{
     Failure, Generation, Json, NativeId, ProjectId, Row, RowId, TargetName, Timestamp, TypeName, WireCode,
     target_stack,
 };
-use formwork_deploy::effects::{Effect, Effects, Purpose};
+use formwork_deploy::authorise::{Effect, Effects, Purpose};
 use formwork_deploy::locate::roots::Root;
 use formwork_deploy::locate::scopes::{Location, Scopes};
-use formwork_deploy::secrets::former_secrets;
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::shared::secrets::former_secrets;
 use formwork_engine::versions::VersionChoice;
 use formwork_engine::{Clock, DiscoverRequest, Undiscovered};
 use formwork_identity::Principal;

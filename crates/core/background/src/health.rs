@@ -5,7 +5,7 @@
 
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{Generation, Json, ProjectId, Row, RowId, Timestamp};
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::pipeline::Pipeline;
 use formwork_engine::{Clock, Reachability};
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::{reported, to_replace};

@@ -6,8 +6,8 @@
 use formwork_commands::forma::restore::{RestoreDeletes, Restorer};
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{InstanceKey, Json, OperationId, OwnerId, WireCode};
-use formwork_deploy::interrupted::{InterruptedOperation, PendingRollback};
-use formwork_deploy::restore::{RestoreNote, RestoreReport};
+use formwork_deploy::shared::history::interrupted::{InterruptedOperation, PendingRollback};
+use formwork_deploy::shared::restore::{RestoreNote, RestoreReport};
 use formwork_engine::{OperationHandle, Resumption};
 use formwork_secret::KeyId;
 use formwork_services::error::ControlError;

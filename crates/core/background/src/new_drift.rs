@@ -5,7 +5,7 @@ use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_commands::formation::Formations;
 use formwork_core_model::{Generation, Json, ProjectId, Row, RowId, Timestamp};
-use formwork_deploy::describe::known_drift::{KnownDrift, Seen};
+use formwork_deploy::observe::drift::known_drift::{KnownDrift, Seen};
 use formwork_forma_model::is_forma_stack;
 use formwork_platform::work::Event;
 use formwork_services::error::ControlError;

@@ -14,9 +14,9 @@ use formwork_core_model::{
     Desired, Expr, Json, Matching, Mode, OperationId, Ownership, ProjectId, REAPED, ResourceDesired, Row,
     StackDesired, StackKey, TARGET_STACK, target_stack,
 };
-use formwork_deploy::effects::{Clearance, Effects, Purpose};
-use formwork_deploy::guards::cascades::RequestScope;
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::authorise::{Clearance, Effects, Purpose};
+use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::prepare::consent::RequestScope;
 use formwork_engine::{Reachability, Share};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;

@@ -7,7 +7,7 @@ use formwork_commands::forma::stacks::StackRecord;
 use formwork_commands::forma::{FormaStacks, Formae, Rotate};
 use formwork_core_model::generator::{generation, is_generator};
 use formwork_core_model::{ErrorCode, OperationId, ProjectId, Row, RowId, StackId, Timestamp, WireCode};
-use formwork_deploy::options::RequestOptions;
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_engine::Clock;
 use formwork_engine::versions::VersionChoice;
 use formwork_reviews::Reviews;
@@ -141,7 +141,9 @@ impl RotationSchedules {
         stacks: &[StackRecord],
         timers: &mut RotationTimers,
     ) -> Result<(), ControlError> {
-        let latest = formwork_deploy::options::SavedAt::latest_operation(&*self.reader, project).await?;
+        let latest =
+            formwork_deploy::shared::request::options::SavedAt::latest_operation(&*self.reader, project)
+                .await?;
         if timers.projects.get(project) == Some(&latest) {
             return Ok(());
         }

@@ -19,11 +19,11 @@ use formwork_core_model::{
     Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
 };
 use formwork_deploy::assess::AssessRequest;
-use formwork_deploy::assess::assessment::Intent;
-use formwork_deploy::effects::{Clearance, Effect, Purpose};
-use formwork_deploy::guards::cascades::RequestScope;
-use formwork_deploy::options::RequestOptions;
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::authorise::{Clearance, Effect, Purpose};
+use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::prepare::consent::RequestScope;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_engine::Clock;
 use formwork_engine::versions::VersionChoice;
 use formwork_identity::Principal;

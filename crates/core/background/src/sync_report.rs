@@ -2,8 +2,8 @@
 
 use crate::watched_stacks::StackRef;
 use formwork_core_model::{Generation, Row, RowId, TargetName};
-use formwork_deploy::describe::drift::{DriftFound, ResourceDrift};
-use formwork_deploy::describe::known_drift::Seen;
+use formwork_deploy::observe::drift::known_drift::Seen;
+use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
 use formwork_engine::Reachability;
 use formwork_rules::Law;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,7 @@
 use crate::health;
 use formwork_commands::forma::state::unmanaged;
 use formwork_core_model::{Action, OperationStatus, RowRef, is_target_stack, target_stack};
-use formwork_deploy::effects::forgotten_keeper;
+use formwork_deploy::authorise::forgotten_keeper;
 use formwork_engine::Ending;
 use formwork_forma_model::is_forma_stack;
 use formwork_store_core::{ObjectWrite, Reader, StoreError};

@@ -7,7 +7,7 @@ use formwork_commands::forma::stacks::StackRecord;
 use formwork_commands::formation::{FormationRecord, live_formations, live_in};
 use formwork_commands::selection::{covers_formation, covers_stack};
 use formwork_core_model::{ProjectId, StackId};
-use formwork_deploy::effects::Effect;
+use formwork_deploy::authorise::Effect;
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;

@@ -8,7 +8,7 @@ use crate::formation::{FormationStatus, live_formations};
 use async_trait::async_trait;
 use formwork_access::authorise;
 use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId};
-use formwork_deploy::conventions::StackConventions;
+use formwork_deploy::shared::conventions::StackConventions;
 use formwork_forma_model::{Annotations, is_forma_stack, stack_id};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;

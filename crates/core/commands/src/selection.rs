@@ -11,7 +11,7 @@ use formwork_access::authorise;
 use formwork_access::operations::stacks_of;
 use formwork_access::stacks::{LIST, stack_request};
 use formwork_core_model::{OperationRecord, ProjectId, Row, StackId, is_target_stack};
-use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
+use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_identity::{ClientReport, EnvironmentSelection, Principal};
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;

@@ -8,8 +8,8 @@ use formwork_commands::formation::{
     RevisionSource, forget_revisions, keep_revision, live_link,
 };
 use formwork_core_model::{Action, Json, OperationId, OperationKind, OperationStatus, ProjectId, StackId};
-use formwork_deploy::describe::known_drift::KnownDrift;
-use formwork_deploy::refresh::{read_log, stranded};
+use formwork_deploy::consult::refresh::{read_log, stranded};
+use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_engine::versions::StackVersions;
 use formwork_engine::{ClosedScopes, Ending, Hooks, Reach};
 use formwork_engine_core::resolve_outputs;
@@ -38,14 +38,14 @@ impl Hooks for Finisher {
             if object.type_name == forma::STACK {
                 // A forma's stack that the operation has emptied is deleted, with all records about it.
                 if let Some(deletion) = forma::emptied(&*self.reader, &stack.id, ending).await? {
-                    writes.extend([deletion, formwork_deploy::effects::forgotten_guest(&stack.id)]);
+                    writes.extend([deletion, formwork_deploy::authorise::forgotten_guest(&stack.id)]);
                     writes.extend([
                         KnownDrift::deletion(&stack.id),
                         read_log::deletion(&stack.id),
                         stranded::deletion(&stack.id),
                         StackVersions::deletion(&stack.id),
                     ]);
-                    writes.push(formwork_deploy::confirmations::deletion(&stack.id));
+                    writes.push(formwork_deploy::shared::history::confirmations::deletion(&stack.id));
                 } else {
                     writes.extend(forma::confirmed(&*self.reader, object, ending).await?);
                 }
@@ -66,10 +66,12 @@ impl Hooks for Finisher {
         }
         // The rest concerns the whole operation: its temporary records, its targets and its notifications.
         writes.extend(forget_adopted(ending));
-        writes.extend(formwork_deploy::restore::ending_write(&*self.reader, &self.attendance, ending).await?);
-        writes.extend(formwork_deploy::host::host_check_done(ending));
+        writes.extend(
+            formwork_deploy::shared::restore::ending_write(&*self.reader, &self.attendance, ending).await?,
+        );
+        writes.extend(formwork_deploy::authorise::host::host_check_done(ending));
         writes.extend(ClosedScopes::deletion(&*self.reader, ending.operation).await?);
-        writes.extend(formwork_deploy::effects::forgotten_reach(ending.operation, ending.plan));
+        writes.extend(formwork_deploy::authorise::forgotten_reach(ending.operation, ending.plan));
         writes.extend(formwork_background::target_records::target_records(&*self.reader, ending).await?);
         writes.extend(formwork_deploy::locate::place_records::scope_records(&*self.reader, ending).await?);
         writes.extend(crate::history::announce_end(&*self.reader, &self.notifier, ending).await?);
@@ -90,7 +92,7 @@ impl Hooks for Finisher {
 
     /// Loads the other stacks whose targets an operation may connect to, which were stored when it started.
     async fn reach(&self, operation: &OperationId) -> Result<Reach, StoreError> {
-        formwork_deploy::effects::stored_reach(&*self.reader, operation).await
+        formwork_deploy::authorise::stored_reach(&*self.reader, operation).await
     }
 }
 

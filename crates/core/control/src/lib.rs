@@ -73,21 +73,24 @@ pub use formwork_commands::operations::{
     CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, Operations,
     ResourceUpdate, UpdateState,
 };
-pub use formwork_deploy::approval::{Coverage, Decision, EmergencyReason, Participant, Requirement};
+pub use formwork_deploy::approval::{Coverage, Decision, Participant, Requirement};
 pub use formwork_deploy::assess::assessment::{AffectedStacks, REFUSAL_DIAGNOSTICS};
-pub use formwork_deploy::assess::decisions::Decisions;
+pub use formwork_deploy::assess::rules::{RuleChecks, StoredRule};
+pub use formwork_deploy::authorise::DeniedAction;
 pub use formwork_deploy::describe::changes::{PlanChange, PlanDiff};
 pub use formwork_deploy::describe::details::{ChangeDetails, InnerChange, PropertyChange, ShownAction};
-pub use formwork_deploy::describe::drift::{DriftChange, DriftFound, ResourceDrift};
-pub use formwork_deploy::guards::step_permissions::DeniedAction;
-pub use formwork_deploy::history::{Provenance, StartedIn};
-pub use formwork_deploy::interrupted::{InterruptedOperation, PendingRollback, RollbackDelete};
-pub use formwork_deploy::options::{RequestOptions, RequestSource, SavedAt};
-pub use formwork_deploy::refresh::{KnownChange, Refresh, RefreshReport};
-pub use formwork_deploy::restore::{RestoreOutcome, RestoreReport, RestoreStatus, RestoredResource};
-pub use formwork_deploy::rules::{RuleChecks, StoredRule};
-pub use formwork_deploy::sent_code::Upload;
-pub use formwork_deploy::stages::SentCode;
+pub use formwork_deploy::observe::drift::{DriftChange, DriftFound, ResourceDrift};
+pub use formwork_deploy::prepare::unread::{KnownChange, RefreshReport};
+pub use formwork_deploy::sent_code::{SentCode, Upload};
+pub use formwork_deploy::shared::history::interrupted::{
+    InterruptedOperation, PendingRollback, RollbackDelete,
+};
+pub use formwork_deploy::shared::history::{Provenance, StartedIn};
+pub use formwork_deploy::shared::request::Refresh;
+pub use formwork_deploy::shared::request::decisions::Decisions;
+pub use formwork_deploy::shared::request::emergency::EmergencyReason;
+pub use formwork_deploy::shared::request::options::{RequestOptions, RequestSource, SavedAt};
+pub use formwork_deploy::shared::restore::{RestoreOutcome, RestoreReport, RestoreStatus, RestoredResource};
 pub use formwork_reviews::outcome::ReviewOutcome;
 pub use formwork_reviews::proposal::Proposal;
 pub use formwork_reviews::submit::{RenderPlan, Submission};

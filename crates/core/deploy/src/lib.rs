@@ -1,21 +1,10 @@
-//! The deploy pipeline. A front end lowers its language to a `Desired`, and then uses these stages:
+//! The deploy pipeline. A front end lowers its language to a `Desired`, and then uses the stages that are declared
+//! below. Each has a numbered folder, whose `mod.rs` has its struct. [`pipeline`] builds them.
 //!
-//! | stage | job | where |
-//! |---|---|---|
-//! | `EffectAuthoriser` | authorises what a request reads, connects to and changes, as that becomes known | `effects/` |
-//! | `Locator` | finds rows, and where their targets lead | `locate/` |
-//! | `Observer` | reads the live state, and detects moves | `observe/`, `refresh/` |
-//! | `Importer` | reads the objects that are imported | `import/` |
-//! | `Consultant` | validates and plans with the plugins | `consult/` |
-//! | `Describer` | lists a plan's changes and drift | `describe/` |
-//! | `Assessor` | judges the finished plan, with the list in `guards/` | `assess/` |
-//! | `Starter` | starts the operation and records its history | `start.rs`, `history/` |
-//!
-//! Stages and guards share the checks in `host.rs`, `locks.rs`, `approval/`, `rehearsal/` and `rules/`. `stages.rs`
-//! builds all of them.
+//! **Architecture invariant:** a stage uses only [`shared`], the earlier stages and the data that they hand on.
 //!
 //! **Architecture invariant:** nothing here knows a front end or can reach a use case. Where stacks
-//! differ by front end, the pipeline asks [`conventions::StackConventions`].
+//! differ by front end, the pipeline asks [`shared::conventions::StackConventions`].
 //!
 //! **Architecture invariant:** every operation starts in `Starter::start`: applies, destroys and rollbacks of both front
 //! ends, state edits, rotations and policies. No use case holds the engine; their handles cannot start anything.
@@ -31,38 +20,49 @@
 
 #![allow(missing_docs, reason = "most public items only serve the other crates of the use cases")]
 
-pub mod approval;
-pub mod assess;
-pub mod confirmations;
-pub mod consult;
-pub mod conventions;
-pub mod describe;
-pub mod effects;
-mod handler_limits;
-pub mod history;
-pub mod host;
-pub mod import;
-pub mod interrupted;
-pub mod interrupted_renames;
-pub mod kept_safeguards;
+pub mod pipeline;
+pub mod shared;
+
+// Authorises what a request reads, connects to and changes.
+#[path = "01_authorise/mod.rs"]
+pub mod authorise;
+
+// Finds rows, and where their targets lead.
+#[path = "02_locate/mod.rs"]
 pub mod locate;
-mod locks;
-pub mod observe;
-pub mod omitted;
-pub mod options;
-pub mod refresh;
-mod rehearsal;
-pub mod restore;
-pub mod secrets;
+
+// Finds the stacks and places that require approval.
+#[path = "03_approval/mod.rs"]
+pub mod approval;
+
+// Decides whether the code that a caller has sent may run there.
+#[path = "04_sent_code/mod.rs"]
 pub mod sent_code;
 
-pub mod guards;
-pub mod rules;
-pub mod saved_plan;
-mod side_records;
-pub mod stages;
+// Reads the live objects, and finds their drift and their moves.
+#[path = "05_observe/mod.rs"]
+pub mod observe;
+
+// Reads the objects that are imported.
+#[path = "06_import/mod.rs"]
+pub mod import;
+
+// Runs the planner, and asks the plugins its questions.
+#[path = "07_consult/mod.rs"]
+pub mod consult;
+
+// Completes the plan with its secrets and the facts that it was made from.
+#[path = "08_prepare/mod.rs"]
+pub mod prepare;
+
+// Lists its changes.
+#[path = "09_describe/mod.rs"]
+pub mod describe;
+
+// Judges it, with the guards.
+#[path = "10_assess/mod.rs"]
+pub mod assess;
+
+// Starts its operation, and records its history.
+#[path = "11_start/mod.rs"]
 pub mod start;
-pub mod takeover;
-pub mod target_replacement;
-mod versions;
-mod working_directory;

@@ -7,7 +7,7 @@ use formwork_commands::forma::secret_output_names;
 use formwork_core_model::reserved::SECRET_PLACEHOLDER;
 use formwork_core_model::{Json, Path, Segment, StackId, mask, target_stack};
 use formwork_deploy::approval::ReviewRecord;
-use formwork_deploy::secrets::later_secrets::{LaterSecrets, Moment};
+use formwork_deploy::shared::secrets::later_secrets::{LaterSecrets, Moment};
 use formwork_forma_model::stack_id;
 use formwork_services::error::ControlError;
 use serde_json::json;

@@ -6,7 +6,7 @@ use formwork_access::authorise::{self, Permit};
 use formwork_access::stacks::{APPROVE, stack_request};
 use formwork_core_model::{Json, PlanHash, WireCode};
 use formwork_deploy::approval::{Decision, Requirements, ReviewRecord, may_name};
-use formwork_deploy::options::RequestOptions;
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_identity::Principal;
 use formwork_platform::work::Event;
 use formwork_services::error::ControlError;

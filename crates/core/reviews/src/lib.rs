@@ -27,8 +27,8 @@ use formwork_commands::formation::{FormationRecords, Formations};
 use formwork_commands::selection::Owner;
 use formwork_core_model::{InstanceKey, Json, OperationId, PlanHash, ProjectId, Timestamp};
 use formwork_deploy::approval::{Decision, Participant, Requirements, ReviewRecord, may_name};
-use formwork_deploy::secrets::later_secrets::SecretHistory;
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::shared::secrets::later_secrets::SecretHistory;
 use formwork_engine::Clock;
 use formwork_identity::{ClientReport, Principal};
 use formwork_services::error::ControlError;
@@ -252,9 +252,11 @@ impl Reviews {
         }
         if reason.is_none() {
             let parts = record.doc.changed_parts();
-            let assessor = &self.pipeline.assessor;
-            let confirmed =
-                assessor.later_confirmation(&record.project, &parts, &record.doc.confirmations).await?;
+            let confirmed = self
+                .pipeline
+                .confirmations
+                .later_confirmation(&record.project, &parts, &record.doc.confirmations)
+                .await?;
             // An apply of the main branch says nothing against the changes of a branch that is not merged yet.
             if record.doc.source.is_empty() || record.doc.generations.is_none() {
                 reason = confirmed.map(|reason| format!("{reason} Submit the plan again."));
@@ -304,7 +306,7 @@ impl Reviews {
 
     /// The caller as a review records it, with a display name.
     async fn participant(&self, principal: &Principal) -> Result<Participant, ControlError> {
-        let name = formwork_deploy::history::person_of(&*self.reader, principal).await?;
+        let name = formwork_deploy::shared::history::person_of(&*self.reader, principal).await?;
         Ok(Participant {
             actor: principal.actor.clone(),
             owner: principal.owner.clone(),

@@ -7,8 +7,9 @@ use formwork_core_model::{
     Action, InputLeaf, InputPart, OperationId, Plan, PlannedLeaf, PlannedStack, RefTarget, Step, Tree,
     Visibility,
 };
-use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord, changes_state};
-use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
+use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord};
+use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
+use formwork_deploy::shared::steps::changes_state;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::notifier::some_names;

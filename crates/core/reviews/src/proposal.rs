@@ -15,8 +15,8 @@ use formwork_commands::forma::{
 use formwork_commands::formation::PlanFormation;
 use formwork_core_model::{Json, OperationId, PlanHash, ProjectId, StackId, WireCode};
 use formwork_deploy::approval::{Requirement, ReviewRecord};
-use formwork_deploy::assess::assessment::Intent;
-use formwork_deploy::options::RequestOptions;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;

@@ -13,11 +13,12 @@ use formwork_core_model::{
     Diagnostic, DiagnosticCode, ErrorCode, Json, Path, PlanHash, ProjectId, Sealed, TARGET_STACK, WireCode,
     digest_of,
 };
-use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord, digest_of_steps};
+use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord};
 use formwork_deploy::assess::assessment::AffectedStacks;
+use formwork_deploy::assess::comparison::digest_of_steps;
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::describe::details::ShownAction;
-use formwork_deploy::history::Provenance;
+use formwork_deploy::shared::history::Provenance;
 use formwork_forma_model::wire::write_value;
 use formwork_identity::Principal;
 use formwork_platform::work::Event;
@@ -445,8 +446,8 @@ impl Reviews {
         for names in [&mut stacks, &mut affected].into_iter().filter(|names| names.is_empty()) {
             names.insert("*".to_owned());
         }
-        let parts = self.pipeline.assessor.changed_parts(plan, &planned.changes);
-        let confirmations = self.pipeline.assessor.latest_confirmations(&plan.project, &parts).await?;
+        let parts = self.pipeline.describer.changed_parts(plan, &planned.changes);
+        let confirmations = self.pipeline.confirmations.latest_confirmations(&plan.project, &parts).await?;
         Ok(ReviewDoc {
             status: ReviewStatus::Pending,
             command: request.command().to_owned(),

@@ -41,7 +41,7 @@ use crate::conventions::FormationNames;
 use formwork_access::Authoriser;
 use formwork_access::projects::ProjectRecords;
 use formwork_core_model::InstanceKey;
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::pipeline::Pipeline;
 use formwork_engine::{Clock, Registry};
 use formwork_forma_model::Schemas;
 use formwork_identity::Authenticator;

@@ -16,13 +16,13 @@ use formwork_core_model::{
     ErrorCode, Json, Mode, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Sealed, Secret,
     SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes, read_stored, sha256_hex,
 };
-use formwork_deploy::assess::assessment::Intent;
+use formwork_deploy::assess::guards::modules::ModuleDecisions;
+use formwork_deploy::assess::saved_plan::{Saved, SavedInputs};
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
+use formwork_deploy::authorise::{Effects, Purpose};
 use formwork_deploy::describe::changes::StoredSettings;
-use formwork_deploy::effects::{Effects, Purpose};
-use formwork_deploy::guards::modules::ModuleDecisions;
-use formwork_deploy::options::{RequestOptions, SavedAt};
-use formwork_deploy::saved_plan::{Saved, SavedInputs};
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::request::options::{RequestOptions, SavedAt};
 use formwork_engine::progress::{self, Phase};
 use formwork_identity::Principal;
 use formwork_secret::KeyId;
@@ -89,7 +89,7 @@ struct SealedPart {
     origin: Option<Origin>,
     /// The extent to which rules checked it when it was made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    rule_checks: Option<formwork_deploy::rules::RuleChecks>,
+    rule_checks: Option<formwork_deploy::assess::rules::RuleChecks>,
     /// The effects of its request, which are authorised again for whoever applies it.
     #[serde(default)]
     effects: Effects,
@@ -217,9 +217,9 @@ impl Formae {
                 plan: Plan::clone(&planned.plan),
             };
             let destroy = Some(SavedDestroy::of(request, self.pipeline.versions.saved()));
-            let assessor = &self.pipeline.assessor;
-            let changed = assessor.changed_parts(&planned.plan, &planned.changes);
-            let confirmations = assessor.latest_confirmations(&planned.plan.project, &changed).await?;
+            let changed = self.pipeline.describer.changed_parts(&planned.plan, &planned.changes);
+            let confirmations =
+                self.pipeline.confirmations.latest_confirmations(&planned.plan.project, &changed).await?;
             let saved = Saved {
                 inputs: SavedInputs { after_operation, confirmations, ..SavedInputs::default() },
                 own: SealedPart { destroy, rule_checks: planned.rule_checks, ..SealedPart::default() },
@@ -292,7 +292,10 @@ impl Formae {
                 .await?;
             // Whoever applies the file needs all permissions that its plan needed.
             clearance.authorise(rest.effects).await?;
-            self.pipeline.versions.restore_plan(&public.plan, &inputs).await?;
+            self.pipeline
+                .versions
+                .restore_plan(&public.plan, inputs.versions.as_ref(), &inputs.provider_versions)
+                .await?;
             self.stacks.sign_policies(clearance, &project, &mut inputs.records).await?;
             self.projects.check_project_exists(&project).await?;
             // Reject the plan if anything that it was based on has changed: owners, targets, rows or lookups.

@@ -3,9 +3,10 @@
 use crate::forma::AppliedForma;
 use formwork_core_model::{OperationId, OperationKind, Plan, TARGET_STACK};
 use formwork_deploy::assess::AssessedPlan;
-use formwork_deploy::assess::assessment::Intent;
-use formwork_deploy::stages::Pipeline;
-use formwork_deploy::start::{NewOperation, Started, outdated};
+use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::shared::outdated::outdated;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::start::{NewOperation, Started};
 use formwork_forma_model::stack_id;
 use formwork_services::error::ControlError;
 use formwork_services::records::ids;

@@ -4,7 +4,7 @@ use super::Formations;
 use super::plan::TemplateSource;
 use super::prepare::CheckedTemplate;
 use super::record::{FormationRecord, FormationStatus, open_template};
-use formwork_deploy::history::TemplateOrigin;
+use formwork_deploy::shared::history::TemplateOrigin;
 use formwork_formation::Supplied;
 use formwork_services::error::ControlError;
 use formwork_services::request::input::{Parameters, TemplateInput, supplied};

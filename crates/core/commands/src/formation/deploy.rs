@@ -11,12 +11,13 @@ use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{
     Json, OnFailure, OperationId, OperationKind, ProjectId, StackId, StackKey, WireCode,
 };
-use formwork_deploy::assess::assessment::Intent;
-use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::assess::{AssessRequest, FrontEndChecks};
-use formwork_deploy::effects::{Clearance, Purpose};
-use formwork_deploy::options::RequestOptions;
-use formwork_deploy::start::{NewOperation, outdated, retry_if_outdated};
+use formwork_deploy::authorise::{Clearance, Purpose};
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::outdated::outdated;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::request::options::RequestOptions;
+use formwork_deploy::start::{NewOperation, retry_if_outdated};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;

@@ -11,11 +11,11 @@ use formwork_core_model::{
     Catalog as _, DeletionPolicy, Desired, Diagnostics, Json, Matching, NativeId, OperationId, OperationKind,
     Ownership, Path, Row, StackDesired, StackId, StackKey, TypeName, WireCode,
 };
-use formwork_deploy::assess::assessment::Intent;
-use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::assess::{AssessRequest, ShownPlan};
-use formwork_deploy::effects::Purpose;
-use formwork_deploy::options::RequestOptions;
+use formwork_deploy::authorise::Purpose;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_engine::progress::{self, Phase};
 use formwork_identity::Principal;
 use formwork_planner::{PlanRequest, plan};
@@ -136,7 +136,7 @@ impl Formations {
             incomplete: false,
         });
         let output = planning.map_err(|found| unplannable_deletion(existing, &rows, &found))?;
-        self.pipeline.assessor.prepare(output, rows).await
+        self.pipeline.preparer.prepare(output, rows).await
     }
 
     /// Fails if the platform knows of something that would keep one of the objects from being deleted.

@@ -2,8 +2,8 @@
 
 use super::Formations;
 use formwork_core_model::{Row, StackId};
-use formwork_deploy::effects::Purpose;
-use formwork_deploy::secrets::former_secrets;
+use formwork_deploy::authorise::Purpose;
+use formwork_deploy::shared::secrets::former_secrets;
 use formwork_engine::{DiscoverRequest, Discoveries};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;

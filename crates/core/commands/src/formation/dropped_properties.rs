@@ -11,7 +11,7 @@ use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Observation, Ownership, Path,
     ResourceDesired, Row, RowId,
 };
-use formwork_deploy::secrets::kept_write_only::{keep_present, undeclared_write_only};
+use formwork_deploy::shared::secrets::kept_write_only::{keep_present, undeclared_write_only};
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeMap, BTreeSet};

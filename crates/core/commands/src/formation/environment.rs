@@ -1,7 +1,7 @@
 //! Keeps the environments of a project from deploying over each other's formations.
 
 use super::record::FormationDoc;
-use formwork_deploy::options::RequestOptions;
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
 

@@ -9,7 +9,7 @@ use super::revision_secrets::mask_later_secrets;
 use super::{FormationRecords, FormationViews};
 use formwork_access::authorise;
 use formwork_core_model::{ActorId, Json, OperationId, ProjectId, Sealed, StackId, Timestamp, WireCode};
-use formwork_deploy::secrets::later_secrets::{Moment, SecretHistory};
+use formwork_deploy::shared::secrets::later_secrets::{Moment, SecretHistory};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_store_core::{ObjectWrite, Page, Record};

@@ -7,7 +7,7 @@ use formwork_core_model::{
     Action, Catalog as _, Condition, Desired, Diagnostic, DiagnosticCode, ExprLeaf, Json, Path, Plan, Row,
     Segment, TypeRules,
 };
-use formwork_deploy::omitted::{cleared_value, has_value, ignores_all_of};
+use formwork_deploy::shared::omitted::{cleared_value, has_value, ignores_all_of};
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeSet;
 use std::sync::Arc;

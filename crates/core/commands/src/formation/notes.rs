@@ -1,7 +1,7 @@
 //! Builds the notes that the history stores with a template's plan: its parameters, and the source lines of properties.
 
 use formwork_core_model::{Catalog, Desired, Json, Plan, Step};
-use formwork_deploy::history::{Literals, Notes, shown_variables};
+use formwork_deploy::shared::history::{Literals, Notes, shown_variables};
 use formwork_formation::{Supplied, Template, resolved_parameters};
 use std::collections::HashMap;
 

@@ -5,8 +5,8 @@
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Object, Path, Plan, Row, Step,
 };
-use formwork_deploy::history::{EarlierRows, HistorySubject, read_entry};
-use formwork_deploy::takeover::Takeover;
+use formwork_deploy::shared::history::{EarlierRows, HistorySubject, read_entry};
+use formwork_deploy::shared::takeover::Takeover;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::Reader;

@@ -16,20 +16,19 @@ use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, Failure, Json, Observation, OnFailure, OperationKind, Plan,
     PlanHash, ProjectId, RefTarget, ResourceDesired, Row, RowId, Severity, StackId, StackKey,
 };
-use formwork_deploy::assess::assessment::Intent;
-use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::assess::{AssessRequest, ShownPlan};
+use formwork_deploy::authorise::{Clearance, DeniedAction, Effect, Purpose, each_ref};
 use formwork_deploy::consult::{Consultation, Consulted};
 use formwork_deploy::describe::changes::PlanChange;
-use formwork_deploy::effects::{Clearance, Effect, Purpose, each_ref};
-use formwork_deploy::guards::step_permissions::DeniedAction;
-use formwork_deploy::history::TemplateOrigin;
-use formwork_deploy::interrupted_renames::find_aliases;
-use formwork_deploy::kept_safeguards::keep_safeguards;
-use formwork_deploy::options::{RequestOptions, SavedAt};
-use formwork_deploy::refresh::{Refresh, RefreshReport};
-use formwork_deploy::secrets::kept_parts::has_kept_parts;
-use formwork_deploy::secrets::kept_secrecy::keep_secrecy;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::prepare::kept_parts::has_kept_parts;
+use formwork_deploy::prepare::unread::RefreshReport;
+use formwork_deploy::shared::history::TemplateOrigin;
+use formwork_deploy::shared::history::interrupted_renames::find_aliases;
+use formwork_deploy::shared::kept_safeguards::keep_safeguards;
+use formwork_deploy::shared::request::options::{RequestOptions, SavedAt};
+use formwork_deploy::shared::request::{Intent, Refresh};
+use formwork_deploy::shared::secrets::kept_secrecy::keep_secrecy;
 use formwork_engine::progress::{self, Phase};
 use formwork_formation::{Supplied, missing_parameters};
 use formwork_iam::Srn;
@@ -97,7 +96,7 @@ pub struct PlannedFormation {
     /// The resources that it has not read, unless it was to read all.
     pub refresh: Option<RefreshReport>,
     /// How many rules have checked how many changes, if there are rules.
-    pub rule_checks: Option<formwork_deploy::rules::RuleChecks>,
+    pub rule_checks: Option<formwork_deploy::assess::rules::RuleChecks>,
 }
 
 impl From<ShownPlan> for PlannedFormation {
@@ -576,7 +575,7 @@ impl Formations {
             .await?;
         if !incomplete && has_kept_parts(&desired) {
             let matched = self.matched(&desired, &rows, &relocations.facts);
-            self.pipeline.assessor.fill_kept_parts(&mut desired, &rows, matched).await?;
+            self.pipeline.preparer.fill_kept_parts(&mut desired, &rows, matched).await?;
         }
         let kind = if plan_input.existing.is_some() { OperationKind::Update } else { OperationKind::Create };
         // The secrets that an earlier template keeps depend on the observations, so each read decides about them again.
@@ -635,7 +634,7 @@ impl Formations {
             super::older_objects::check_none_deleted(&*self.reader, &self.catalog, &output.plan, &rows)
                 .await?;
         }
-        let prepared = self.pipeline.assessor.prepare(output, rows).await?;
+        let prepared = self.pipeline.preparer.prepare(output, rows).await?;
         let mut prepared = PreparedPlan {
             observed,
             known_places: relocations.places,
@@ -645,7 +644,7 @@ impl Formations {
         let template = checked.template.raw();
         let moves = &relocations.facts;
         kept.warnings.extend(self.kept_property_warnings(plan_input, template, &desired, &prepared, moves)?);
-        self.pipeline.observer.report_unread(&mut consultation, &mut prepared).await?;
+        self.pipeline.preparer.report_unread(&mut consultation, &mut prepared).await?;
         self.pipeline.consultant.keep_reads(principal, prepared.hash, consultation);
         checked.warnings.extend(missing.into_iter().map(missing_parameter_warning));
         prepared.notes = super::notes::notes(

@@ -9,8 +9,8 @@ use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{
     Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, RowId, Sealed, StackId, WireCode,
 };
-use formwork_deploy::history::TemplateOrigin;
-use formwork_deploy::interrupted_renames::InterruptedRenames;
+use formwork_deploy::shared::history::TemplateOrigin;
+use formwork_deploy::shared::history::interrupted_renames::InterruptedRenames;
 use formwork_iam::Srn;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;

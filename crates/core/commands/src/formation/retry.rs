@@ -3,7 +3,7 @@
 use super::notes::NO_ECHO;
 use super::record::PendingDeploy;
 use formwork_core_model::{Certainty, Json, PlannedLeaf, Sealed, Step, Stored, WireCode};
-use formwork_deploy::history::TemplateOrigin;
+use formwork_deploy::shared::history::TemplateOrigin;
 use formwork_engine::Ending;
 use formwork_formation::Supplied;
 use formwork_services::error::ControlError;

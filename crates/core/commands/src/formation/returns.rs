@@ -16,7 +16,7 @@ use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeplo
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, ErrorCode, Guard, Json, Label, Path, PropertySchema, Row, RowId, Step,
 };
-use formwork_deploy::omitted::{cleared_value, has_value, ignores_part_of};
+use formwork_deploy::shared::omitted::{cleared_value, has_value, ignores_part_of};
 use formwork_engine::Ending;
 use formwork_platform::Platform;
 use formwork_services::error::ControlError;

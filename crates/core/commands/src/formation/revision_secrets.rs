@@ -1,7 +1,7 @@
 //! Masks the literals and parameters of a revision that have become secret since.
 
 use formwork_core_model::{Json, Path, mask};
-use formwork_deploy::secrets::later_secrets::LaterSecrets;
+use formwork_deploy::shared::secrets::later_secrets::LaterSecrets;
 
 /// Masks those values in `shown`, the copy of the revision's `template` that the caller gets, and in `resolved`,
 /// the values of its parameters. A part that the formation's `present` template has too stays, since that shows

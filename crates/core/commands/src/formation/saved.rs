@@ -14,14 +14,14 @@ use formwork_core_model::{
     Diagnostic, Digest, ErrorCode, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, Sealed,
     Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of, read_stored,
 };
-use formwork_deploy::assess::assessment::Intent;
-use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::assess::saved_plan::{Saved, SavedInputs};
 use formwork_deploy::assess::{AssessRequest, SavedFindings};
-use formwork_deploy::effects::Purpose;
-use formwork_deploy::history::Notes;
-use formwork_deploy::options::RequestOptions;
-use formwork_deploy::refresh::RefreshReport;
-use formwork_deploy::saved_plan::{Saved, SavedInputs};
+use formwork_deploy::authorise::Purpose;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::prepare::unread::RefreshReport;
+use formwork_deploy::shared::history::Notes;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::records::ids;
@@ -51,7 +51,7 @@ pub struct SavedPlanView {
     /// The resources that it has not read, unless it was to read all.
     pub refresh: Option<RefreshReport>,
     /// How many rules have checked how many changes, if there are any.
-    pub rule_checks: Option<formwork_deploy::rules::RuleChecks>,
+    pub rule_checks: Option<formwork_deploy::assess::rules::RuleChecks>,
 }
 
 /// The inputs that only the saved plan of a template has.
@@ -322,7 +322,10 @@ impl Formations {
             let clearance =
                 self.authorise(principal, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
             check_planned_for(request.environment.as_ref(), options)?;
-            self.pipeline.versions.restore_plan(&saved.plan, &inputs).await?;
+            self.pipeline
+                .versions
+                .restore_plan(&saved.plan, inputs.versions.as_ref(), &inputs.provider_versions)
+                .await?;
             let mut secrets = SecretSlots::new();
             for (slot, sealed) in &saved.slots {
                 secrets.insert(slot.clone(), self.open_slot(hash, slot, sealed)?);

@@ -7,8 +7,9 @@ use formwork_core_model::target::{TargetView, config_path};
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostics, Observation, Plan, ResourceDesired, Row, RowId,
 };
-use formwork_deploy::observe::relocation::{RelocationReads, Relocations};
-use formwork_deploy::target_replacement::{cannot_move, changed_keys, last_key, leaving};
+use formwork_deploy::locate::relocations::Relocations;
+use formwork_deploy::observe::relocation::RelocationReads;
+use formwork_deploy::shared::targets::replacement::{cannot_move, changed_keys, last_key, leaving};
 use formwork_formation::Template;
 use formwork_planner::KnownStacks;
 use formwork_services::error::ControlError;
@@ -78,7 +79,7 @@ impl Formations {
     /// Reads a formation's objects, each at its target's new address, and detects those that only change address.
     ///
     /// # Errors
-    /// As [`relocate`](formwork_deploy::stages::Observer::relocate); `RATE_LIMITED`.
+    /// As [`relocate`](formwork_deploy::observe::Observer::relocate); `RATE_LIMITED`.
     pub(super) async fn observe_formation(
         &self,
         plan_input: &FormationPlanInput<'_>,
@@ -109,7 +110,7 @@ impl Formations {
             .await?;
         let unseen = rows.iter().filter(|row| !observed.contains_key(&row.id)).collect();
         let unseen =
-            self.pipeline.observer.defer_reads(unseen, rows, &relocations.places, consultation).await?;
+            self.pipeline.consultant.defer_reads(unseen, rows, &relocations.places, consultation).await?;
         observed.extend(
             self.pipeline
                 .observer
@@ -137,11 +138,8 @@ impl Formations {
                 continue;
             }
             let blockers = rows.iter().filter_map(|row| {
-                let why = self.pipeline.describer.why_stuck(
-                    row,
-                    target.label.as_str(),
-                    leaving.contains(&row.id),
-                )?;
+                let why =
+                    self.pipeline.locator.why_stuck(row, target.label.as_str(), leaving.contains(&row.id))?;
                 Some(format!("`{}` ({}) {why}", row.label, row.type_name))
             });
             let mut blockers: Vec<String> = blockers.collect();

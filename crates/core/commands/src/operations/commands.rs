@@ -9,7 +9,7 @@ use formwork_core_model::{
     Action, Entry, ErrorCode, Event, EventAction, EventStatus, NativeId, OperationId, OperationKind,
     OperationRecord, OperationStatus, Plan, ProjectId, Step, StepId, Timestamp, TypeName, WireCode,
 };
-use formwork_deploy::history::state_edit::StateEdit;
+use formwork_deploy::shared::history::state_edit::StateEdit;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::{COMMANDS, Query, Searchable, truth};

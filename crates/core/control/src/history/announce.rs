@@ -4,7 +4,7 @@ use formwork_access::operations::{follows, stacks_of};
 use formwork_commands::operations::command_name;
 use formwork_core_model::restore::restored_apply;
 use formwork_core_model::{Json, OperationStatus, WireCode};
-use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
+use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_engine::Ending;
 use formwork_platform::work::Event;
 use formwork_services::services::notifier::{Notifier, described};

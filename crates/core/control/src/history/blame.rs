@@ -17,14 +17,14 @@ use formwork_core_model::{
     Action, EventAction, EventStatus, Json, Observation, OperationId, OperationRecord, OperationStatus, Path,
     ProjectId, Row, StepId, Stored, mask, same, target_stack,
 };
-use formwork_deploy::describe::drift::{DriftFound, ResourceDrift};
-use formwork_deploy::effects::{Effect, Purpose};
-use formwork_deploy::history::{
+use formwork_deploy::authorise::{Effect, Purpose};
+use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
+use formwork_deploy::observe::pasted::SecretSources;
+use formwork_deploy::shared::history::{
     Creation, HistorySubject, Line, PropertyEntry, Provenance, leaves, member, read_entry,
 };
-use formwork_deploy::secrets::clear_credentials;
-use formwork_deploy::secrets::later_secrets::Moment;
-use formwork_deploy::secrets::pasted::SecretSources;
+use formwork_deploy::shared::secrets::clear_credentials;
+use formwork_deploy::shared::secrets::later_secrets::Moment;
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -198,7 +198,7 @@ impl History {
                 Some(effect) if query.live => {
                     self.live_drift(principal, &project, effect, row, &rows).await?
                 }
-                Some(_) => self.pipeline.describer.recorded_drift(row),
+                Some(_) => self.pipeline.drift.recorded_drift(row),
                 None => None,
             };
             if !is_live {
@@ -250,7 +250,7 @@ impl History {
         let clearance =
             &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effect.into()).await?;
         let unread = |reason: &str| {
-            self.pipeline.describer.describe_drift(row, DriftFound::Unreadable(reason.to_owned()), &[])
+            self.pipeline.drift.describe_drift(row, DriftFound::Unreadable(reason.to_owned()), &[])
         };
         if self.reader.lease(&row.stack).await?.is_some() {
             return Ok(unread("an operation is changing its stack"));

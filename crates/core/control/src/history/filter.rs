@@ -9,7 +9,7 @@ use formwork_commands::forma::state::{ListedRow, find_row};
 use formwork_commands::operations::{CommandList, CommandQuery};
 use formwork_commands::selection::{SelectedOperations, covers_formation};
 use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp};
-use formwork_deploy::history::HistorySubject;
+use formwork_deploy::shared::history::HistorySubject;
 use formwork_forma_model::stack_id;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;

@@ -3,8 +3,8 @@
 use super::History;
 use formwork_commands::forma::{PlannedForma, secret_output_names};
 use formwork_core_model::{OperationRecord, Path, StackId, is_target_stack, mask};
-use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
-use formwork_deploy::secrets::later_secrets::{LaterSecrets, Moment};
+use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
+use formwork_deploy::shared::secrets::later_secrets::{LaterSecrets, Moment};
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 

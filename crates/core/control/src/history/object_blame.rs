@@ -4,8 +4,8 @@ use super::blame::{BlameSearch, Cause};
 use formwork_core_model::{
     Json, ObjectAction, ObjectChange, OperationRecord, Path, Planned, ProjectId, Segment, Stored, mask, same,
 };
-use formwork_deploy::history::{HistorySubject, Line, member};
-use formwork_deploy::secrets::later_secrets::Scan;
+use formwork_deploy::shared::history::{HistorySubject, Line, member};
+use formwork_deploy::shared::secrets::later_secrets::Scan;
 use formwork_services::error::ControlError;
 use std::collections::HashMap;
 

@@ -3,8 +3,8 @@
 use super::History;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{Action, ObjectAction, OperationId, Path, Plan, Row, RowRef, Step};
-use formwork_deploy::approval::changes_state;
-use formwork_deploy::history::{Creation, HistorySubject, read_entry};
+use formwork_deploy::shared::history::{Creation, HistorySubject, read_entry};
+use formwork_deploy::shared::steps::changes_state;
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
 

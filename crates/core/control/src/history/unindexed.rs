@@ -2,7 +2,7 @@
 
 use super::History;
 use formwork_core_model::{OperationRecord, ProjectId, Row, RowRef, Step};
-use formwork_deploy::approval::changes_state;
+use formwork_deploy::shared::steps::changes_state;
 use formwork_services::error::ControlError;
 use formwork_store_core::HistoryKey;
 

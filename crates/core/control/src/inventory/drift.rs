@@ -9,10 +9,10 @@ use formwork_commands::formation::FormationRecords;
 use formwork_core_model::{
     Action, Observation, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack,
 };
-use formwork_deploy::describe::drift::{DriftFound, ResourceDrift};
-use formwork_deploy::effects::{Clearance, Effect, Effects, Purpose};
-use formwork_deploy::secrets::pasted::SecretSources;
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose};
+use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
+use formwork_deploy::observe::pasted::SecretSources;
+use formwork_deploy::pipeline::Pipeline;
 use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::is_forma_stack;
@@ -253,9 +253,8 @@ impl DriftReports {
         if is_forma_stack(id) {
             rows.sort_by(|left, right| (&left.type_name, &left.label).cmp(&(&right.type_name, &right.label)));
         }
-        let computed_in = |row: &Row| {
-            self.pipeline.describer.computed_changes(row, observed.get(&row.id)?, drift.get(&row.id))
-        };
+        let computed_in =
+            |row: &Row| self.pipeline.drift.computed_changes(row, observed.get(&row.id)?, drift.get(&row.id));
         let mut computed: Vec<_> = rows.iter().filter_map(computed_in).collect();
         let mut resources: Vec<_> = rows.iter().filter_map(|row| drift.remove(&row.id)).collect();
         let shown = resources.iter_mut().chain(&mut computed).collect();

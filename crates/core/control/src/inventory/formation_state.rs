@@ -5,7 +5,7 @@ use formwork_access::authorise;
 use formwork_commands::forma::state::{ListedRow, StateEntry, entry, find_row};
 use formwork_commands::formation::Formations;
 use formwork_core_model::{Row, StackId};
-use formwork_deploy::describe::attributes::{shown_attributes, shown_properties};
+use formwork_deploy::shared::secrets::attributes::{shown_attributes, shown_properties};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;

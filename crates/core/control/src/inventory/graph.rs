@@ -10,7 +10,7 @@ use formwork_core_model::{
     Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Mode, OnFailure, Plan, ProjectId, RefTarget,
     Row, RowRef, Step, StepId, is_target_stack, target_stack,
 };
-use formwork_deploy::effects::Purpose;
+use formwork_deploy::authorise::Purpose;
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;

@@ -7,8 +7,8 @@ use formwork_commands::forma::lookups::{LookUp, WantedOutputs, failed, too_early
 use formwork_commands::forma::{FormaPlanner, FormaStacks};
 use formwork_commands::formation::{FormationStatus, FormationViews};
 use formwork_core_model::ProjectId;
-use formwork_deploy::effects::{Clearance, Effect, Purpose};
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::authorise::{Clearance, Effect, Purpose};
+use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::{Lookup, LookupKind};
 use formwork_iam::Srn;
 use formwork_identity::Principal;

@@ -22,7 +22,7 @@ pub use vitals::{Monitoring, Vitals};
 use formwork_background::health::HealthMonitor;
 use formwork_commands::forma::FormaStacks;
 use formwork_commands::formation::FormationViews;
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::pipeline::Pipeline;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::Reader;

@@ -13,7 +13,7 @@ pub(crate) use projects::default_project;
 
 use formwork_access::Authoriser;
 use formwork_access::projects::ProjectRecords;
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::pipeline::Pipeline;
 use formwork_platform::Platform;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;

@@ -217,10 +217,10 @@ impl Projects {
                 }
                 formwork_identity::tokens::revoke_all_of(tx, &project)?;
                 formwork_deploy::approval::delete_all(tx, &project)?;
-                formwork_deploy::confirmations::delete_all(tx, &project)?;
+                formwork_deploy::shared::history::confirmations::delete_all(tx, &project)?;
                 formwork_deploy::sent_code::delete_all(tx, &project)?;
-                formwork_deploy::secrets::former_secrets::delete_all(tx, &project)?;
-                tx.delete(&formwork_deploy::rules::StoredRules::id(&project))?;
+                formwork_deploy::shared::secrets::former_secrets::delete_all(tx, &project)?;
+                tx.delete(&formwork_deploy::assess::rules::StoredRules::id(&project))?;
                 tx.delete(project.as_str())?;
                 tx.audit(record).map(|()| Json::Null)
             });

@@ -15,9 +15,9 @@ use formwork_commands::formation::live_formations;
 use formwork_commands::operations::{CommandView, Operations};
 use formwork_core_model::{ProjectId, Row, StackId, Timestamp, TypeName};
 use formwork_deploy::approval::Requirements;
-use formwork_deploy::describe::drift::{DriftFound, ResourceDrift};
-use formwork_deploy::describe::known_drift::KnownDrift;
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::observe::drift::known_drift::KnownDrift;
+use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
+use formwork_deploy::pipeline::Pipeline;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
@@ -176,16 +176,16 @@ impl Overview {
     /// The drift that the last sync of a row found.
     fn drift_of(&self, row: &Row, known: &KnownDrift) -> Option<ResourceDrift> {
         if let Some(since) = known.gone_since(row) {
-            let drift = self.pipeline.describer.describe_drift(row, DriftFound::Gone, &[])?;
+            let drift = self.pipeline.drift.describe_drift(row, DriftFound::Gone, &[])?;
             return Some(ResourceDrift { first_seen: Some(since), ..drift });
         }
         let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
-        if self.pipeline.describer.is_group(&object.type_name) {
+        if self.pipeline.drift.is_group(&object.type_name) {
             // Only its plugin can say which of the differences count.
-            let drift = self.pipeline.describer.describe_drift(row, DriftFound::Changed(Vec::new()), &[])?;
+            let drift = self.pipeline.drift.describe_drift(row, DriftFound::Changed(Vec::new()), &[])?;
             return Some(ResourceDrift { changed_after: None, ..drift });
         }
-        self.pipeline.describer.recorded_drift(row)
+        self.pipeline.drift.recorded_drift(row)
     }
 
     /// The latest operation on a stack that the caller may follow.

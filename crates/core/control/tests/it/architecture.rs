@@ -1,9 +1,12 @@
 //! The rules of the use cases' structure that the compiler cannot enforce.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 const CRATES: [&str; 7] = ["services", "access", "deploy", "commands", "reviews", "background", "control"];
+
+/// The most files that may have `impl` blocks of one type.
+const MAX_IMPL_FILES: usize = 12;
 
 /// A source file without its comments.
 struct Source {
@@ -12,9 +15,84 @@ struct Source {
     text: String,
 }
 
+impl Source {
+    /// The folders between `src` and the file.
+    fn folders(&self) -> Vec<&str> {
+        let mut parts: Vec<&str> = self.path.split('/').skip(2).collect();
+        parts.pop();
+        parts
+    }
+
+    /// The path of its module in its crate.
+    fn module(&self) -> Vec<&str> {
+        let parts = self.path.trim_end_matches(".rs").trim_end_matches("/mod").split('/');
+        parts.skip(2).map(without_number).collect()
+    }
+
+    /// The paths that it names in its own crate, from the crate's root. Its unit tests do not count.
+    fn used_paths(&self) -> Vec<Vec<&str>> {
+        let code = self.text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+        assert!(!code.contains("crate::{"), "{}: import each module by itself", self.path);
+        let mut paths = Vec::new();
+        for written in code.split(|letter: char| !letter.is_alphanumeric() && !"_:".contains(letter)) {
+            if !written.starts_with("crate::") && !written.starts_with("super::") {
+                continue;
+            }
+            let mut path = self.module();
+            for word in words(written) {
+                match word {
+                    "crate" => path.clear(),
+                    "super" => _ = path.pop(),
+                    _ => path.push(word),
+                }
+            }
+            paths.push(path);
+        }
+        paths
+    }
+
+    /// The types that it has `impl` blocks for.
+    fn implemented_types(&self) -> BTreeSet<&str> {
+        let blocks = self.text.split("\nimpl").skip(1);
+        blocks.filter_map(|block| implemented_type(block.split_once('{')?.0)).collect()
+    }
+
+    /// Whether it defines a struct or an enum of this name.
+    fn defines(&self, name: &str) -> bool {
+        let mut rests = ["struct ", "enum "].into_iter().flat_map(|keyword| self.text.split(keyword).skip(1));
+        rests.any(|rest| words(rest).next() == Some(name))
+    }
+}
+
+/// The module of a stage's folder: `observe` for `05_observe`.
+fn without_number(folder: &str) -> &str {
+    folder.trim_start_matches(|letter: char| letter.is_ascii_digit() || letter == '_')
+}
+
+/// The type that the header of an `impl` block is for: its last word outside angle brackets.
+fn implemented_type(header: &str) -> Option<&str> {
+    let mut depth = 0;
+    let mut name = None;
+    for part in header.split("\nwhere").next()?.split_inclusive(['<', '>']) {
+        if depth == 0 {
+            name = words(part).last().or(name);
+        }
+        if part.ends_with('<') {
+            depth += 1;
+        } else if !part.ends_with("->") {
+            depth -= 1;
+        }
+    }
+    name
+}
+
 fn sources() -> Vec<Source> {
+    CRATES.into_iter().flat_map(sources_of).collect()
+}
+
+fn sources_of(crate_name: &str) -> Vec<Source> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let mut pending = Vec::from(CRATES.map(|name| root.join(name).join("src")));
+    let mut pending = vec![root.join(crate_name).join("src")];
     let mut sources = Vec::new();
     while let Some(path) = pending.pop() {
         if path.is_dir() {
@@ -50,7 +128,7 @@ fn the_front_ends_do_not_use_each_other() {
 
 #[test]
 fn one_file_starts_operations() {
-    assert_eq!(files_with("", "BeginRequest"), ["deploy/src/start.rs"]);
+    assert_eq!(files_with("", "BeginRequest"), ["deploy/src/11_start/mod.rs"]);
 }
 
 #[test]
@@ -75,4 +153,82 @@ fn exported_functions_return_boxed_futures() {
             assert!(!item.is_some_and(|item| exported.contains(item)), "{}: {line}", source.path);
         }
     }
+}
+
+#[test]
+fn a_stage_uses_only_earlier_stages() {
+    let sources = sources_of("deploy");
+    let folders: BTreeSet<&str> =
+        sources.iter().filter_map(|source| source.folders().first().copied()).collect();
+    let stages = folders.into_iter().filter(|folder| without_number(folder) != *folder);
+    let mut order = vec!["shared"];
+    order.extend(stages.map(without_number));
+    order.extend(["pipeline", "lib"]);
+
+    for source in &sources {
+        let own = source.module()[0];
+        let Some(position) = order.iter().position(|module| *module == own) else {
+            panic!("{} belongs in a stage or in `shared`", source.path);
+        };
+        for path in source.used_paths() {
+            assert!(order[..=position].contains(&path[0]), "{} uses `{}`", source.path, path.join("::"));
+        }
+    }
+}
+
+#[test]
+fn the_folders_of_deploy_form_no_circle() {
+    let sources = sources_of("deploy");
+    let folders: BTreeSet<Vec<&str>> =
+        sources.iter().map(|source| source.folders().into_iter().map(without_number).collect()).collect();
+    let mut imports = BTreeSet::new();
+    for source in &sources {
+        let module = source.module();
+        for path in source.used_paths() {
+            let Some(fork) = module.iter().zip(&path).position(|(own, used)| own != used) else { continue };
+            if folders.contains(&module[..=fork]) && folders.contains(&path[..=fork]) {
+                imports.insert((module[..=fork].join("/"), path[..=fork].join("/")));
+            }
+        }
+    }
+    assert!(imports.contains(&("assess/guards".to_owned(), "assess/rules".to_owned())));
+
+    // A folder that imports nothing is in no circle, so the imports of it can go.
+    while !imports.is_empty() {
+        let importers: BTreeSet<String> = imports.iter().map(|(importer, _)| importer.clone()).collect();
+        let before = imports.len();
+        imports.retain(|(_, imported)| importers.contains(imported));
+        assert!(imports.len() < before, "these imports contain a circle: {imports:?}");
+    }
+}
+
+/// A method call needs no import, so an `impl` block in another folder could hide a circle.
+#[test]
+fn a_type_of_deploy_is_implemented_in_its_own_folder() {
+    let sources = sources_of("deploy");
+    for source in &sources {
+        let folders = source.folders();
+        for name in source.implemented_types() {
+            let is_own =
+                sources.iter().any(|other| folders.starts_with(&other.folders()) && other.defines(name));
+            assert!(is_own, "{} implements `{name}` of another folder", source.path);
+        }
+    }
+}
+
+#[test]
+fn no_type_of_the_core_is_implemented_in_too_many_files() {
+    let core = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let mut files: BTreeMap<String, usize> = BTreeMap::new();
+    for entry in core.read_dir().expect("a folder") {
+        let crate_name = entry.expect("an entry").file_name().into_string().expect("a plain name");
+        for source in sources_of(&crate_name) {
+            for name in source.implemented_types() {
+                *files.entry(format!("{crate_name}::{name}")).or_default() += 1;
+            }
+        }
+    }
+    assert!(files.contains_key("deploy::Assessor"));
+    files.retain(|_, count| *count > MAX_IMPL_FILES);
+    assert!(files.is_empty(), "give a part of each type's job to a new one: {files:?}");
 }

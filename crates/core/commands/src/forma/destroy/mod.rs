@@ -22,13 +22,14 @@ use formwork_core_model::{
     Ownership, Path, ProjectId, Row, RowId, SecretSlots, StackDesired, StackId, StackKey, TARGET_STACK,
     TypeName, WireCode, is_target_stack, target_stack,
 };
-use formwork_deploy::assess::assessment::{Assessment, Intent};
-use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::assess::assessment::Assessment;
+use formwork_deploy::assess::guards::modules::check_declared_protection;
 use formwork_deploy::assess::{AssessRequest, FrontEndChecks, GuardContext};
-use formwork_deploy::effects::{Clearance, Effect, Effects, Purpose, each_ref};
-use formwork_deploy::guards::modules::check_declared_protection;
+use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose, each_ref};
 use formwork_deploy::locate::places::Places;
-use formwork_deploy::options::RequestOptions;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_deploy::start::retry_if_outdated;
 use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
@@ -359,7 +360,7 @@ impl Formae {
                 ..self.planner.plan_destroy(&project, &all, &to_delete).await?
             };
             prepared.secrets.extend(credentials);
-            Box::pin(self.pipeline.assessor.complete_hooks(clearance, &mut prepared, &all)).await?;
+            Box::pin(self.pipeline.preparer.complete_hooks(clearance, &mut prepared, &all)).await?;
             warnings.extend(self.stacks.lookup_readers(clearance, &prepared.plan).await?);
             if let DestroySelector::Declared(forma) = &request.what {
                 let run = FormaRun { forma, origin, project_id: request.project_id.as_ref(), destroys: true };
@@ -535,7 +536,7 @@ impl FormaPlanner {
             incomplete: false,
         });
         let output = planning.map_err(|found| super::plan::safeguards::unplannable(&found))?;
-        self.pipeline.assessor.prepare(output, rows).await
+        self.pipeline.preparer.prepare(output, rows).await
     }
 }
 

@@ -5,7 +5,7 @@
 use crate::forma::stacks::origin::Origin;
 use crate::forma::{DestroyForma, DestroySelector};
 use formwork_core_model::{Json, ProjectId};
-use formwork_deploy::options::RequestOptions;
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_engine::versions::SavedVersions;
 use formwork_forma_model::wire::{self, Places};
 use serde::{Deserialize, Serialize};

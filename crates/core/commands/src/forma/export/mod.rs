@@ -17,7 +17,7 @@ use formwork_core_model::{
     Catalog as _, Certainty, Expr, Object, ProjectId, Ref, RefTarget, Row, RowId, Secret, SecretSlots,
     StoredLeaf, TypeName, Visibility, WireCode, is_target_stack, target_stack,
 };
-use formwork_deploy::effects::{Clearance, Effect, Effects, Purpose};
+use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose};
 use formwork_engine::OpenedRow;
 use formwork_engine_core::shown_by;
 use formwork_forma_model::export::{

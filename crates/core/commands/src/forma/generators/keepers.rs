@@ -6,7 +6,7 @@ use formwork_core_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Lifecycle, Path, Plan, ResourceDesired,
     Stored,
 };
-use formwork_deploy::assess::overwrite::key_of;
+use formwork_deploy::shared::steps::key_of;
 use formwork_planner::IgnoredChanges;
 use std::collections::BTreeSet;
 use std::convert::Infallible;

@@ -4,7 +4,7 @@
 use crate::forma::Formae;
 use crate::forma::stacks::all_stacks;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, ProjectId, Row};
-use formwork_deploy::effects::Clearance;
+use formwork_deploy::authorise::Clearance;
 use formwork_services::error::ControlError;
 
 impl Formae {

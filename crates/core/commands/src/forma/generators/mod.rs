@@ -29,9 +29,9 @@ use formwork_core_model::{
     Certainty, Desired, Expr, Json, Observation, Path, Ref, RefTarget, ResourceDesired, Row, RowId,
     SecretSlots, SourceRange, StackId, Stored, Timestamp,
 };
-use formwork_deploy::assess::overwrite::ResourceKey;
-use formwork_deploy::effects::{Clearance, each_ref};
-use formwork_deploy::secrets::users::with_users;
+use formwork_deploy::authorise::{Clearance, each_ref};
+use formwork_deploy::shared::secrets::users::with_users;
+use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::stack_id;
 use formwork_planner::{PlanOutput, matched_rows};
 use formwork_services::error::ControlError;

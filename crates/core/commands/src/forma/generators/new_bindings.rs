@@ -3,7 +3,7 @@
 
 use formwork_core_model::generator::{is_generator, lifetime_millis};
 use formwork_core_model::{Label, Path, Plan, Planned, Row, RowId, Stored, is_target_stack, same};
-use formwork_deploy::assess::overwrite::{ResourceKey, key_of};
+use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The writes of a plan that can make a binding.

@@ -11,7 +11,7 @@ use formwork_core_model::{
     Action, Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Label, Patch, Path, Plan, PlannedLeaf,
     Segment, Step,
 };
-use formwork_deploy::assess::overwrite::{ResourceKey, key_of};
+use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_planner::is_create_only;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;

@@ -5,7 +5,7 @@ use super::{key_of_resource, key_of_row, references, referent};
 use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::generator::{draws_again, is_generator, lifetime_millis};
 use formwork_core_model::{Desired, Expr, Label, Path, Plan, Ref, RefPath, StackId};
-use formwork_deploy::assess::overwrite::{ResourceKey, key_of};
+use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use std::collections::BTreeMap;
 
 /// The paths at which each resource has a value that rotates, with its generator.

@@ -14,8 +14,8 @@ use formwork_core_model::{
     ResourceDesired, Row, RowId, Secret, SecretSlots, Segment, StackId, StackKey, Stored, StoredLeaf, Tree,
     Visibility, WireCode, digest_of,
 };
-use formwork_deploy::assess::overwrite::ResourceKey;
-use formwork_deploy::secrets::kept_secrecy::rewritten;
+use formwork_deploy::shared::secrets::kept_secrecy::rewritten;
+use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::extract::from_stored;
 use formwork_forma_model::wire;
 use formwork_planner::is_placeholder;

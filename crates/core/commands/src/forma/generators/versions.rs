@@ -10,7 +10,7 @@ use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Expr, Json, Path, Plan, Segment, Step,
 };
-use formwork_deploy::assess::overwrite::{ResourceKey, key_of};
+use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeMap;

@@ -9,7 +9,7 @@ use super::LookUp;
 use crate::forma::FormaPlanner;
 use formwork_core_model::target::TargetEffect;
 use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, ProjectId, Row, Step};
-use formwork_deploy::effects::Clearance;
+use formwork_deploy::authorise::Clearance;
 use formwork_forma_model::{Annotations, Forma, Lookup};
 use formwork_services::error::ControlError;
 use serde_json::json;

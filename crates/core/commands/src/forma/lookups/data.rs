@@ -11,9 +11,9 @@ use formwork_core_model::{
     Catalog as _, Desired, Expr, ExprLeaf, Json, Mode, OnFailure, Path, ProjectId, Ref, RefTarget, Row,
     Stored, StoredLeaf, Visibility, is_target_stack, target_stack,
 };
-use formwork_deploy::effects::Clearance;
+use formwork_deploy::authorise::Clearance;
 use formwork_deploy::observe::lookups::LookupPlace;
-use formwork_deploy::target_replacement::changed_keys;
+use formwork_deploy::shared::targets::replacement::changed_keys;
 use formwork_forma_model::{DesireRequest, Forma, Lookup, LookupKind, desired, stack_id, wire};
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;

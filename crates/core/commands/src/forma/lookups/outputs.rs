@@ -9,7 +9,7 @@ use crate::forma::FormaStacks;
 use crate::forma::secrets::secret_outputs::is_sealed;
 use crate::forma::stacks::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
 use formwork_core_model::{Expr, ExprLeaf, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of};
-use formwork_deploy::effects::{Clearance, Effect, Effects};
+use formwork_deploy::authorise::{Clearance, Effect, Effects};
 use formwork_forma_model::{Lookup, LookupKind, stack_id, wire};
 use formwork_services::error::ControlError;
 use indexmap::IndexMap;

@@ -10,7 +10,7 @@ use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, ErrorCode, Expr, Json, Patch, Path, Plan, ProjectId, Ref, RefPath,
     RefTarget, Step,
 };
-use formwork_deploy::effects::{Clearance, Effect, Effects};
+use formwork_deploy::authorise::{Clearance, Effect, Effects};
 use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id, wire};
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;

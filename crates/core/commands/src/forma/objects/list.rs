@@ -4,7 +4,7 @@ use super::{NamedObjects, find_objects, groups_among};
 use crate::forma::state::{ListedRow, StateEntry, find_row};
 use formwork_core_model::group::{inner_addresses, type_in};
 use formwork_core_model::{NativeId, Row, TypeName};
-use formwork_deploy::describe::attributes::shown_inner_attributes;
+use formwork_deploy::shared::secrets::attributes::shown_inner_attributes;
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;

@@ -5,7 +5,7 @@ use super::split;
 use crate::forma::state::address::{Address, is_named};
 use formwork_core_model::group::{GroupChanges, InnerAction, Requested, is_group, mark_partial};
 use formwork_core_model::{Action, Desired, Handover, Plan, Step, TypeAbilities};
-use formwork_deploy::assess::decisions::Decisions;
+use formwork_deploy::shared::request::decisions::Decisions;
 use formwork_forma_model::{Forma, Resource};
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;

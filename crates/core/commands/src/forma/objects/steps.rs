@@ -7,8 +7,8 @@ use formwork_core_model::reserved::APPLIED_CONTENT;
 use formwork_core_model::{
     Cause, EditRole, Label, OMITTED_SECRETS, Object, Path, Row, Secret, Step, Stored, WireCode,
 };
-use formwork_deploy::assess::prepared::PreparedPlan;
-use formwork_deploy::import::stand_in;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::stand_ins::stand_in;
 use formwork_engine::EditAnswer;
 use formwork_planner::{RowEdit, add_edit};
 use formwork_plugin::Private;

@@ -7,10 +7,10 @@ use formwork_core_model::{
     Action, Catalog as _, Certainty, Desired, Json, Label, Mode, NativeId, Object, Observation, Path, Plan,
     ProjectId, ResourceDesired, Row, RowId, Secret, StackId, TypeName, is_target_stack,
 };
-use formwork_deploy::assess::overwrite::ResourceKey;
-use formwork_deploy::effects::Clearance;
+use formwork_deploy::authorise::Clearance;
 use formwork_deploy::import::import_calls::{Instance, Instances};
-use formwork_deploy::import::stand_in;
+use formwork_deploy::shared::stand_ins::stand_in;
+use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::extract::TerraformInstance;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_planner::Move;

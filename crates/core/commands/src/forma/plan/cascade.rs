@@ -12,8 +12,8 @@ use formwork_core_model::{
     Ownership, Path, Plan, Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK,
     is_target_stack, stricter, target_stack,
 };
-use formwork_deploy::effects::{Clearance, HIDDEN_RESOURCE};
-use formwork_deploy::target_replacement::{cannot_move, last_key, leaving};
+use formwork_deploy::authorise::{Clearance, HIDDEN_RESOURCE};
+use formwork_deploy::shared::targets::replacement::{cannot_move, last_key, leaving};
 use formwork_forma_model::Forma;
 use formwork_planner::KnownStacks;
 use formwork_services::error::ControlError;
@@ -273,7 +273,7 @@ impl FormaPlanner {
             for (referrer, _) in inbound.iter().filter(|(_, on)| on == id) {
                 let Some(row) = self.reader.row(referrer).await?.filter(Row::is_live) else { continue };
                 if let Some(why) =
-                    self.pipeline.describer.why_stuck(&row, target.label.as_str(), leaving.contains(referrer))
+                    self.pipeline.locator.why_stuck(&row, target.label.as_str(), leaving.contains(referrer))
                 {
                     let stack = self.stacks.name_of_stack(&row.stack).await?;
                     blockers.push(if clearance.sees_row(&row).await? {

@@ -9,11 +9,11 @@ use super::kept_drift::KeptDrift;
 use super::{FormaPlanInput, forced};
 use crate::forma::{FormaPlanner, generators};
 use formwork_core_model::{Diagnostic, OnFailure};
-use formwork_deploy::assess::prepared::PreparedPlan;
-use formwork_deploy::effects::Clearance;
-use formwork_deploy::guards::drift::OverwriteConsent;
-use formwork_deploy::kept_safeguards::keep_safeguards;
-use formwork_deploy::secrets::kept_parts::has_kept_parts;
+use formwork_deploy::authorise::Clearance;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::prepare::consent::OverwriteConsent;
+use formwork_deploy::prepare::kept_parts::has_kept_parts;
+use formwork_deploy::shared::kept_safeguards::keep_safeguards;
 use formwork_planner::{PlanOutput, matched_rows};
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
@@ -46,7 +46,7 @@ impl FormaPlanner {
             if has_kept_parts(&input.desired) {
                 let matched = matched_rows(&input.request(self));
                 let used =
-                    self.pipeline.assessor.fill_kept_parts(&mut input.desired, &input.rows, matched).await?;
+                    self.pipeline.preparer.fill_kept_parts(&mut input.desired, &input.rows, matched).await?;
                 input.sources.add(used);
             }
             let kept = match &command {
@@ -86,7 +86,7 @@ impl FormaPlanner {
         let choices = command.choices();
         // The guards must see the excluded rows too.
         input.rows.extend(input.exclusion.into_rows());
-        let mut prepared = self.pipeline.assessor.prepare(output, input.rows).await?;
+        let mut prepared = self.pipeline.preparer.prepare(output, input.rows).await?;
         if choices.stops_for_drift {
             let observer = &self.pipeline.observer;
             prepared.remains = observer
@@ -94,7 +94,7 @@ impl FormaPlanner {
                 .await?;
         }
         if choices.reports_reads {
-            self.pipeline.observer.report_unread(&mut input.consultation, &mut prepared).await?;
+            self.pipeline.preparer.report_unread(&mut input.consultation, &mut prepared).await?;
         }
         if choices.may_be_approved {
             self.pipeline.consultant.keep_reads(clearance, prepared.hash, input.consultation);

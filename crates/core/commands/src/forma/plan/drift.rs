@@ -6,10 +6,10 @@ use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Plan, Row, RowRef, WireCode, as_text, same,
 };
 use formwork_deploy::assess::GuardContext;
-use formwork_deploy::assess::assessment::Intent;
 use formwork_deploy::assess::overwrite::Overwrite;
-use formwork_deploy::assess::prepared::PreparedPlan;
-use formwork_deploy::describe::drift::{DriftChange, DriftFound, ResourceDrift};
+use formwork_deploy::observe::drift::{DriftChange, DriftFound, ResourceDrift};
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::request::Intent;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_services::error::ControlError;
 

@@ -11,7 +11,7 @@ use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, Mode, Path, Plan, ResourceDesired, Row, RowId, RowRef,
     TARGET_TYPE, is_target_stack, target_stack,
 };
-use formwork_deploy::assess::overwrite::ResourceKey;
+use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::{Selection, stack_id};
 use formwork_planner::{Move, decide_new_labels, possible_moves};
 use formwork_services::error::ControlError;

@@ -3,8 +3,9 @@
 use super::command::Command;
 use crate::forma::state::address::{Address, find};
 use formwork_core_model::{Action, Desired, Mode, Plan, is_target_stack};
-use formwork_deploy::assess::overwrite::{Overwrite, ResourceKey, key_of};
-use formwork_deploy::guards::drift::OverwriteConsent;
+use formwork_deploy::assess::overwrite::Overwrite;
+use formwork_deploy::prepare::consent::OverwriteConsent;
+use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_forma_model::{Forma, Resource, stack_id};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;

@@ -1,12 +1,12 @@
 //! Pairs declarations with the rows that have changed their labels or names in a way that the source may not reflect: by
-//! a rollback, or by an [interrupted operation](formwork_deploy::interrupted_renames).
+//! a rollback, or by an [interrupted operation](formwork_deploy::shared::history::interrupted_renames).
 
 use super::FormaPlanInput;
 use crate::forma::FormaPlanner;
 use crate::forma::stacks::{NamedStack, StackDoc};
 use formwork_core_model::{Ownership, ProjectId, Row, StackId};
-use formwork_deploy::effects::Clearance;
-use formwork_deploy::interrupted_renames::find_aliases;
+use formwork_deploy::authorise::Clearance;
+use formwork_deploy::shared::history::interrupted_renames::find_aliases;
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_services::error::ControlError;

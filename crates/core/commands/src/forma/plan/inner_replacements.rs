@@ -6,7 +6,7 @@ use super::FormaPlanInput;
 use crate::forma::FormaStacks;
 use crate::forma::state::from_rows::{Rows, expression, names};
 use formwork_core_model::{Observation, Plan, ProjectId, Row, RowId, StackId, Step, Stored};
-use formwork_deploy::effects::each_ref;
+use formwork_deploy::authorise::each_ref;
 use formwork_planner::{refers_to_replaced, replaced_in_group};
 use formwork_services::error::ControlError;
 use std::borrow::Cow;

@@ -10,9 +10,9 @@ use formwork_core_model::{
     Action, BoundRef, Diagnostic, DiagnosticCode, InputLeaf, InputPart, Json, Observation, Path, Plan,
     RefPath, Row, RowId, RowRef, Segment, Stored, WireCode, same,
 };
-use formwork_deploy::describe::drift::{DriftFound, ResourceDrift};
-use formwork_deploy::describe::read_marks::is_unwritten;
-use formwork_deploy::effects::Clearance;
+use formwork_deploy::authorise::Clearance;
+use formwork_deploy::observe::drift::read_marks::is_unwritten;
+use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
 use formwork_engine::Share;
 use formwork_forma_model::Forma;
 use formwork_planner::matched_rows;
@@ -130,7 +130,7 @@ impl FormaPlanner {
             .await?;
         let before = kept.hidden.len();
         let differences = found.values().collect();
-        let own = self.pipeline.assessor.awaiting_repair(project, &rows, differences).await?;
+        let own = self.pipeline.overwrites.awaiting_repair(project, &rows, differences).await?;
         for (row, drift) in found.into_iter().filter(|(row, _)| !own.contains(row)) {
             let live = match input.observed.get(&row) {
                 Some(Observation::Present { properties, .. }) => Some(properties),

@@ -57,17 +57,18 @@ use formwork_core_model::{
     Failure, Mode, Observation, OperationKind, Plan, PlanHash, ProjectId, RefTarget, Row, RowId, StackId,
     StackKey, TARGET_STACK, is_target_stack, target_stack,
 };
-use formwork_deploy::assess::assessment::{AffectedStacks, Intent};
-use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::assess::assessment::AffectedStacks;
 use formwork_deploy::assess::{AssessRequest, AssessedPlan, ShownPlan};
+use formwork_deploy::authorise::{Clearance, DeniedAction, Purpose, each_ref};
 use formwork_deploy::consult::{Consultation, Consulted};
 use formwork_deploy::describe::changes::PlanChange;
-use formwork_deploy::describe::drift::ResourceDrift;
-use formwork_deploy::effects::{Clearance, Purpose, each_ref};
-use formwork_deploy::guards::cascades::RequestScope;
-use formwork_deploy::guards::step_permissions::DeniedAction;
-use formwork_deploy::observe::relocation::{RelocationReads, Relocations};
-use formwork_deploy::refresh::RefreshReport;
+use formwork_deploy::locate::relocations::Relocations;
+use formwork_deploy::observe::drift::ResourceDrift;
+use formwork_deploy::observe::relocation::RelocationReads;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::prepare::consent::RequestScope;
+use formwork_deploy::prepare::unread::RefreshReport;
+use formwork_deploy::shared::request::Intent;
 use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_identity::Principal;
@@ -104,13 +105,13 @@ pub struct PlannedForma {
     /// The stacks that it affects. Empty for a plan that is not assessed.
     pub stacks: AffectedStacks,
     /// For a review: the state of the objects that it depends on.
-    pub object_marks: formwork_deploy::guards::reviewed_objects::ObjectMarks,
+    pub object_marks: formwork_deploy::assess::guards::reviewed_objects::ObjectMarks,
     /// The lookups that its forma was evaluated with.
     pub lookups: Vec<formwork_forma_model::Lookup>,
     /// The resources that it has not read, unless it was to read all.
     pub refresh: Option<RefreshReport>,
     /// How many rules have checked how many changes, if there are rules.
-    pub rule_checks: Option<formwork_deploy::rules::RuleChecks>,
+    pub rule_checks: Option<formwork_deploy::assess::rules::RuleChecks>,
 }
 
 impl From<ShownPlan> for PlannedForma {
@@ -158,7 +159,7 @@ impl PlannedForma {
             refusals: Vec::new(),
             is_rejected: false,
             stacks: AffectedStacks::default(),
-            object_marks: formwork_deploy::guards::reviewed_objects::ObjectMarks::default(),
+            object_marks: formwork_deploy::assess::guards::reviewed_objects::ObjectMarks::default(),
             lookups: Vec::new(),
             refresh: None,
             rule_checks: None,
@@ -598,7 +599,7 @@ impl FormaPlanner {
             let places = &input.relocations.places;
             let to_see = self
                 .pipeline
-                .observer
+                .consultant
                 .defer_reads(candidates, &rows, places, &mut input.consultation)
                 .await?;
             let fresh = &input.consultation.fresh;

@@ -11,8 +11,8 @@ use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, OperationRecord, Row, StackDesired, StackId,
     TypeName, is_target_stack,
 };
-use formwork_deploy::effects::Clearance;
-use formwork_deploy::history::{EarlierRows, HistorySubject, read_entry};
+use formwork_deploy::authorise::Clearance;
+use formwork_deploy::shared::history::{EarlierRows, HistorySubject, read_entry};
 use formwork_forma_model::Forma;
 use formwork_planner::matched_rows;
 use formwork_services::error::ControlError;

@@ -6,7 +6,7 @@ use crate::forma::{ApplyForma, FormaPlanner};
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Json, LookupRule, Mode, NativeId, Path, Plan, Planned, StackKey, Step,
 };
-use formwork_deploy::effects::{Clearance, Effect};
+use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::stack_id;
 use formwork_services::error::ControlError;
 use formwork_store_core::Record as _;

@@ -2,8 +2,8 @@
 
 use crate::forma::FormaPlanner;
 use formwork_core_model::{Expr, ExprLeaf, Json, Mode, OnFailure, Path, Plan, Secret, Step, is_target_stack};
-use formwork_deploy::approval::changes_state;
-use formwork_deploy::history::{Notes, shown_variables};
+use formwork_deploy::shared::history::{Notes, shown_variables};
+use formwork_deploy::shared::steps::changes_state;
 use formwork_forma_model::{DesireRequest, Forma, VariableView, desired, properties_path, stack_id};
 use std::collections::{BTreeMap, HashMap, HashSet};
 

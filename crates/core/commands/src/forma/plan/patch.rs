@@ -8,7 +8,7 @@ use formwork_core_model::{
     Catalog as _, Diagnostic, DiagnosticCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
     Ownership, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,
 };
-use formwork_deploy::effects::Clearance;
+use formwork_deploy::authorise::Clearance;
 use formwork_forma_model::{Annotations, stack_id};
 use formwork_planner::{IgnoredChanges, Import, ImportKey, appeared, matched_rows};
 use formwork_services::error::ControlError;
@@ -85,9 +85,9 @@ impl FormaPlanner {
                 // Changes that are ignored are not drift, and so are not taken over.
                 let seen = observed
                     .get(&row.id)
-                    .map(|seen| self.pipeline.describer.without_ignored_changes(ignored.as_ref(), row, seen));
+                    .map(|seen| self.pipeline.drift.without_ignored_changes(ignored.as_ref(), row, seen));
                 let unshared =
-                    seen.as_ref().map(|seen| self.pipeline.describer.without_shared_values(row, seen, rows));
+                    seen.as_ref().map(|seen| self.pipeline.drift.without_shared_values(row, seen, rows));
                 for name in
                     self.fill_in(resource, unshared.as_deref().unwrap_or(row), &before, seen.as_deref())
                 {

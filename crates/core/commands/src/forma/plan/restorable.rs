@@ -3,7 +3,7 @@
 use super::FormaPlanInput;
 use crate::forma::FormaPlanner;
 use formwork_core_model::{Desired, Diagnostic, DiagnosticCode, RowId};
-use formwork_deploy::effects::Clearance;
+use formwork_deploy::authorise::Clearance;
 use formwork_planner::PlanOutput;
 use formwork_services::error::ControlError;
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ impl FormaPlanner {
             planned => planned,
         }?;
         let lossy =
-            self.pipeline.assessor.lossy_updates(clearance, &output, &input.rows, &input.observed).await?;
+            self.pipeline.consultant.lossy_updates(clearance, &output, &input.rows, &input.observed).await?;
         if lossy.is_empty() {
             return Ok(output);
         }

@@ -9,9 +9,9 @@ use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, ExprLeaf, Mode,
     Observation, Path, Row, Stored, is_target_stack, stricter,
 };
-use formwork_deploy::effects::Clearance;
+use formwork_deploy::authorise::Clearance;
 use formwork_deploy::import::import_calls::Instances;
-use formwork_deploy::import::target_stand_in;
+use formwork_deploy::shared::stand_ins::target_stand_in;
 use formwork_forma_model::{Forma, Safeguards};
 use formwork_planner::{Import, Imports};
 use formwork_secret::Redactor;

@@ -7,8 +7,8 @@ use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Label, Mode, Path, ProjectId, Ref,
     RefTarget, StackId, TypeName,
 };
-use formwork_deploy::assess::decisions::Decisions;
-use formwork_deploy::effects::each_ref;
+use formwork_deploy::authorise::each_ref;
+use formwork_deploy::shared::request::decisions::Decisions;
 use formwork_forma_model::{Forma, Resource, Selection, stack_id};
 use formwork_services::error::ControlError;
 use std::collections::{BTreeSet, HashMap};

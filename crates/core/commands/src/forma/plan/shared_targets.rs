@@ -10,7 +10,7 @@ use formwork_core_model::{
     Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Plan, REAPED, ResourceKind, Row, Step,
     is_target_stack,
 };
-use formwork_deploy::effects::Clearance;
+use formwork_deploy::authorise::Clearance;
 use formwork_services::error::ControlError;
 
 impl FormaStacks {

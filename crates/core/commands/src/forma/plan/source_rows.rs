@@ -4,7 +4,7 @@
 //! from an earlier load would undo the operation that came between.
 
 use formwork_core_model::{Row, RowId, StackId};
-use formwork_deploy::start::outdated;
+use formwork_deploy::shared::outdated::outdated;
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -7,7 +7,7 @@ use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Row, RowId,
     TARGET_STACK, is_target_stack,
 };
-use formwork_deploy::target_replacement::changed_keys;
+use formwork_deploy::shared::targets::replacement::changed_keys;
 use formwork_forma_model::{Forma, Target};
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};

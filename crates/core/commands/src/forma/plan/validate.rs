@@ -9,7 +9,7 @@ use formwork_core_model::{
     LookupRule, Mode, OnFailure, Plan, ProjectId, ResourceDesired, Row, Step, TypeRules, is_target_stack,
     target_stack,
 };
-use formwork_deploy::effects::Purpose;
+use formwork_deploy::authorise::Purpose;
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;

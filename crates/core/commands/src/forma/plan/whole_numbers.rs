@@ -9,10 +9,10 @@ use crate::forma::{ApplyForma, FormaStacks};
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Json, Path, Plan, ProjectId, Row, RowId, Step,
 };
-use formwork_deploy::assess::overwrite::key_of;
-use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::describe::changes::PlanChange;
-use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
+use formwork_deploy::shared::steps::key_of;
 use formwork_forma_model::{Forma, VariableView, stack_id};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;

@@ -1,8 +1,8 @@
 //! The objects as an apply has found them.
 
 use formwork_core_model::{Observation, Path, RefPath, RefTarget, Row, RowId, Stored, StoredLeaf, same};
-use formwork_deploy::approval::changes_state;
-use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::steps::changes_state;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -14,8 +14,9 @@ use formwork_core_model::{
     Subject,
 };
 use formwork_deploy::assess::GuardContext;
-use formwork_deploy::assess::assessment::{Assessment, Intent};
-use formwork_deploy::assess::overwrite::key_of;
+use formwork_deploy::assess::assessment::Assessment;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::steps::key_of;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeSet;

@@ -11,7 +11,7 @@ use formwork_core_model::{
     Planned, Row, RowId, Sealed, StackId, Step, StepId, Stored, TypeRules, digest_of, same, secret_paths_of,
     with_value,
 };
-use formwork_deploy::restore::{RestoreOutcome, RestoredResource};
+use formwork_deploy::shared::restore::{RestoreOutcome, RestoredResource};
 use formwork_planner::{IgnoredChanges, changed_secrets, drift, observed_as_declared};
 use formwork_services::types::catalog::TypeCatalog;
 use serde::{Deserialize, Serialize};

@@ -12,8 +12,8 @@ use formwork_core_model::{
     Action, Catalog as _, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json,
     Metadata, Object, Patch, Path, Plan, Row, RowRef, Step, StepId, Tree, stricter,
 };
-use formwork_deploy::assess::overwrite::stack_name;
-use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::steps::stack_name;
 use formwork_engine_core::may_lose_part;
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeMap, BTreeSet};

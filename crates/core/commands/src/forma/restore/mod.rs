@@ -35,12 +35,12 @@ use formwork_core_model::{
     Action, ErrorCode, Guard, InstanceKey, OperationId, OperationRecord, Plan, StackId, WireCode,
 };
 use formwork_deploy::approval::ReviewRecord;
-use formwork_deploy::assess::overwrite::stack_name;
-use formwork_deploy::effects::{Effects, Purpose};
-use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
-use formwork_deploy::interrupted::{PendingRollback, RollbackDelete};
-use formwork_deploy::restore::{GIVEN_UP, ReportDoc, RestoreNote, close, succeeded_steps};
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::authorise::{Effects, Purpose};
+use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::shared::history::interrupted::{PendingRollback, RollbackDelete};
+use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
+use formwork_deploy::shared::restore::{GIVEN_UP, ReportDoc, RestoreNote, close, succeeded_steps};
+use formwork_deploy::shared::steps::stack_name;
 use formwork_engine::versions::VersionChoice;
 use formwork_engine::{Clock, Requester};
 use formwork_identity::{Authenticator, IdentityError, Principal};

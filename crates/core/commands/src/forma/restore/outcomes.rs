@@ -10,9 +10,8 @@ use super::survey::Survey;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::{Action, DeletionPolicy, Plan, Row, RowId, Step};
-use formwork_deploy::approval::changes_state;
-use formwork_deploy::assess::overwrite::stack_name;
-use formwork_deploy::restore::{ReportEntry, RestoreOutcome, RestoredResource};
+use formwork_deploy::shared::restore::{ReportEntry, RestoreOutcome, RestoredResource};
+use formwork_deploy::shared::steps::{changes_state, stack_name};
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeMap;
 

@@ -25,11 +25,11 @@ use formwork_core_model::{
     StackDesired, StackId, StackKey, Step, StepId, is_target_stack, with_value,
 };
 use formwork_deploy::assess::AssessRequest;
-use formwork_deploy::assess::assessment::Intent;
-use formwork_deploy::assess::overwrite::stack_name;
-use formwork_deploy::assess::prepared::PreparedPlan;
-use formwork_deploy::effects::Clearance;
-use formwork_deploy::restore::{ReportDoc, close, note_removal};
+use formwork_deploy::authorise::Clearance;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::restore::{ReportDoc, close, note_removal};
+use formwork_deploy::shared::steps::stack_name;
 use formwork_deploy::start::NewOperation;
 use formwork_forma_model::{Annotations, wire};
 use formwork_planner::{can_rename, matched_rows, name_hooks_again};

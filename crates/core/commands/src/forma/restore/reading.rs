@@ -9,8 +9,10 @@ use formwork_core_model::{
     Catalog as _, Observation, OperationRecord, OperationStatus, Plan, Row, RowId, is_target_stack,
     target_stack,
 };
-use formwork_deploy::effects::{Effects, Purpose};
-use formwork_deploy::restore::{ReportDoc, RestoreOutcome, RestoreReport, RestoredResource, report_of};
+use formwork_deploy::authorise::{Effects, Purpose};
+use formwork_deploy::shared::restore::{
+    ReportDoc, RestoreOutcome, RestoreReport, RestoredResource, report_of,
+};
 use formwork_engine::versions::VersionChoice;
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;

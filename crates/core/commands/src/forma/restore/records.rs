@@ -4,7 +4,7 @@ use crate::forma::FormaStacks;
 use crate::forma::stacks::policies::{POLICY_ID_PREFIX, PolicyDoc, link_to_policies};
 use crate::forma::stacks::{StackDoc, all_stacks};
 use formwork_core_model::{Json, ProjectId, StackId, is_target_stack};
-use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::prepare::PreparedPlan;
 use formwork_forma_model::is_forma_stack;
 use formwork_services::error::ControlError;
 use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Reader, Record as _};

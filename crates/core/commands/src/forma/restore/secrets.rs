@@ -7,9 +7,9 @@ use formwork_core_model::{
     Action, Catalog as _, Digest, Expr, ExprLeaf, InstanceKey, Json, Observation, Path, Planned, PlannedLeaf,
     ProjectId, Row, RowId, Secret, Step, StepId, Stored, digest_of, omitted_secrets,
 };
-use formwork_deploy::assess::prepared::PreparedPlan;
-use formwork_deploy::effects::Clearance;
-use formwork_deploy::secrets::kept_secrecy::own_digest;
+use formwork_deploy::authorise::Clearance;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::secrets::kept_secrecy::own_digest;
 use formwork_forma_model::wire;
 use formwork_planner::is_placeholder;
 use formwork_services::error::ControlError;

@@ -10,13 +10,12 @@ use formwork_core_model::{
     Action, Catalog as _, Entry, IntentKind, JournalEntry, Label, Lookup, OperationId, Outcome, Plan, Row,
     RowId, RowRef, StackId, Step, StepId, TargetName,
 };
-use formwork_deploy::approval::changes_state;
-use formwork_deploy::assess::overwrite::stack_name;
-use formwork_deploy::history::{EarlierRows, HistorySubject, read_entry};
-use formwork_deploy::interrupted::RollbackDelete;
-use formwork_deploy::restore::succeeded_steps;
-use formwork_deploy::secrets::users::with_users;
-use formwork_deploy::takeover::Takeover;
+use formwork_deploy::shared::history::interrupted::RollbackDelete;
+use formwork_deploy::shared::history::{EarlierRows, HistorySubject, read_entry};
+use formwork_deploy::shared::restore::succeeded_steps;
+use formwork_deploy::shared::secrets::users::with_users;
+use formwork_deploy::shared::steps::{changes_state, stack_name};
+use formwork_deploy::shared::takeover::Takeover;
 use formwork_engine_core::needs_decision;
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet, HashMap};

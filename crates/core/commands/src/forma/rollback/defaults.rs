@@ -7,8 +7,8 @@ use formwork_core_model::{
     Action, Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Label, OperationId, Patch, Path, Plan, Row,
     RowId, Segment, Step, Stored, same,
 };
-use formwork_deploy::omitted::ignores_all_of;
-use formwork_deploy::secrets::kept_secrecy::{is_secret_at, sent};
+use formwork_deploy::shared::omitted::ignores_all_of;
+use formwork_deploy::shared::secrets::kept_secrecy::{is_secret_at, sent};
 use formwork_platform::Platform;
 use formwork_services::error::ControlError;
 use std::collections::BTreeMap;

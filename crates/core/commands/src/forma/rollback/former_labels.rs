@@ -6,7 +6,7 @@
 use crate::forma::FormaPlanner;
 use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::{Action, Label, ProjectId, Row, RowId, StackDesired, TypeName, is_target_stack};
-use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
+use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_forma_model::Forma;
 use formwork_planner::matched_rows;
 use formwork_services::error::ControlError;

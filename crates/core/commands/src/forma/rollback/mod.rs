@@ -30,10 +30,10 @@ use formwork_core_model::{
     ResourceDesired, Row, RowId, StackDesired, StackKey, stricter,
 };
 use formwork_deploy::assess::AssessRequest;
-use formwork_deploy::assess::assessment::Intent;
-use formwork_deploy::assess::prepared::PreparedPlan;
-use formwork_deploy::effects::{Clearance, Effect, Purpose};
-use formwork_deploy::options::RequestOptions;
+use formwork_deploy::authorise::{Clearance, Effect, Purpose};
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_deploy::start::retry_if_outdated;
 use formwork_forma_model::Annotations;
 use formwork_identity::Principal;

@@ -3,8 +3,8 @@
 use super::secrets::lost_secret;
 use crate::forma::stacks::NamedStack;
 use formwork_core_model::{InstanceKey, Object, OperationId, ProjectId, Row, RowId, Stored, WireCode};
-use formwork_deploy::history::{EarlierRows, HistorySubject, read_entry};
-use formwork_deploy::takeover::Takeover;
+use formwork_deploy::shared::history::{EarlierRows, HistorySubject, read_entry};
+use formwork_deploy::shared::takeover::Takeover;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{HistoryKey, Reader};

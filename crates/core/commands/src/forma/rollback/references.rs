@@ -2,7 +2,7 @@
 
 use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, RefTarget, StackDesired};
-use formwork_deploy::effects::each_ref;
+use formwork_deploy::authorise::each_ref;
 use formwork_forma_model::stack_id;
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;

@@ -8,10 +8,10 @@ use formwork_core_model::{
     Catalog as _, Diagnostic, DiagnosticCode, Digest, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Path,
     ResourceDesired, Row, RowId, Segment, Stored, StoredLeaf, digest_of,
 };
-use formwork_deploy::secrets::kept_secrecy::{
+use formwork_deploy::shared::secrets::kept_secrecy::{
     StatedSecrets, is_secret_at, own_digest, rewritten, sent, with_secret_literals, with_secret_text,
 };
-use formwork_deploy::secrets::kept_write_only::{keep_present, undeclared_write_only};
+use formwork_deploy::shared::secrets::kept_write_only::{keep_present, undeclared_write_only};
 use formwork_forma_model::{Annotations, secret};
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeMap;

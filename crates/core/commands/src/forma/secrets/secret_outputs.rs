@@ -12,7 +12,7 @@ use formwork_core_model::{
     Expr, ExprLeaf, Json, Operand, Part, ProjectId, Ref, RefTarget, Sealed, Secret, StackId, Visibility,
     WireCode, same,
 };
-use formwork_deploy::effects::{Effect, Effects, Purpose};
+use formwork_deploy::authorise::{Effect, Effects, Purpose};
 use formwork_forma_model::{Forma, stack_id, wire};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;

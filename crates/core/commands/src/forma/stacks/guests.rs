@@ -7,7 +7,7 @@ use super::policies::{PolicyDoc, users_of};
 use super::{NamedStack, StackDoc, StackRecord};
 use crate::forma::FormaStacks;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path, ProjectId};
-use formwork_deploy::effects::{Clearance, Effect};
+use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::PolicyView;
 use formwork_services::error::ControlError;
 use serde::{Deserialize, Serialize};

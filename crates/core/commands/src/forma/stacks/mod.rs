@@ -26,7 +26,7 @@ use formwork_core_model::{
     Action, Desired, Digest, Json, Mode, Plan, ProjectId, Row, RowRef, StackId, Timestamp, digest_of,
     is_target_stack,
 };
-use formwork_deploy::interrupted_renames::InterruptedRenames;
+use formwork_deploy::shared::history::interrupted_renames::InterruptedRenames;
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
 use formwork_identity::Principal;

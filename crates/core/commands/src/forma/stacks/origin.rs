@@ -8,7 +8,7 @@ use crate::forma::{ApplyForma, Formae};
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, ProjectId, WireCode,
 };
-use formwork_deploy::options::{RequestOptions, RequestSource};
+use formwork_deploy::shared::request::options::{RequestOptions, RequestSource};
 use formwork_forma_model::Forma;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;

@@ -13,7 +13,7 @@ use formwork_core_model::{
     Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, Expr, ExprLeaf, Formula, Json, Operand, Part,
     Path, ProjectId, Ref, RefPath, RefTarget, Row, Tree, Visibility,
 };
-use formwork_deploy::effects::each_ref;
+use formwork_deploy::authorise::each_ref;
 use formwork_engine_core::shown_by;
 use formwork_forma_model::{Forma, Output, stack_id, wire};
 use formwork_identity::Principal;

@@ -11,7 +11,7 @@ use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, Matching, Mode, Ownership, Path, Plan,
     ProjectId, StackDesired, StackKey, TypeName,
 };
-use formwork_deploy::effects::{Clearance, Effect};
+use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::{Forma, Stack};
 use formwork_services::error::ControlError;
 use formwork_store_core::{ObjectWrite, Record as _};

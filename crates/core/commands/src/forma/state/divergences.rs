@@ -7,10 +7,10 @@ use formwork_core_model::{
     Action, Certainty, DeletionPolicy, Json, Mode, Observation, OnFailure, Patch, Path, Plan, ProjectId, Row,
     RowId, RowRef, Step, TypeName, Unabsorbed, is_target_stack, target_stack,
 };
+use formwork_deploy::authorise::{Clearance, Purpose};
 use formwork_deploy::describe::changes::PlanChange;
-use formwork_deploy::describe::known_drift::KnownDrift;
-use formwork_deploy::effects::{Clearance, Purpose};
-use formwork_deploy::secrets::pasted::SecretSources;
+use formwork_deploy::observe::drift::known_drift::KnownDrift;
+use formwork_deploy::observe::pasted::SecretSources;
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_identity::Principal;
 use formwork_planner::{Opinions, Question, Round, plan_with};
@@ -132,7 +132,7 @@ impl Formae {
         };
         let output = result.map_err(|found| crate::forma::plan::safeguards::unplannable(&found))?;
         let observer = &self.pipeline.observer;
-        let mut prepared = self.pipeline.assessor.prepare(output, input.rows.clone()).await?;
+        let mut prepared = self.pipeline.preparer.prepare(output, input.rows.clone()).await?;
         prepared.observed.clone_from(&input.observed);
         if is_live {
             prepared.remains = observer
@@ -287,6 +287,6 @@ impl Comparison<'_> {
             patch: Patch::None,
             ..step.clone()
         };
-        Some((declared.masked(), self.formae.pipeline.describer.unabsorbed(&update, row, seen)))
+        Some((declared.masked(), self.formae.pipeline.drift.unabsorbed(&update, row, seen)))
     }
 }

@@ -10,7 +10,7 @@ use formwork_core_model::{
     Expr, ExprLeaf, Json, Lifecycle, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget,
     ResourceDesired, Row, RowId, StackKey, Stored, StoredLeaf, Subject, TargetRev, Visibility,
 };
-use formwork_deploy::secrets::kept_secrecy::rewritten;
+use formwork_deploy::shared::secrets::kept_secrecy::rewritten;
 use formwork_forma_model::extract::{Observed, ObservedLeaf, ObservedPart};
 use formwork_forma_model::{Annotations, stack_id};
 use formwork_services::error::ControlError;

@@ -25,12 +25,12 @@ use formwork_core_model::{
     OperationKind, Path, PluginHints, ProjectId, Row, RowId, RowStatus, Stored, TARGET_STACK, TypeName,
     WireCode,
 };
-use formwork_deploy::assess::assessment::Intent;
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
-use formwork_deploy::describe::attributes::{shown_attributes, shown_properties};
-use formwork_deploy::effects::{Clearance, Effects, HIDDEN_RESOURCE, Purpose};
-use formwork_deploy::history::state_edit::StateEdit;
-use formwork_deploy::options::RequestOptions;
+use formwork_deploy::authorise::{Clearance, Effects, HIDDEN_RESOURCE, Purpose};
+use formwork_deploy::shared::history::state_edit::StateEdit;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::request::options::RequestOptions;
+use formwork_deploy::shared::secrets::attributes::{shown_attributes, shown_properties};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;

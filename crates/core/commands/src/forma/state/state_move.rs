@@ -15,13 +15,13 @@ use formwork_access::stacks::{APPLY, stack_request};
 use formwork_core_model::{
     Catalog as _, Label, Mode, OperationKind, ProjectId, Row, StackKey, WireCode, target_stack,
 };
-use formwork_deploy::approval::may_apply_own_review;
-use formwork_deploy::assess::assessment::Intent;
-use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
-use formwork_deploy::effects::{Clearance, Effects, Purpose};
-use formwork_deploy::history::state_edit::StateEdit;
-use formwork_deploy::options::RequestOptions;
+use formwork_deploy::authorise::reviews::may_apply_own_review;
+use formwork_deploy::authorise::{Clearance, Effects, Purpose};
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::history::state_edit::StateEdit;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_forma_model::stack_id;
 use formwork_identity::Principal;
 use formwork_planner::{ReferenceNames, RowMove, plan_move};

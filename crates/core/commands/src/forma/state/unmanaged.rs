@@ -6,7 +6,7 @@ use formwork_core_model::{
     Action, ContentHint, Label, NativeId, Plan, PluginHints, ProjectId, ResourceDesired, Row, RowRef,
     StackId, Stored, TargetName, TypeName, sha256_hex, target_stack,
 };
-use formwork_deploy::effects::Clearance;
+use formwork_deploy::authorise::Clearance;
 use formwork_deploy::import::import_calls::Instances;
 use formwork_deploy::locate::scopes::{Location, Scopes};
 use formwork_engine::Discovered;

@@ -14,8 +14,8 @@ use formwork_core_model::{
     Desired, Expr, Lifecycle, Object, Path, Plan, RecordedValues, RefTarget, ResourceDesired, RowId, StackId,
     Stored, StoredLeaf, Subject, with_value,
 };
-use formwork_deploy::assess::overwrite::{ResourceKey, key_of};
-use formwork_deploy::effects::each_ref;
+use formwork_deploy::authorise::each_ref;
+use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use std::collections::BTreeMap;
 
 /// The adjustments of a plan's declarations, by the rows that they were rebuilt from.

@@ -8,8 +8,8 @@ use formwork_core_model::{
     Action, Expr, Json, Label, Path, Plan, Planned, RefTarget, ResourceDesired, Row, StackId, Step, Stored,
     mask, same, secret_paths_of,
 };
-use formwork_deploy::assess::overwrite::{ResourceKey, key_of};
-use formwork_deploy::effects::Clearance;
+use formwork_deploy::authorise::Clearance;
+use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_engine_core::names;
 use formwork_forma_model::stack_id;
 use std::collections::{BTreeMap, BTreeSet};

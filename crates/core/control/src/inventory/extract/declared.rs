@@ -5,9 +5,9 @@
 
 use super::{ExtractInput, Extractor};
 use formwork_core_model::{Catalog as _, Json, Label, ProjectId, RowId, Secret, TypeName, target_stack};
-use formwork_deploy::effects::{Effects, Purpose};
-use formwork_deploy::import::stand_in;
-use formwork_deploy::secrets::former_secrets;
+use formwork_deploy::authorise::{Effects, Purpose};
+use formwork_deploy::shared::secrets::former_secrets;
+use formwork_deploy::shared::stand_ins::stand_in;
 use formwork_engine::ImportQuestion;
 use formwork_forma_model::extract::{Linkable, Linker, Loss, UNMANAGED};
 use formwork_identity::Principal;

@@ -2,8 +2,8 @@
 
 use super::{ExtractInput, Extractor};
 use formwork_core_model::{Observation, PluginHints, ProjectId, RowId, target_stack};
-use formwork_deploy::effects::{Effects, Purpose};
-use formwork_deploy::import::stand_in;
+use formwork_deploy::authorise::{Effects, Purpose};
+use formwork_deploy::shared::stand_ins::stand_in;
 use formwork_forma_model::extract::{FoundResource, Loss, from_stored};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;

@@ -24,7 +24,7 @@ use formwork_core_model::{
     name_problem, target_stack,
 };
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::extract::{
     ExtractWriter, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Loss, Observed, Report,
     SecretsAs, Split, from_stored,

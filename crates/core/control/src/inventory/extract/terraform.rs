@@ -7,9 +7,9 @@ use formwork_core_model::{
     Catalog as _, Json, Label, ProjectId, Row, RowId, Secret, Stored, TargetName, TypeName, name_problem,
     target_stack,
 };
-use formwork_deploy::effects::{Clearance, Effect, Effects, Purpose};
-use formwork_deploy::import::{stand_in, target_stand_in};
+use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose};
 use formwork_deploy::locate::scopes::{Location, Scopes};
+use formwork_deploy::shared::stand_ins::{stand_in, target_stand_in};
 use formwork_engine::{ImportQuestion, ImportedObject};
 use formwork_forma_model::extract::{
     FoundResource, FoundStack, FoundTarget, Linkable, Linker, Loss, Observed, SecretsAs, Split,

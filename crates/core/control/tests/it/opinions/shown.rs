@@ -5,7 +5,7 @@ use super::{Scene, forma, to};
 use crate::world::World;
 use formwork_control::{PlanChange, PlannedForma, Requirement, ShownAction};
 use formwork_core_model::{Json, Planned, Stored};
-use formwork_deploy::approval::digest_of_steps;
+use formwork_deploy::assess::comparison::digest_of_steps;
 use serde_json::json;
 
 fn change<'a>(planned: &'a PlannedForma, label: &str) -> &'a PlanChange {

@@ -10,10 +10,10 @@ use formwork_core_model::group::{Edit, InnerAction, ObjectChange, RESOURCES, mod
 use formwork_core_model::{
     EditRole, Label, Object, Patch, PatchOp, Path, Row, RowId, RowRef, TARGET_STACK, WireCode,
 };
-use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::authorise::HIDDEN_RESOURCE;
 use formwork_deploy::describe::details::provider::planned;
-use formwork_deploy::effects::HIDDEN_RESOURCE;
-use formwork_deploy::import::stand_in;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::stand_ins::stand_in;
 use formwork_engine::EditAnswer;
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};

@@ -23,14 +23,14 @@ use formwork_core_model::{
     OperationKind, PLAN_FORMAT, Patch, Plan, ProjectId, ResourceKind, Row, RowRef, Secret, TargetName,
     TypeName, secret_paths_of, target_stack,
 };
-use formwork_deploy::assess::assessment::Intent;
-use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
-use formwork_deploy::effects::{Effects, Purpose};
-use formwork_deploy::history::state_edit::StateEdit;
+use formwork_deploy::authorise::{Effects, Purpose};
 use formwork_deploy::import::group_edits::EditContext;
-use formwork_deploy::import::stand_in;
-use formwork_deploy::locate::scopes::is_target_named;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::history::state_edit::StateEdit;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::stand_ins::stand_in;
+use formwork_deploy::shared::targets::is_target_named;
 use formwork_engine::{EditAnswer, EditQuestion};
 use formwork_forma_model::stack_id;
 use formwork_identity::Principal;

@@ -4,7 +4,7 @@ use super::{Destination, ObjectMove};
 use crate::forma::objects::destination::InGroup;
 use formwork_core_model::group::{InnerAction, destroyed_objects};
 use formwork_core_model::{DeletionPolicy, Diagnostic, DiagnosticCode, Object, Path, Row};
-use formwork_deploy::guards::modules::prevents_destroy;
+use formwork_deploy::assess::guards::modules::prevents_destroy;
 use formwork_engine::EditAnswer;
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;

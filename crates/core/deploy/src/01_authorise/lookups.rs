@@ -1,0 +1,64 @@
+//! Authorises a lookup of a data source. It belongs to no stack, and otherwise needs the same permissions as a resource
+//! with the same references.
+
+use super::rules::MissingPermission;
+use super::{Clearance, Effect, Effects, Purpose};
+use crate::authorise::EffectAuthoriser;
+use formwork_access::stacks::{PLAN, STACK_SRN_TYPE};
+use formwork_core_model::{Desired, ProjectId, Row};
+use formwork_iam::{Context, Srn};
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use std::sync::Arc;
+
+impl EffectAuthoriser {
+    /// Authorises a lookup by a caller who is allowed this purpose on at least one stack. The permission to apply also
+    /// counts as permission to plan, since an apply evaluates its forma (its Pkl source) too.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`.
+    pub async fn authorise_lookup(
+        self: &Arc<Self>,
+        principal: &Principal,
+        project: &ProjectId,
+        purpose: Purpose,
+    ) -> Result<Clearance, ControlError> {
+        let any = Srn::unknown(project, STACK_SRN_TYPE);
+        let may = |purpose: Purpose| {
+            principal.subject.is_allowed_somewhere(purpose.action(), &any, &Context::new())
+        };
+        let only_applies = purpose.action() == PLAN && !may(purpose) && may(Purpose::Apply);
+        let purpose = if only_applies { Purpose::Apply } else { purpose };
+        self.authorise(principal, project, purpose, Effect::NoStack.into()).await
+    }
+}
+
+impl Clearance {
+    /// Authorises reading the data source that `desired` declares in a stack that is never stored.
+    pub async fn authorise_lookup(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
+        let Effects(mut effects) = self.authoriser.declared_effects(desired, rows);
+        effects.retain(|effect| !matches!(effect, Effect::Stack(_)));
+        self.authorise(Effects(effects)).await
+    }
+
+    /// The audited error for a lookup whose caller [may not connect](Self::may_connect) with new inputs.
+    pub async fn refusal_to_look_up(&self, target: &str) -> Result<ControlError, ControlError> {
+        let lacks = self.covered().lacks_to_run.clone();
+        if lacks.is_empty() {
+            return self.refusal_to_connect(target).await;
+        }
+        let reason = format!("it reads a data source at `{target}` with inputs that were never applied");
+        self.refusal(
+            &lacks.into_iter().map(|lack| MissingPermission { reason: reason.clone(), ..lack }).collect(),
+        )
+        .await
+    }
+
+    /// Audits the secrets of stacks that a lookup sends to a provider.
+    pub async fn audit_lookup(&self) -> Result<(), ControlError> {
+        for record in self.secret_records() {
+            self.authoriser.store.audit(record).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,110 @@
+//! Finds the rows of an object or a target, and the cluster, server or account that a target leads to.
+
+pub mod displacement;
+pub mod place_records;
+pub mod places;
+pub(crate) mod redirected;
+pub mod relocations;
+pub mod roots;
+pub mod scopes;
+
+use crate::shared::conventions::StackConventions;
+use formwork_core_model::{
+    Catalog as _, InstanceKey, NativeId, ProjectId, ResourceKind, Row, TargetRev, TypeName,
+};
+use formwork_engine::{Engine, ObserveRequest, Share};
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::types::catalog::TypeCatalog;
+use formwork_store_core::{OwnedObject, Reader, Store};
+use std::sync::Arc;
+
+/// Finds the rows of an object or a target, and the cluster, server or account that a target leads to.
+pub struct Locator {
+    pub(crate) store: Arc<dyn Store>,
+    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) engine: Arc<Engine>,
+    pub(crate) catalog: Arc<TypeCatalog>,
+    pub(crate) conventions: &'static dyn StackConventions,
+    pub(crate) key: InstanceKey,
+}
+
+impl Locator {
+    /// Builds the request to read rows whose targets are among `all`.
+    pub fn observing(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        rows: Vec<Row>,
+        all: &[Row],
+        share: Share,
+    ) -> ObserveRequest {
+        ObserveRequest {
+            project: project.clone(),
+            actor: principal.actor.clone(),
+            trace: principal.trace.clone(),
+            rows,
+            targets: all.iter().filter(|row| row.is_target()).cloned().collect(),
+            types: self.catalog.clone(),
+            share,
+        }
+    }
+
+    /// Whether the type of a row supports reads. An unknown type counts as readable, so that the read reports
+    /// it.
+    pub fn can_be_read(&self, row: &Row) -> bool {
+        self.catalog
+            .get(&row.type_name)
+            .is_none_or(|rules| rules.capabilities().read && !rules.abilities().data_source)
+    }
+
+    /// Whether a row holds the values of a data source, and has no object that could drift.
+    pub fn is_data_source(&self, row: &Row) -> bool {
+        self.catalog.kind_of(&row.type_name) == ResourceKind::DataSource
+    }
+
+    /// The rows of all stacks that are deployed to a shared target.
+    pub async fn rows_at(&self, project: &ProjectId, target: &Row) -> Result<Vec<Row>, ControlError> {
+        let is_there = |row: &Row| row.target().is_some_and(|name| name.as_str() == target.label.as_str());
+        let mut rows = Vec::new();
+        for stack in self.conventions.stacks_sharing_targets(&*self.reader, project).await? {
+            rows.extend(self.reader.rows(&stack).await?.into_iter().filter(is_there));
+        }
+        Ok(rows)
+    }
+
+    /// The rows of the stacks that share a project's targets.
+    pub async fn rows_of(&self, project: &ProjectId) -> Result<Vec<Row>, ControlError> {
+        let mut rows = Vec::new();
+        for stack in self.conventions.stacks_sharing_targets(&*self.reader, project).await? {
+            rows.extend(self.reader.rows(&stack).await?);
+        }
+        Ok(rows)
+    }
+
+    /// The rows of all stacks that manage an object.
+    pub async fn owners(&self, type_name: &TypeName, native_id: &NativeId) -> Result<Vec<Row>, ControlError> {
+        let object = OwnedObject { native_id: native_id.clone(), type_name: type_name.clone() };
+        let mut owners = Vec::new();
+        for row in self.reader.owners(&object).await? {
+            // The index also has rows that only claimed the object and may never have adopted it.
+            owners.extend(self.reader.row(&row).await?.filter(|row| row.has(type_name, native_id)));
+        }
+        Ok(owners)
+    }
+
+    /// Why a row prevents the replacement of its target: its type is not portable, or its state is unknown.
+    /// `leaves` means that the plan deletes or moves its object first.
+    pub fn why_stuck(&self, row: &Row, target: &str, leaves: bool) -> Option<&'static str> {
+        let is_there = |at: &TargetRev| at.name.as_str() == target;
+        if row.intent.as_ref().is_some_and(|intent| is_there(&intent.target)) {
+            return Some("has a call whose outcome is unknown: apply once more first");
+        }
+        if row.deposed.iter().any(|object| is_there(&object.target)) {
+            return Some("has an old object there that could not be deleted: apply once more first");
+        }
+        let object = row.current.as_ref().filter(|object| is_there(&object.target) && !leaves)?;
+        let portable = self.catalog.get(&object.type_name).is_some_and(|rules| rules.portable());
+        (!portable).then_some("is not portable")
+    }
+}

@@ -1,0 +1,464 @@
+//! Compares the scopes of targets. An object's identity is its scope, its type and its native id.
+//!
+//! A row names its target, and the target has the scope. The scope is recorded beside the target's own row, so it is
+//! known even when the address stops responding. Objects count as different only if both scopes are known and distinct.
+
+use super::Locator;
+use super::roots::Root;
+use crate::authorise::Clearance;
+use crate::shared::stand_ins::{is_stand_in, target_stand_in};
+use crate::shared::targets::is_target_named;
+use formwork_core_model::target::TargetView;
+use formwork_core_model::{
+    Action, Catalog as _, DeletionPolicy, Failure, InputLeaf, Json, NativeId, Plan, ProjectId, Row, RowId,
+    SecretSlots, StackId, Step, StepId, Stored, StoredLeaf, TargetAddress, TargetName, TypeName,
+    is_target_stack, target_stack,
+};
+use formwork_engine::{Endpoint, Engine, ScopeRecord};
+use formwork_plugin::Scope;
+use formwork_services::error::ControlError;
+use formwork_store_core::{DomainTx, Reader, StoreError};
+use futures_util::future::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The actor that plugins see in a `scope` call.
+pub(crate) const ACTOR: &str = "agent:scope";
+
+/// The location of an object: a target name, resolved in a stack of a project.
+#[derive(Clone, Copy)]
+pub struct Location<'a> {
+    pub project: &'a ProjectId,
+    pub stack: &'a StackId,
+    pub target: &'a TargetName,
+}
+
+/// Which scopes to use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ScopeSource {
+    /// Only the recorded ones: no plugin is called.
+    Records,
+    /// Also the ones that plugins report now.
+    Plugins,
+}
+
+/// Compares the scopes of targets for one request, and looks each up only once.
+pub struct Scopes<'a> {
+    locator: &'a Locator,
+    source: ScopeSource,
+    /// If set, plugins are asked only about the targets that this request may connect to.
+    clearance: Option<&'a Clearance>,
+    projects: BTreeMap<StackId, Option<ProjectId>>,
+    targets: BTreeMap<(StackId, TargetName), Option<Row>>,
+    by_target: BTreeMap<RowId, BTreeSet<Scope>>,
+    /// The scopes that plugins reported for targets without a record.
+    unrecorded: Vec<(ProjectId, Row, Scope)>,
+    /// Stand-ins for the shared targets that the request creates.
+    new_targets: Vec<Endpoint>,
+}
+
+impl<'a> Scopes<'a> {
+    pub fn new(locator: &'a Locator, source: ScopeSource) -> Self {
+        let projects = BTreeMap::new();
+        let targets = BTreeMap::new();
+        let scopes = BTreeMap::new();
+        Self {
+            locator,
+            source,
+            clearance: None,
+            projects,
+            targets,
+            by_target: scopes,
+            unrecorded: Vec::new(),
+            new_targets: Vec::new(),
+        }
+    }
+
+    /// Asks plugins about the request's own targets, and uses the records of the others.
+    pub fn of_request(locator: &'a Locator, clearance: &'a Clearance) -> Self {
+        Self { clearance: Some(clearance), ..Self::new(locator, ScopeSource::Plugins) }
+    }
+
+    /// Also resolves the names of targets that do not exist yet. The caller must be authorised to connect to them.
+    #[must_use]
+    pub fn with_new_targets(self, stand_ins: impl Iterator<Item = Endpoint>) -> Self {
+        Self { new_targets: stand_ins.collect(), ..self }
+    }
+
+    /// The rows, of any stack or project, that have the object with this type and id at a location. `seen` is the
+    /// provider's response for it, if it has been read.
+    pub fn owners<'s>(
+        &'s mut self,
+        location: Location<'s>,
+        type_name: &'s TypeName,
+        native_id: &'s NativeId,
+        seen: Option<&'s Stored>,
+    ) -> BoxFuture<'s, Result<Vec<Row>, ControlError>> {
+        Box::pin(async move {
+            let mut owners = Vec::new();
+            for row in self.locator.owners(type_name, native_id).await? {
+                if !self.is_elsewhere((location, seen), &row, native_id).await? {
+                    owners.push(row);
+                }
+            }
+            Ok(owners)
+        })
+    }
+
+    /// The rows, of any stack or project, that have an object under another id, because their target has another root.
+    /// That costs one lookup for each name in its path.
+    pub async fn owners_under_other_roots(
+        &mut self,
+        location: Location<'_>,
+        type_name: &TypeName,
+        native_id: &NativeId,
+    ) -> Result<Vec<Row>, ControlError> {
+        let locator = self.locator;
+        let hints = locator.catalog.hints();
+        let roots = self.target(location).await?.map(|target| Root::all_of(&target, hints));
+        let mut owners = Vec::new();
+        for root in roots.unwrap_or_default() {
+            if !root.holds(type_name) {
+                continue;
+            }
+            let path = root.path_of(native_id.as_str());
+            // Each directory above the object could be another target's root, and gives the id that it would have
+            // there.
+            for directory in path.ancestors().skip(1) {
+                let id = path.strip_prefix(directory).ok().and_then(std::path::Path::to_str);
+                let Some(id) = id.filter(|id| *id != native_id.as_str()) else { continue };
+                for row in locator.owners(type_name, &id.into()).await? {
+                    let project = self.project_of(&row.stack).await?;
+                    let Some((project, target)) = project.as_ref().zip(row.target()) else { continue };
+                    let theirs = self.target(Location { project, stack: &row.stack, target }).await?;
+                    let roots = theirs.map(|target| Root::all_of(&target, hints)).unwrap_or_default();
+                    if roots.iter().any(|other| other.directory == directory) {
+                        owners.push(row);
+                    }
+                }
+            }
+        }
+        Ok(owners)
+    }
+
+    /// Whether two locations are known to have different scopes.
+    pub(crate) async fn differ(
+        &mut self,
+        one: Location<'_>,
+        other: Location<'_>,
+    ) -> Result<bool, ControlError> {
+        let (Some(first), Some(second)) = (self.target(one).await?, self.target(other).await?) else {
+            return Ok(false);
+        };
+        if first.id == second.id {
+            return Ok(false);
+        }
+        let first = self.scopes(one.project, &first).await?;
+        let second = self.scopes(other.project, &second).await?;
+        let is_apart = |one: &Scope| second.iter().all(|other| one.is_apart_from(other));
+        Ok(!first.is_empty() && !second.is_empty() && first.iter().all(is_apart))
+    }
+
+    /// Whether two locations are known to have the same scope.
+    pub(crate) async fn coincide(
+        &mut self,
+        one: Location<'_>,
+        other: Location<'_>,
+    ) -> Result<bool, ControlError> {
+        let (Some(first), Some(second)) = (self.target(one).await?, self.target(other).await?) else {
+            return Ok(false);
+        };
+        if first.id == second.id {
+            return Ok(true);
+        }
+        let scopes = self.scopes(one.project, &first).await?;
+        Ok(!scopes.is_disjoint(&self.scopes(other.project, &second).await?))
+    }
+
+    /// Whether the targets of two locations differ at most in settings and spellings. `plans` says whether their
+    /// provider plans.
+    pub(crate) async fn are_configured_alike(
+        &mut self,
+        one: Location<'_>,
+        other: Location<'_>,
+        plans: bool,
+    ) -> Result<bool, ControlError> {
+        let config = |target: Option<Row>| Some(TargetView::of(&target?.current?.sent).comparable_config());
+        let configs = config(self.target(one).await?).zip(config(self.target(other).await?));
+        Ok(configs.is_some_and(|(one, other)| !formwork_engine::addresses_differ(&one, &other, plans)))
+    }
+
+    /// Whether two objects, each with the provider's last response, were written at different addresses, and no scope
+    /// says otherwise. With `trusts_source`, different values of `place` count too.
+    pub(crate) async fn are_addressed_apart(
+        &mut self,
+        objects: [(Location<'_>, Option<&Stored>); 2],
+        trusts_source: bool,
+    ) -> Result<bool, ControlError> {
+        let mut addresses = Vec::new();
+        let mut places = BTreeSet::new();
+        for (location, echo) in objects {
+            let Some(target) = self.target(location).await? else { return Ok(false) };
+            if !self.scopes(location.project, &target).await?.is_empty() {
+                return Ok(false);
+            }
+            let variables = TargetAddress::reported_in(&echo.map(Stored::comparable).unwrap_or_default());
+            addresses.push(TargetAddress::of_config(&target.as_target().comparable_config()).or(variables));
+            places.insert(target.as_target().place().map(str::to_owned));
+        }
+        let are_named = !places.contains(&None);
+        let is_one_target = objects[0].0.target == objects[1].0.target;
+        Ok(match places.len() {
+            1 if are_named && !is_one_target => false,
+            2 if are_named && trusts_source => true,
+            _ => addresses[0].is_apart_from(&addresses[1]),
+        })
+    }
+
+    /// The recorded scope of a target and, if plugins are asked, its current one. They differ once the server
+    /// behind an address has been rebuilt.
+    pub(crate) async fn scopes(
+        &mut self,
+        project: &ProjectId,
+        target: &Row,
+    ) -> Result<BTreeSet<Scope>, ControlError> {
+        if let Some(known) = self.by_target.get(&target.id) {
+            return Ok(known.clone());
+        }
+        let mut scopes = BTreeSet::from_iter(recorded(&*self.locator.reader, &target.id).await?);
+        let new = self.new_targets.iter().find(|endpoint| endpoint.row.id == target.id).cloned();
+        let is_stored = new.is_none();
+        if self.source == ScopeSource::Plugins
+            && self.clearance.is_none_or(|clearance| clearance.may_probe(target))
+            && let Some(scope) =
+                reported(&self.locator.engine, project, &new.unwrap_or_else(|| target.clone().into())).await
+        {
+            if is_stored && scopes.is_empty() {
+                self.unrecorded.push((project.clone(), target.clone(), scope.clone()));
+            }
+            scopes.insert(scope);
+        }
+        self.by_target.insert(target.id.clone(), scopes.clone());
+        Ok(scopes)
+    }
+
+    /// Keeps the plugin from being asked about a location's target.
+    pub(crate) async fn use_only_record_of(&mut self, location: Location<'_>) -> Result<(), ControlError> {
+        if let Some(target) = self.target(location).await? {
+            let scopes = BTreeSet::from_iter(recorded(&*self.locator.reader, &target.id).await?);
+            self.by_target.entry(target.id).or_insert(scopes);
+        }
+        Ok(())
+    }
+
+    /// Records the scopes that plugins reported for targets that have none. Planning must not call this.
+    pub async fn record(self) -> Result<(), ControlError> {
+        let records = self.unrecorded;
+        if records.is_empty() {
+            return Ok(());
+        }
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            for (project, target, scope) in records {
+                if let Some(object) = &target.current {
+                    ScopeRecord::store_first(tx, &project, &target.id, &object.sent, scope)?;
+                }
+            }
+            Ok(Json::Null)
+        });
+        self.locator.store.domain(None, None, job).await?;
+        Ok(())
+    }
+
+    /// Whether each of a row's objects with this id is in another place than `wanted`: in another scope or, for a provider
+    /// without scopes, at another address.
+    async fn is_elsewhere(
+        &mut self,
+        wanted: (Location<'_>, Option<&Stored>),
+        row: &Row,
+        native_id: &NativeId,
+    ) -> Result<bool, ControlError> {
+        let Some(project) = self.project_of(&row.stack).await? else { return Ok(false) };
+        let objects = row.current.iter().chain(&row.deposed).filter(|object| object.native_id == *native_id);
+        let intent = row.intent.iter().filter(|intent| intent.native_id.as_ref() == Some(native_id));
+        let owned: Vec<_> = objects
+            .map(|object| (&object.target.name, Some(&object.echo)))
+            .chain(intent.map(|intent| (&intent.target.name, None)))
+            .collect();
+        // A `place` never counts against a safeguard, or against a stack that the caller may not plan.
+        let is_unguarded =
+            row.current.as_ref().is_some_and(|object| object.deletion_policy == DeletionPolicy::Delete);
+        let trusts_source = match self.clearance {
+            Some(clearance) if is_unguarded && project == *wanted.0.project => {
+                clearance.reach().await?.includes(&row.stack)
+            }
+            _ => false,
+        };
+        for (target, echo) in owned {
+            let theirs = Location { project: &project, stack: &row.stack, target };
+            // A new target says nothing about where an existing object is, even if it has the name of that one's
+            // target.
+            let Some(target) = self.target(theirs).await?.filter(|target| !is_stand_in(target)) else {
+                return Ok(false);
+            };
+            let plans = self.locator.catalog.abilities_of(&row.type_name).plans;
+            if plans {
+                self.prefer_record(&target).await?;
+            }
+            if !self.are_apart([wanted, (theirs, echo)], plans, trusts_source).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Whether two objects with one id are known to be in different places. `plans` says whether their provider plans.
+    pub(crate) async fn are_apart(
+        &mut self,
+        objects: [(Location<'_>, Option<&Stored>); 2],
+        plans: bool,
+        trusts_source: bool,
+    ) -> Result<bool, ControlError> {
+        Ok(self.differ(objects[0].0, objects[1].0).await?
+            || plans && self.are_addressed_apart(objects, trusts_source).await?)
+    }
+
+    /// Uses only the recorded scope of a provider's target, if it has one. The target may lead wherever this process's variables
+    /// do, which says nothing about its existing objects.
+    async fn prefer_record(&mut self, target: &Row) -> Result<(), ControlError> {
+        if !self.by_target.contains_key(&target.id)
+            && let Some(scope) = recorded(&*self.locator.reader, &target.id).await?
+        {
+            self.by_target.insert(target.id.clone(), [scope].into());
+        }
+        Ok(())
+    }
+
+    /// The project of a stack, cached.
+    async fn project_of(&mut self, stack: &StackId) -> Result<Option<ProjectId>, ControlError> {
+        if !self.projects.contains_key(stack) {
+            let record = self.locator.reader.object(stack.as_str()).await?;
+            self.projects.insert(stack.clone(), record.and_then(|record| record.project));
+        }
+        Ok(self.projects[stack].clone())
+    }
+
+    /// The row of the target that a location names: the stack's own, or else a shared one.
+    async fn target(
+        &mut self,
+        Location { project, stack, target }: Location<'_>,
+    ) -> Result<Option<Row>, ControlError> {
+        let key = (stack.clone(), target.clone());
+        if !target.as_str().is_empty() && !self.targets.contains_key(&key) {
+            let reader = &self.locator.reader;
+            let shares_targets = self.locator.conventions.shares_targets(stack);
+            let mut rows = if shares_targets { Vec::new() } else { reader.rows(stack).await? };
+            let shared = target_stack(project);
+            rows.extend(reader.rows(&shared).await?);
+            let new =
+                self.new_targets.iter().filter(|endpoint| shares_targets && endpoint.row.stack == shared);
+            rows.extend(new.map(|endpoint| endpoint.row.clone()));
+            let row = rows.into_iter().find(|row| is_target_named(row, target.as_str()));
+            self.targets.insert(key.clone(), row);
+        }
+        Ok(self.targets.get(&key).cloned().flatten())
+    }
+}
+
+impl Locator {
+    /// The scope that a plugin reports for a target now.
+    pub(crate) async fn scope(&self, project: &ProjectId, target: &Endpoint) -> Result<Scope, Failure> {
+        self.engine.scope(project, &ACTOR.into(), target).await
+    }
+
+    /// Records a target's scope if none is recorded, as is the case for every target after an upgrade.
+    pub async fn record_missing_scope(&self, project: &ProjectId, target: &Row) -> Result<(), ControlError> {
+        if recorded(&*self.reader, &target.id).await?.is_some() {
+            return Ok(());
+        }
+        let mut scopes = Scopes::new(self, ScopeSource::Plugins);
+        scopes.scopes(project, target).await?;
+        scopes.record().await
+    }
+
+    /// For each step that adopts an object: the rows that have or adopt its type and id in another place.
+    pub(crate) async fn owners_elsewhere(
+        &self,
+        clearance: &Clearance,
+        plan: &Plan,
+        secrets: &SecretSlots,
+        minted: &[RowId],
+        decided: &BTreeMap<StepId, Option<NativeId>>,
+    ) -> Result<BTreeMap<StepId, Vec<RowId>>, ControlError> {
+        let mut adoptions: BTreeMap<(&TypeName, &NativeId), Vec<&Step>> = BTreeMap::new();
+        for step in &plan.steps {
+            let native_id = match &step.action {
+                Action::Adopt { native_id } => Some(native_id),
+                _ => decided.get(&step.id).and_then(Option::as_ref),
+            };
+            if let Some(native_id) = native_id {
+                adoptions.entry((&step.type_name, native_id)).or_default().push(step);
+            }
+        }
+        let new_targets = plan.steps.iter().filter_map(|step| created_target(step, secrets));
+        let mut scopes = Scopes::of_request(self, clearance).with_new_targets(new_targets);
+        let mut elsewhere: BTreeMap<StepId, Vec<RowId>> = BTreeMap::new();
+        for ((type_name, native_id), steps) in &adoptions {
+            let owners = self.owners(type_name, native_id).await?;
+            for step in steps {
+                let wanted = (location(plan, step), step.before.as_ref());
+                let rows = elsewhere.entry(step.id).or_default();
+                for owner in &owners {
+                    if scopes.is_elsewhere(wanted, owner, native_id).await? {
+                        rows.push(owner.id.clone());
+                    }
+                }
+                // The plan itself may adopt the same id in another place.
+                for other in steps {
+                    let objects = [wanted, (location(plan, other), other.before.as_ref())];
+                    if scopes.are_apart(objects, plan.abilities(type_name).plans, true).await? {
+                        rows.extend(other.row.id(minted).cloned());
+                    }
+                }
+            }
+        }
+        Ok(elsewhere)
+    }
+}
+
+/// A stand-in for the shared target that a step creates. A target that refers to a resource has none.
+fn created_target(step: &Step, slots: &SecretSlots) -> Option<Endpoint> {
+    if step.action != Action::Create || !is_target_stack(&step.stack) {
+        return None;
+    }
+    declared_target(step, slots)
+}
+
+/// A stand-in for a target as a step configures it. A target that refers to a resource has none.
+pub(crate) fn declared_target(step: &Step, slots: &SecretSlots) -> Option<Endpoint> {
+    let mut secrets = SecretSlots::new();
+    let sent = step.inputs.as_ref()?.try_map(&mut |_, leaf| {
+        let InputLeaf::Secret { slot, digest } = leaf else { return Err(()) };
+        secrets.insert(slot.clone(), slots.get(slot).ok_or(())?.clone());
+        Ok(Some(Stored::Leaf(StoredLeaf::Sealed { slot: slot.clone(), digest: *digest })))
+    });
+    Some(Endpoint { row: target_stand_in(&step.stack, &step.label, sent.ok()??), secrets })
+}
+
+fn location<'a>(plan: &'a Plan, step: &'a Step) -> Location<'a> {
+    Location { project: &plan.project, stack: &step.stack, target: &step.target.name }
+}
+
+/// The scope that was last recorded for a target.
+pub(crate) async fn recorded(reader: &dyn Reader, target: &RowId) -> Result<Option<Scope>, StoreError> {
+    Ok(ScopeRecord::read_stored(reader, target).await?.scope)
+}
+
+/// The scope that a plugin reports now, unless it is empty or the target cannot be reached.
+async fn reported(engine: &Engine, project: &ProjectId, target: &Endpoint) -> Option<Scope> {
+    let scope = engine.scope(project, &ACTOR.into(), target).await;
+    let log = |failure: &Failure| {
+        // A stand-in may hold its secrets in the clear, and then its messages are not redacted.
+        let reason = if is_stand_in(&target.row) { &failure.code } else { &failure.message };
+        tracing::debug!(target = %target.row.label, reason, "no scope");
+    };
+    scope.inspect_err(log).ok().filter(|scope| !scope.is_empty())
+}

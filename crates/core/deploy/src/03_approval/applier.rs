@@ -1,0 +1,123 @@
+//! Lets a caller who may not apply a stack run a plan that has been approved for it.
+//!
+//! A plan can need more than the stacks that it changes: `web-prod` may share a target with `db-prod`, and use its
+//! password. So the caller gets every stack for which the review's approvals would have been enough.
+
+use super::{Approvals, Requirement, Requirements, ReviewRecord};
+use crate::authorise::reviews::is_granted;
+use formwork_access::authorise::{self, AccessRequest};
+use formwork_access::stacks::{
+    APPLY, APPLY_OWN_REVIEW, APPLY_REVIEW, APPROVE, DESTROY, FORMATION_SRN_TYPE, STACK_SRN_TYPE,
+    TARGET_SRN_TYPE, USE_TARGET,
+};
+use formwork_core_model::Timestamp;
+use formwork_iam::{Srn, SrnPattern};
+use formwork_identity::{IdentityError, Principal};
+use formwork_services::error::ControlError;
+use formwork_store_core::ReviewStatus;
+use std::sync::Arc;
+
+/// An approved review, and the caller who wants to apply it.
+struct Mandate<'a> {
+    caller: &'a Principal,
+    record: &'a ReviewRecord,
+    /// Each with the time of the approval.
+    approvers: Vec<(Principal, Timestamp)>,
+}
+
+impl Mandate<'_> {
+    /// Whether the caller may apply reviews of a stack, and the approvals meet its requirement.
+    fn covers(&self, stack: &Srn, requirement: Requirement) -> bool {
+        let ReviewRecord { project, doc, .. } = self.record;
+        let may = |principal: &Principal, action: &str| {
+            authorise::may(principal, &AccessRequest::new(action, project, stack.clone()))
+        };
+        let is_granted = |action: &str| is_granted(self.caller, project, action, stack);
+        let is_submitter = self.caller.owner == doc.submitter.owner;
+        let may_apply = is_granted(APPLY_REVIEW) || is_submitter && is_granted(APPLY_OWN_REVIEW);
+
+        let mut approvals = 0;
+        for (approver, at) in &self.approvers {
+            if may(approver, APPROVE) && doc.objection(approver, requirement, Some(*at)).is_none() {
+                approvals += 1;
+            }
+        }
+        may_apply && approvals >= requirement.approvers()
+    }
+}
+
+impl Approvals {
+    /// The caller, with the permissions that an approved review gives it. Use the result only to run the approved plan
+    /// or its restore: planning another source with it could send the stacks' secrets anywhere.
+    pub async fn applier(
+        &self,
+        caller: &Principal,
+        record: &ReviewRecord,
+    ) -> Result<Principal, ControlError> {
+        let ReviewRecord { id, project, doc, .. } = record;
+        let mut applier = caller.clone();
+        if caller.is_unlimited() || !matches!(doc.status, ReviewStatus::Approved | ReviewStatus::Applied) {
+            return Ok(applier);
+        }
+        let mandate = Mandate { caller, record, approvers: self.approvers_of(record).await? };
+        let required = Requirements::load(&*self.reader, project).await?;
+        // Without a requirement it takes one other person, so that nobody gains a stack by approving their own plan.
+        let is_covered = |name: &String| {
+            let requirement = required.stacks.get(name).copied().unwrap_or_default();
+            mandate.covers(&Srn::new(project, STACK_SRN_TYPE, name), requirement)
+        };
+        if !doc.affected.iter().all(is_covered) {
+            return Ok(applier);
+        }
+
+        let subject = Arc::make_mut(&mut applier.subject);
+        let resource = |type_name: &str, name: &str| SrnPattern::of(project.as_str(), type_name, name);
+        let mut names = doc.stacks.clone();
+        names.extend(doc.affected.iter().cloned());
+        names.extend(self.conventions.stack_names(&*self.reader, project).await?.into_values());
+        // A name with a wildcard would stand for other stacks too.
+        names.retain(|name| !name.contains(['*', '?']) && is_covered(name));
+        subject.allow(
+            id,
+            &[APPLY, DESTROY],
+            names.iter().map(|name| resource(STACK_SRN_TYPE, name)).collect(),
+        );
+
+        // A target without resources follows from no stack. The approval guard still protects those of guarded stacks.
+        if mandate.covers(&Srn::unknown(project, STACK_SRN_TYPE), Requirement::default()) {
+            subject.allow(id, &[USE_TARGET], vec![resource(TARGET_SRN_TYPE, "*")]);
+        }
+        if let Some(formation) = &doc.formation {
+            let actions: &[&str] = match formation.as_str() {
+                "*" => &["formations:CreateFormation"],
+                _ => &["formations:UpdateFormation", "formations:DeleteFormation"],
+            };
+            subject.allow(id, actions, vec![resource(FORMATION_SRN_TYPE, formation.as_str())]);
+        }
+        Ok(applier)
+    }
+
+    /// The approvers who still exist, with their present permissions.
+    async fn approvers_of(&self, record: &ReviewRecord) -> Result<Vec<(Principal, Timestamp)>, ControlError> {
+        let mut approvers = Vec::new();
+        for approval in &record.doc.approvals {
+            match self.authenticator.resume(&approval.by.owner, self.clock.now()).await {
+                Ok(approver) => approvers.push((approver, approval.at)),
+                Err(IdentityError::InvalidToken) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(approvers)
+    }
+}
+
+impl ReviewRecord {
+    /// Whether a caller other than its submitter could apply it once it is approved.
+    pub fn may_be_applied_by(&self, caller: &Principal) -> bool {
+        self.doc.affected.iter().all(|name| {
+            let stack = Srn::new(&self.project, STACK_SRN_TYPE, name);
+            is_granted(caller, &self.project, APPLY_REVIEW, &stack)
+                || authorise::may(caller, &AccessRequest::new(APPLY, &self.project, stack))
+        })
+    }
+}

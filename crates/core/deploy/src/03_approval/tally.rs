@@ -1,0 +1,154 @@
+//! Counts the approvals of an open review.
+//!
+//! **Architecture invariant:** the stored status of an open review is not trusted. Whoever reads or applies one counts
+//! again, against the requirements, users and permissions of that moment.
+
+use super::{Requirement, Requirements, ReviewDoc, ReviewRecord};
+use crate::approval::Approvals;
+use formwork_access::authorise;
+use formwork_access::stacks::{APPROVE, stack_request};
+use formwork_core_model::{ActorId, ProjectId, Timestamp};
+use formwork_identity::sign_on::JobPerson;
+use formwork_identity::users::{self, UserRecord};
+use formwork_identity::{IdentityError, Principal, UserKind};
+use formwork_services::error::ControlError;
+use formwork_services::records::damaged::reported;
+use formwork_store_core::{ListQuery, ReviewStatus};
+use serde::{Deserialize, Serialize};
+
+/// A person who triggered a CI job that submitted a review's plan.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Triggerer {
+    pub person: JobPerson,
+    /// The name of the job's identity provider.
+    pub provider: String,
+    /// The users who were known to be that person at the time of submission.
+    pub users: Vec<ActorId>,
+    /// When the first of those jobs submitted it.
+    pub since: Timestamp,
+}
+
+impl Triggerer {
+    /// The reason to refuse a principal's approval, if the principal is, or may be, the person who triggered the job.
+    fn objection(&self, principal: &Principal) -> Option<String> {
+        let name = self.person.name.escape_debug();
+        // `None` if the caller's known accounts do not settle it.
+        let is_person = principal.via.aliases.as_ref().and_then(|aliases| aliases.is(&self.person));
+        if is_person == Some(true) || self.users.contains(&principal.owner) {
+            return Some(format!(
+                "You triggered a CI job that submitted this plan, as `{name}`, so another person must approve it."
+            ));
+        }
+        if is_person == Some(false) || !self.users.is_empty() {
+            return None;
+        }
+        let unknown = format!(
+            "`{name}` triggered a CI job that submitted this plan, and the server cannot tell whether that is you."
+        );
+        if principal.via.aliases.is_none() {
+            return Some(format!("{unknown} Sign in as a user to approve it."));
+        }
+        let account = format!("{}:YOUR_LOGIN", self.provider);
+        Some(format!(
+            "{unknown} Have an admin run `formwork update-user {} --ci-account {}` with your login there.",
+            principal.owner,
+            formwork_rules::shell_word(&account)
+        ))
+    }
+}
+
+impl ReviewDoc {
+    /// The strictest requirement of the stacks that it affects. Without any, one person's approval is enough.
+    pub fn requirement(&self, required: &Requirements) -> Requirement {
+        let weakest = Requirement { allow_self: true, ..Requirement::default() };
+        self.affected
+            .iter()
+            .filter_map(|name| required.stacks.get(name).copied())
+            .fold(weakest, Requirement::and)
+    }
+
+    /// The reason to refuse a principal's approval as a self-approval, if there is one.
+    ///
+    /// For an approval that was given `at` some time, later jobs do not count: an approver who runs the job again, to
+    /// update its commit status, has not changed the plan.
+    pub fn objection(
+        &self,
+        principal: &Principal,
+        requirement: Requirement,
+        at: Option<Timestamp>,
+    ) -> Option<String> {
+        if requirement.allow_self {
+            return None;
+        }
+        if principal.owner == self.submitter.owner {
+            return Some("You submitted this review, so another person must approve it.".to_owned());
+        }
+        let mut earlier =
+            self.triggered_by.iter().filter(|triggerer| at.is_none_or(|at| triggerer.since <= at));
+        earlier.find_map(|triggerer| triggerer.objection(principal))
+    }
+}
+
+impl Approvals {
+    /// Whether at least `missing` current users, not counting service accounts, may approve a change of a stack.
+    pub async fn has_approvers(
+        &self,
+        project: &ProjectId,
+        stack: &str,
+        mut missing: u32,
+    ) -> Result<bool, ControlError> {
+        for object in self.reader.objects(&ListQuery::of_type(users::TYPE)).await?.items {
+            let Some(user) = reported(UserRecord::decode(object)) else { continue };
+            if missing == 0 || user.kind() == UserKind::ServiceAccount {
+                continue;
+            }
+            let person = match self.authenticator.resume(user.id(), self.clock.now()).await {
+                Ok(person) => person,
+                Err(IdentityError::InvalidToken) => continue,
+                Err(error) => return Err(error.into()),
+            };
+            if authorise::may(&person, &stack_request(APPROVE, project, stack)) {
+                missing -= 1;
+            }
+        }
+        Ok(missing == 0)
+    }
+
+    /// Drops the approvals of an open review that have stopped counting, and makes it pending or approved. Nothing is
+    /// written.
+    pub async fn tally(
+        &self,
+        record: &mut ReviewRecord,
+        required: &Requirements,
+    ) -> Result<(), ControlError> {
+        if !record.doc.status.is_open() {
+            return Ok(());
+        }
+        let requirement = record.doc.requirement(required);
+        // An approval counts only while its approver exists, may approve, and is independent of the plan.
+        for approval in std::mem::take(&mut record.doc.approvals) {
+            let approver = match self.authenticator.resume(&approval.by.owner, self.clock.now()).await {
+                Ok(approver) => approver,
+                Err(IdentityError::InvalidToken) => continue,
+                Err(error) => return Err(error.into()),
+            };
+            let may_approve =
+                |name: &String| authorise::may(&approver, &stack_request(APPROVE, &record.project, name));
+            if record.doc.affected.iter().all(may_approve)
+                && record.doc.objection(&approver, requirement, Some(approval.at)).is_none()
+            {
+                record.doc.approvals.push(approval);
+            }
+        }
+        let doc = &mut record.doc;
+        doc.approvals_required = Some(requirement.approvers());
+        if doc.missing_approvals() == 0 {
+            doc.status = ReviewStatus::Approved;
+            doc.decision = doc.approvals.last().cloned();
+        } else {
+            doc.status = ReviewStatus::Pending;
+            doc.decision = None;
+        }
+        Ok(())
+    }
+}

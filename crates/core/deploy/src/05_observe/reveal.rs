@@ -1,0 +1,37 @@
+//! Reads a resource's secret for a caller who asked to see it.
+//!
+//! A [`Clearance`] is a caller with the effects that it is authorised for.
+
+use crate::authorise::Clearance;
+use crate::observe::Observer;
+use formwork_core_model::{Json, ProjectId, Ref, Row, Secret, WireCode};
+use formwork_engine::OpenedRow;
+use formwork_services::error::ControlError;
+
+impl Observer {
+    /// The value of a reference to a secret of `row`. The clearance must cover it, and have been audited.
+    ///
+    /// # Errors
+    /// `SECRET_UNAVAILABLE`.
+    pub async fn reveal(
+        &self,
+        clearance: &Clearance,
+        project: &ProjectId,
+        row: &Row,
+        reference: &Ref,
+    ) -> Result<Secret<Json>, ControlError> {
+        let found = self.engine.secret(project, &clearance.actor, &row.id, reference).await;
+        found.map_err(|failure| ControlError::new(WireCode::SecretUnavailable, failure.message))
+    }
+
+    /// All secrets and private bytes of `row`. The clearance must cover them, and have been audited.
+    ///
+    /// # Errors
+    /// `SECRET_UNAVAILABLE`.
+    pub async fn open_row(&self, _: &Clearance, row: &Row) -> Result<OpenedRow, ControlError> {
+        self.engine.open_row(row).await.map_err(|failure| {
+            let message = format!("Cannot read `{}`: {}.", row.label, failure.message);
+            ControlError::new(WireCode::SecretUnavailable, message)
+        })
+    }
+}

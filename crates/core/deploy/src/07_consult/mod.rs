@@ -1,0 +1,134 @@
+//! Plans in rounds when providers must be consulted: the planner returns its questions, the engine asks them in
+//! parallel, and the planner runs again. Each round settles at least one more resource, and a plan without changes
+//! needs only one.
+//!
+//! A provider's answer is an *opinion*. Reading a row's object may be *deferred* until a round shows that the plan
+//! needs it.
+
+mod lossy;
+pub(crate) mod provider_checks;
+pub(crate) mod provider_validation;
+pub mod refresh;
+pub(crate) mod shown_reads;
+
+use crate::authorise::Clearance;
+use crate::authorise::host::HostChecker;
+use crate::consult::refresh::{DeferredReads, NextStep};
+use crate::consult::shown_reads::{ShownReads, TargetRead};
+use crate::locate::Locator;
+use crate::sent_code::SentCode;
+use crate::shared::handler_limits::HandlerLimits;
+use crate::shared::versions::VersionKeeper;
+use formwork_core_model::{Desired, Diagnostics, RowId, is_target_stack};
+use formwork_engine::{AskRequest, Clock, Engine, FreshPrivate, Registry};
+use formwork_planner::{Opinions, PlanOutput, PlanRequest, Round, plan_with};
+use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
+use formwork_services::types::catalog::TypeCatalog;
+use formwork_store_core::Reader;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The providers' answers during one planning.
+#[derive(Debug, Default)]
+pub struct Consultation {
+    pub opinions: Opinions,
+    /// The private bytes that came with observations, imports and data sources.
+    pub fresh: Arc<FreshPrivate>,
+    pub deferred: DeferredReads,
+    /// Whether it plans the request of an approved review again, or a restore, which its apply covers.
+    pub is_approved: bool,
+    target_reads: Vec<TargetRead>,
+}
+
+/// The result of a consultation.
+pub enum Consulted {
+    /// The plan, or the planner's errors.
+    Done(Box<Result<PlanOutput, Diagnostics>>),
+    /// These rows cannot be trusted. The caller [takes](Consultation::take_deferred) and reads them, and consults
+    /// again.
+    NeedsReads(BTreeSet<RowId>),
+}
+
+/// Asks plugins to validate declarations and to take part in planning.
+pub struct Consultant {
+    pub(crate) locator: Arc<Locator>,
+    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) sent_code: Arc<SentCode>,
+    pub(crate) versions: Arc<VersionKeeper>,
+    pub(crate) host: Arc<HostChecker>,
+    pub(crate) engine: Arc<Engine>,
+    pub(crate) registry: Arc<Registry>,
+    pub(crate) catalog: Arc<TypeCatalog>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) handler_limits: Arc<HandlerLimits>,
+    pub(crate) shown_reads: ShownReads,
+}
+
+impl Consultant {
+    /// Plans until no question is open, or a deferred read is needed.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub async fn consult(
+        &self,
+        clearance: &Clearance,
+        request: &PlanRequest<'_>,
+        consultation: &mut Consultation,
+    ) -> Result<Consulted, ControlError> {
+        let _stage = Stage::for_desired("consult", request.desired);
+        loop {
+            let Round { mut result, mut questions } = plan_with(request, &consultation.opinions);
+            if let NextStep::Read(rows) = consultation.after_round(request, &result, &mut questions) {
+                return Ok(Consulted::NeedsReads(rows));
+            }
+            if questions.is_empty() {
+                if let Ok(PlanOutput { plan, handover, warnings, .. }) = &mut result {
+                    warnings.extend(formwork_platform::models::ignored_temperatures(request.desired));
+                    // The run needs the providers' private data from these reads.
+                    consultation.fresh.hand_over(plan, handover);
+                }
+                return Ok(Consulted::Done(Box::new(result)));
+            }
+            drop(result);
+            // Asking starts providers on the server's machine, so check first that the caller may use these targets.
+            self.host
+                .check_host_for_questions(clearance, &request.desired.project, &questions, request.rows)
+                .await?;
+            // The sender of a review's code is its submitter, who was checked then.
+            let sender = if consultation.is_approved { None } else { Some(&**clearance) };
+            self.sent_code.check_questions(sender, request.desired, &questions).await?;
+            let asked = AskRequest {
+                project: &request.desired.project,
+                actor: &clearance.actor,
+                trace: clearance.trace.as_deref(),
+                questions: &questions,
+                desired: Some(request.desired),
+                rows: request.rows,
+                types: request.catalog,
+                fresh: &consultation.fresh,
+            };
+            let answers =
+                self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.ask(asked)).await;
+            consultation.opinions.answers.extend(answers);
+            withhold_stand_in_outputs(&mut consultation.opinions, request.desired);
+            // Remember the reads of data sources that targets refer to, so that an approved plan can reuse them.
+            for question in &questions {
+                let Some(opinion) = consultation.opinions.answers.get(&question.key) else { continue };
+                let read = TargetRead::of(request.desired, question, opinion, &consultation.fresh);
+                consultation.target_reads.extend(read);
+            }
+        }
+    }
+}
+
+/// Drops the outputs that groups have planned with stand-ins, if a caller who may only plan could lead them into another
+/// stack. They may contain real secrets, and any resource can pass them on.
+fn withhold_stand_in_outputs(opinions: &mut Opinions, desired: &Desired) {
+    let stacks = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
+    if opinions.restricted && stacks.count() > 1 {
+        for opinion in opinions.answers.values_mut() {
+            opinion.stand_in_outputs = None;
+        }
+    }
+}

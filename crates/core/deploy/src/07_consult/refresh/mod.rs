@@ -1,0 +1,179 @@
+//! Decides which objects a plan reads, if not all of them.
+//!
+//! Planning starts from the stored state, and *trusts* each row that gives no reason for doubt. It then reads what the
+//! plan would change, and plans again until it needs nothing more (`needs.rs`).
+//!
+//! **Architecture invariant:** an object that is not read has no observation. Its stored state therefore cannot
+//! be mistaken for a fresh read.
+
+mod needs;
+pub mod read_log;
+pub mod stranded;
+
+pub(crate) use needs::NextStep;
+
+use crate::consult::{Consultant, Consultation};
+use crate::locate::displacement::Displacements;
+use crate::locate::places::Places;
+use crate::observe::drift::known_drift::KnownDrift;
+use crate::shared::request::Refresh;
+use crate::shared::targets::is_target_named;
+use formwork_core_model::{
+    Catalog as _, Certainty, Label, Row, RowId, RowStatus, StackId, group, is_target_stack,
+};
+use formwork_services::error::ControlError;
+use read_log::{PlanningBasis, ReadLog};
+use std::collections::{BTreeMap, BTreeSet};
+use stranded::StrandedRows;
+
+/// The reads that one planning has put off.
+#[derive(Debug, Default)]
+pub struct DeferredReads {
+    pub mode: Refresh,
+    /// The resources that are read in any case, such as those whose drift the request overwrites by name.
+    pub forced: BTreeSet<(StackId, Label)>,
+    /// Whether the request overwrites all drift. The objects in which the last sync found some are then read too.
+    pub forces_all: bool,
+    /// The rows that [`Refresh::All`] would have read by now.
+    pub(crate) rows: BTreeSet<RowId>,
+    /// The rows whose drift the request keeps. They stay trusted, whatever refers to them.
+    kept: BTreeSet<RowId>,
+    pub(crate) logs: BTreeMap<StackId, ReadLog>,
+}
+
+impl Consultation {
+    /// Plans a drifted row from its stored state, so that only an edit gives it a change.
+    pub fn keep_drift(&mut self, row: &RowId) {
+        self.deferred.kept.insert(row.clone());
+        self.opinions.trusted.insert(row.clone());
+    }
+
+    /// Undoes [`keep_drift`](Self::keep_drift).
+    pub fn stop_keeping_drift(&mut self, row: &RowId) {
+        self.deferred.kept.remove(row);
+        self.opinions.trusted.remove(row);
+    }
+
+    /// Whether a later round may still read an object.
+    pub fn may_read_more(&self) -> bool {
+        self.deferred.mode == Refresh::Changed && !self.deferred.rows.is_empty()
+    }
+
+    /// Stops trusting the `wanted` rows, and returns those of them that are to be read.
+    pub fn take_deferred(&mut self, wanted: &BTreeSet<RowId>, rows: &[Row]) -> Vec<Row> {
+        for row in wanted {
+            self.opinions.trusted.remove(row);
+        }
+        let mut to_read = Vec::new();
+        if self.deferred.mode == Refresh::Changed {
+            for row in rows {
+                if wanted.contains(&row.id) && self.deferred.rows.remove(&row.id) {
+                    to_read.push(row.clone());
+                }
+            }
+        }
+        to_read
+    }
+}
+
+impl Consultant {
+    /// Returns the `candidates` that are read before planning, and defers the others. `rows` are all that are loaded.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn defer_reads(
+        &self,
+        candidates: Vec<&Row>,
+        rows: &[Row],
+        places: &Places,
+        consultation: &mut Consultation,
+    ) -> Result<Vec<Row>, ControlError> {
+        let Consultation { deferred, opinions, .. } = consultation;
+        if deferred.mode == Refresh::All {
+            return Ok(candidates.into_iter().cloned().collect());
+        }
+        deferred.rows.clear();
+        opinions.trusted.retain(|row| deferred.kept.contains(row));
+        let targets: Vec<&Row> = rows.iter().filter(|row| row.is_target()).collect();
+        let displaced = self.displaced_rows(&targets).await?;
+        let mut bases = BTreeMap::new();
+        let mut known_drift = BTreeMap::new();
+        let mut to_read = Vec::new();
+        let mut stranded = BTreeSet::new();
+        for row in candidates {
+            let Some(object) = &row.current else { continue };
+            // No provider is called for these, so they do not count as skipped.
+            if row.is_target() || !self.locator.can_be_read(row) {
+                to_read.push(row.clone());
+                continue;
+            }
+            if !deferred.logs.contains_key(&row.stack) {
+                deferred.logs.insert(row.stack.clone(), ReadLog::of(&*self.reader, &row.stack).await?.0);
+                stranded.extend(StrandedRows::of(&*self.reader, &row.stack).await?.0.rows);
+            }
+            if deferred.forces_all && !known_drift.contains_key(&row.stack) {
+                known_drift.insert(&row.stack, KnownDrift::load(&*self.reader, &row.stack).await?);
+            }
+            // The request would overwrite drift that the last sync found, so the object must be read.
+            let is_overwritten = known_drift
+                .get(&row.stack)
+                .is_some_and(|known| object.drifted_since.is_some() || known.gone_since(row).is_some());
+            let target = object.target.name.as_str();
+            let basis = bases.entry((&row.stack, &object.type_name, target)).or_insert_with(|| {
+                let config = read_log::stored_config(target_of(&targets, &row.stack, target));
+                PlanningBasis::of(&self.catalog, &object.type_name, target, &config)
+            });
+            let is_trusted = self.is_settled(row)
+                && deferred.logs[&row.stack].is_up_to_date(&row.id, basis.as_ref())
+                && !displaced.contains(&row.id)
+                && !stranded.contains(&row.id)
+                && !is_overwritten
+                && !places.is_unconfirmed(target)
+                && !deferred.forced.contains(&(row.stack.clone(), row.label.clone()));
+            if is_trusted {
+                opinions.trusted.insert(row.id.clone());
+            }
+            if is_trusted || deferred.mode == Refresh::None {
+                deferred.rows.insert(row.id.clone());
+            } else {
+                to_read.push(row.clone());
+            }
+        }
+        Ok(to_read)
+    }
+
+    /// Whether a row's last write succeeded, and only an edit or drift can give it a change.
+    fn is_settled(&self, row: &Row) -> bool {
+        let Some(object) = &row.current else { return false };
+        let has_failed = row.status == RowStatus::Failed || row.failure.is_some();
+        let is_unfinished = row.intent.is_some() || !row.deposed.is_empty();
+        let depends_on_outside =
+            self.catalog.is_group(&object.type_name) && group::depends_on_outside(object);
+        // The read of an unknown type reports it.
+        object.certainty == Certainty::Certain
+            && self.catalog.get(&object.type_name).is_some()
+            && !has_failed
+            && !is_unfinished
+            && !depends_on_outside
+    }
+
+    /// The rows that a shared target may have left behind. An apply accepts the new place for them, and so must look
+    /// there.
+    async fn displaced_rows(&self, targets: &[&Row]) -> Result<BTreeSet<RowId>, ControlError> {
+        let mut displaced = BTreeSet::new();
+        for target in targets {
+            if is_target_stack(&target.stack) {
+                // The safety check reports a damaged record.
+                let record = Displacements::of(&*self.reader, &target.id, true).await?.unwrap_or_default();
+                displaced.extend(record.entries.into_iter().flat_map(|entry| entry.rows));
+            }
+        }
+        Ok(displaced)
+    }
+}
+
+/// The row of the target that a stack means by a name.
+pub(crate) fn target_of<'r>(targets: &[&'r Row], stack: &StackId, name: &str) -> Option<&'r Row> {
+    let is_visible = |target: &Row| target.stack == *stack || is_target_stack(&target.stack);
+    targets.iter().copied().find(|target| is_target_named(target, name) && is_visible(target))
+}

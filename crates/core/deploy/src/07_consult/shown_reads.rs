@@ -1,0 +1,125 @@
+//! Caches the values that data sources gave to the targets and the groups of recent plans.
+//!
+//! Such a data source often gives a new token at each read. An approved plan is made again when it is applied, and
+//! would then never match. It is therefore made with the values that it was shown with; its operation renews the
+//! credentials.
+
+use crate::authorise::{Clearance, each_ref};
+use crate::consult::{Consultant, Consultation};
+use formwork_core_model::{ActorId, Desired, NativeId, PlanHash, RefTarget, Timestamp};
+use formwork_engine::FreshPrivate;
+use formwork_planner::{GroupReads, Opinion, Question, QuestionKey, data_id};
+use formwork_plugin::Private;
+use std::collections::VecDeque;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// How long the values are kept, in milliseconds. Tokens often last 15 minutes.
+const KEPT_MILLIS: u64 = 600_000;
+/// How long those of groups are kept. No later read renews them, so it only bounds the memory.
+const KEPT_FOR_GROUPS_MILLIS: u64 = 86_400_000;
+/// The most plans whose values are kept.
+const MAX_PLANS: usize = 64;
+
+/// One read of a data source that a target refers to.
+#[derive(Clone, Debug)]
+pub(super) struct TargetRead {
+    question: Question,
+    opinion: Opinion,
+    id: NativeId,
+    private: Private,
+}
+
+impl TargetRead {
+    /// Captures a provider's answer (`opinion`) if it has the values of a data source that a target refers to.
+    pub(crate) fn of(
+        desired: &Desired,
+        question: &Question,
+        opinion: &Opinion,
+        fresh: &FreshPrivate,
+    ) -> Option<Self> {
+        let id = data_id(opinion.values.as_ref()?);
+        let mut is_referred_to = false;
+        let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
+        for target in resources.filter(|resource| resource.is_target()) {
+            target.properties.for_each_leaf(&mut |_, leaf| {
+                each_ref(leaf, &mut |reference| {
+                    is_referred_to |=
+                        matches!(&reference.to, RefTarget::Resource { label, .. } if *label == question.label);
+                });
+            });
+        }
+        if !is_referred_to {
+            return None;
+        }
+        let private = fresh.get(&question.type_name, &question.target.name, &id)?;
+        Some(Self { question: question.clone(), opinion: opinion.clone(), id, private })
+    }
+}
+
+/// The reads behind one plan that a caller was shown.
+struct ReadsOfPlan {
+    actor: ActorId,
+    hash: PlanHash,
+    at: Timestamp,
+    reads: Vec<TargetRead>,
+    group_reads: Vec<(QuestionKey, GroupReads)>,
+}
+
+/// The reads of recently shown plans, oldest first. They exist only in this process's memory.
+#[derive(Default)]
+pub(crate) struct ShownReads(Mutex<VecDeque<ReadsOfPlan>>);
+
+impl Consultant {
+    /// Starts the consultation for a plan. If the caller was just shown the `approved` plan, it has that plan's reads.
+    pub fn consultation(&self, clearance: &Clearance, approved: Option<PlanHash>) -> Consultation {
+        let mut consultation = Consultation::default();
+        let recent = self.recent_reads();
+        let shown =
+            recent.iter().rev().find(|shown| Some(shown.hash) == approved && shown.actor == clearance.actor);
+        for TargetRead { question, opinion, id, private } in shown.into_iter().flat_map(|shown| &shown.reads)
+        {
+            consultation.opinions.answers.insert(question.key, opinion.clone());
+            consultation.fresh.insert(&question.type_name, &question.target.name, id, private.clone());
+        }
+        for (question, reads) in shown.into_iter().flat_map(|shown| &shown.group_reads) {
+            consultation.fresh.repeat_reads(*question, reads.clone());
+        }
+        consultation
+    }
+
+    /// Keeps the reads that a plan's consultation made.
+    pub fn keep_reads(&self, clearance: &Clearance, hash: PlanHash, consultation: Consultation) {
+        let reads = consultation.target_reads;
+        let answers = consultation.opinions.answers.into_iter();
+        let group_reads: Vec<_> =
+            answers.filter_map(|(question, opinion)| Some((question, opinion.reads?))).collect();
+        if reads.is_empty() && group_reads.is_empty() {
+            return;
+        }
+        let mut recent = self.recent_reads();
+        if recent.len() == MAX_PLANS {
+            recent.pop_front();
+        }
+        recent.push_back(ReadsOfPlan {
+            actor: clearance.actor.clone(),
+            hash,
+            at: self.clock.now(),
+            reads,
+            group_reads,
+        });
+    }
+
+    /// Locks the kept reads, and drops those that have expired.
+    fn recent_reads(&self) -> MutexGuard<'_, VecDeque<ReadsOfPlan>> {
+        let mut recent = self.shown_reads.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = self.clock.now();
+        recent.retain_mut(|shown| {
+            if now >= shown.at.plus(KEPT_MILLIS) {
+                shown.reads.clear();
+            }
+            now < shown.at.plus(KEPT_FOR_GROUPS_MILLIS)
+                && !(shown.reads.is_empty() && shown.group_reads.is_empty())
+        });
+        recent
+    }
+}

@@ -1,0 +1,41 @@
+//! The changes that a request has agreed to: its scope, and the drift that it may overwrite.
+
+use crate::shared::steps::ResourceKey;
+use formwork_core_model::{Action, RowId, StackId, Step, is_target_stack};
+use std::collections::BTreeSet;
+
+/// The stacks and targets that a request names. A change to any other is a cascade.
+#[derive(Debug, Default)]
+pub struct RequestScope {
+    pub stacks: BTreeSet<StackId>,
+    pub targets: BTreeSet<String>,
+    /// The rows that use a generated value. Binding a property to a generator asks for its updates.
+    pub followers: BTreeSet<RowId>,
+    /// The followers that hold only that secret, and so may be replaced too.
+    pub secret_holders: BTreeSet<RowId>,
+}
+
+impl RequestScope {
+    /// Whether the request asks for a step, so that it is not a cascade.
+    pub(crate) fn has(&self, step: &Step) -> bool {
+        let follows_generator = matches!(step.action, Action::Update | Action::Record | Action::Resolve)
+            && step.row.existing().is_some_and(|row| self.followers.contains(row));
+        let replaces_holder = matches!(step.action, Action::Replace | Action::Cleanup { .. })
+            && step.row.existing().is_some_and(|row| self.secret_holders.contains(row));
+        self.stacks.contains(&step.stack)
+            || is_target_stack(&step.stack) && self.targets.contains(step.label.as_str())
+            || follows_generator
+            || replaces_holder
+    }
+}
+
+/// The drift that a request may overwrite without a plain `--force`.
+#[derive(Debug, Default)]
+pub struct OverwriteConsent {
+    /// Whether the request is a patch, which sets exactly what it declares, whatever the live value is.
+    pub is_patch: bool,
+    /// The resources of `--force=LABEL`.
+    pub forced: BTreeSet<ResourceKey>,
+    /// The resources of `--replace`, which may be created again if they were deleted.
+    pub replaced: BTreeSet<ResourceKey>,
+}

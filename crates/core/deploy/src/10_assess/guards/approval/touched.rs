@@ -1,0 +1,212 @@
+//! The objects that a plan changes, by the target through which it reaches them. No I/O.
+
+use super::properties::Properties;
+use crate::assess::GuardContext;
+use crate::locate::Locator;
+use crate::locate::roots::Root;
+use crate::shared::steps::changes_state;
+use formwork_core_model::{
+    Action, Catalog as _, InputLeaf, InputPart, Json, Label, LookupRule, NativeId, Path, Row, RowId, StackId,
+    Step, StepId, TargetName, Tree, TypeName,
+};
+use std::collections::BTreeMap;
+
+/// A target, as one stack uses it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct UsedTarget {
+    pub(super) stack: StackId,
+    pub(super) label: TargetName,
+    /// Whether it has the configuration that the plan gives it, and not the stored one.
+    pub(super) is_planned: bool,
+}
+
+/// An object that is changed, or that a changed row has.
+pub(super) struct TouchedObject {
+    /// `None` if only its target changes. It may then be of a stack that the caller may not know.
+    pub(super) label: Option<Label>,
+    pub(super) type_name: TypeName,
+    pub(super) id: ObjectId,
+    /// Whether the plan gives it new properties.
+    pub(super) is_written: bool,
+    pub(super) properties: Properties,
+}
+
+/// A native id, as far as it is known before the run.
+#[derive(Clone)]
+pub(super) enum ObjectId {
+    Known(String),
+    /// If it is a path, it is somewhere below this directory.
+    Below(String),
+}
+
+impl TouchedObject {
+    /// Its native id, if that is known before the run.
+    pub(super) fn known_id(&self) -> Option<&str> {
+        match &self.id {
+            ObjectId::Known(id) => Some(id),
+            ObjectId::Below(_) => None,
+        }
+    }
+
+    /// Whether the object, whose root is `own`, may be one of the directories and links on the path to the root
+    /// `other`.
+    pub(super) fn is_on_route(&self, own: &Root<'_>, other: &Root<'_>) -> bool {
+        own.holds(&self.type_name)
+            && match &self.id {
+                ObjectId::Known(id) => other.route.contains(&own.path_of(id)),
+                ObjectId::Below(directory) => {
+                    let directory = own.path_of(directory);
+                    other.route.iter().any(|entry| entry.starts_with(&directory) && *entry != directory)
+                }
+            }
+    }
+
+    /// Whether the object, whose root is `own`, is inside the root `other`. A plugin keeps an object without a path in
+    /// the root itself.
+    pub(super) fn is_inside(&self, own: &Root<'_>, other: &Root<'_>) -> bool {
+        let (ObjectId::Known(path) | ObjectId::Below(path)) = &self.id;
+        let path = if own.holds(&self.type_name) { path.as_str() } else { "" };
+        own.path_of(path).starts_with(&other.directory)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct TouchedObjects(pub(super) BTreeMap<UsedTarget, Vec<TouchedObject>>);
+
+impl TouchedObjects {
+    /// The objects of a plan's steps. `decided` has the objects that the user adopts after an unknown outcome.
+    pub(super) fn of(context: &GuardContext<'_>, decided: &BTreeMap<StepId, Option<NativeId>>) -> Self {
+        let locator = &context.assessor.locator;
+        let rows: BTreeMap<&RowId, &Row> = context.prepared.rows.iter().map(|row| (&row.id, row)).collect();
+        let mut writes = BTreeMap::new();
+        for step in &context.plan.steps {
+            if matches!(step.action, Action::Create | Action::Update | Action::Replace) {
+                writes.insert(&step.row, step);
+            }
+        }
+        let mut touched = Self::default();
+        for step in context.plan.steps.iter().filter(|step| changes_state(step)) {
+            if locator.catalog.kind_of(&step.type_name).only_passes_values() {
+                continue;
+            }
+            // A move also touches the place that its row leaves.
+            let row = step.row.existing().and_then(|id| rows.get(id));
+            let mut ids = row.map(|row| touched.add_row(locator, row, false)).unwrap_or_default();
+            match &step.action {
+                Action::Delete { .. } | Action::Cleanup { .. } | Action::Forget if !ids.is_empty() => {
+                    continue;
+                }
+                Action::Adopt { native_id } => ids = vec![ObjectId::Known(native_id.to_string())],
+                action if ids.is_empty() || matches!(action, Action::Create | Action::Replace) => {
+                    ids = vec![planned_id(locator, step)];
+                }
+                _ => {}
+            }
+            ids.extend(decided.get(&step.id).into_iter().flatten().map(|id| ObjectId::Known(id.to_string())));
+            for id in ids {
+                let target = UsedTarget {
+                    stack: step.stack.clone(),
+                    label: step.target.name.clone(),
+                    is_planned: true,
+                };
+                let is_written = step.action.has_effect();
+                touched.add(
+                    target,
+                    TouchedObject {
+                        label: Some(step.label.clone()),
+                        type_name: step.type_name.clone(),
+                        id,
+                        is_written,
+                        properties: Properties::planned(context.plan, step).with_declared_names(
+                            step,
+                            &writes,
+                            &*locator.catalog,
+                        ),
+                    },
+                );
+            }
+        }
+        touched
+    }
+
+    /// Adds the objects that a row has or may have, and returns their ids. With `is_redirected`, they are at the place
+    /// that the plan gives their target.
+    pub(super) fn add_row(&mut self, locator: &Locator, row: &Row, is_redirected: bool) -> Vec<ObjectId> {
+        let mut objects = Vec::new();
+        for object in row.current.iter().chain(&row.deposed) {
+            objects.push((
+                &object.target,
+                &object.type_name,
+                ObjectId::Known(object.native_id.to_string()),
+                Properties::stored(&[&object.sent, &object.echo]),
+            ));
+        }
+        // An unfinished call may have created an object. Without an id, that could be anywhere under the root.
+        if let Some(intent) = &row.intent {
+            let sent = || intent.sent.at(&id_property(locator, &intent.type_name)?).map(|id| id.comparable());
+            let id = intent.native_id.as_ref().map(ToString::to_string).or_else(|| text(sent()));
+            objects.push((
+                &intent.target,
+                &intent.type_name,
+                id.map_or(ObjectId::Below(String::new()), ObjectId::Known),
+                Properties::stored(&[&intent.sent]),
+            ));
+        }
+        let mut ids = Vec::new();
+        for (target, type_name, id, properties) in objects {
+            ids.push(id.clone());
+            let target = UsedTarget {
+                stack: row.stack.clone(),
+                label: target.name.clone(),
+                is_planned: is_redirected,
+            };
+            self.add(
+                target,
+                TouchedObject {
+                    label: (!is_redirected).then(|| row.label.clone()),
+                    type_name: type_name.clone(),
+                    id,
+                    is_written: false,
+                    properties,
+                },
+            );
+        }
+        ids
+    }
+
+    fn add(&mut self, target: UsedTarget, object: TouchedObject) {
+        // The platform's objects and custom resources have no target.
+        if !target.label.as_str().is_empty() {
+            self.0.entry(target).or_default().push(object);
+        }
+    }
+}
+
+/// The id of the object that a step creates.
+fn planned_id(locator: &Locator, step: &Step) -> ObjectId {
+    let Some(property) = id_property(locator, &step.type_name) else { return ObjectId::Below(String::new()) };
+    if let Some(id) = text(step.after.as_ref().and_then(|after| after.at(&property)?.into_plain())) {
+        return ObjectId::Known(id);
+    }
+    // The id is not known yet, but its literal prefix may fix its directory.
+    let mut directory = "";
+    let input = step.inputs.as_ref().and_then(|inputs| inputs.at(&property));
+    if let Some(Tree::Leaf(InputLeaf::Template(parts))) = &input
+        && let Some(InputPart::Text(start)) = parts.first()
+        && let Some((parent, _)) = start.rsplit_once('/')
+    {
+        directory = parent;
+    }
+    ObjectId::Below(directory.to_owned())
+}
+
+/// The property that holds the native ids of a type, if callers choose them.
+fn id_property(locator: &Locator, type_name: &TypeName) -> Option<Path> {
+    let rules = locator.catalog.get(type_name)?;
+    let LookupRule::ByNativeId(property) = &rules.capabilities().lookup else { return None };
+    Some(property.clone())
+}
+
+fn text(value: Option<Json>) -> Option<String> {
+    value?.as_str().map(str::to_owned)
+}

@@ -1,0 +1,236 @@
+//! Refuses a plan that would lose a declared, protected or retained resource by deleting the object that contains it.
+//!
+//! Plugins say which objects those are (`ask.rs`). Where they say nothing, the parents in their schemas do
+//! (`parents.rs`). A plan without deletes costs one pass over its steps.
+//!
+//! # Terms
+//!
+//! - A *resident* is a managed object that could be deleted along with a container.
+
+mod ask;
+mod inventory;
+mod judge;
+pub(super) mod parents;
+
+use crate::assess::assessment::{Assessment, RefusalKind};
+use crate::assess::{Assessor, GuardContext};
+use crate::authorise::Clearance;
+use crate::describe::contents::DeletedContents;
+use crate::locate::places::Places;
+use crate::locate::scopes::{Location, ScopeSource, Scopes};
+use crate::prepare::PreparedPlan;
+use formwork_core_model::{
+    Catalog as _, DeletionPolicy, Diagnostics, ProjectId, Row, RowId, StackId, TargetName,
+};
+use formwork_rules::Law;
+use formwork_services::error::ControlError;
+use inventory::{Deletion, ObjectState};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Whether two objects are in the same scope.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SameScope {
+    Yes,
+    No,
+    /// They have different targets, and the scope of one is not known.
+    Unknown,
+}
+
+/// The deletes of a plan at one target, and the *residents*: the managed objects that could go with them.
+struct DeletionSite<'a> {
+    deletions: Vec<&'a Deletion<'a>>,
+    residents: Vec<(&'a ObjectState<'a>, SameScope)>,
+}
+
+/// A target: its name, and the stack in which that is resolved unless the stack uses the shared targets.
+type TargetKey<'a> = (Option<&'a StackId>, &'a TargetName);
+
+/// Warns of each delete that takes unmanaged objects along.
+///
+/// Refuses one that would take along a resource that must stay, or whose plugin cannot find out.
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let (found, contents) =
+        context.assessor.contents_of(context.clearance, context.prepared, &assessment.facts.places).await?;
+    assessment.facts.contents = contents;
+    if found.has_errors() {
+        let error = ControlError::invalid_template(&found).with_diagnostics(judge::errors(&found));
+        assessment.refuse(RefusalKind::Invalid, error);
+    }
+    assessment.warn(found.warnings().cloned());
+    Ok(())
+}
+
+impl Assessor {
+    /// The errors and warnings about the contents of all objects that a plan deletes, and the plugins' answers.
+    async fn contents_of(
+        &self,
+        clearance: &Clearance,
+        prepared: &PreparedPlan,
+        places: &Places,
+    ) -> Result<(Diagnostics, DeletedContents), ControlError> {
+        let mut contents = DeletedContents::new();
+        let mut found = Diagnostics::default();
+        let plan = &*prepared.plan;
+        let project = &prepared.plan.project;
+        let deletions = inventory::deletions(plan, &prepared.rows, &*self.catalog);
+        if deletions.is_empty() || !Law::Contents.is_enforced() {
+            return Ok((found, contents));
+        }
+        let stack_names = self.conventions.stack_names(&*self.reader, project).await?;
+        let hidden = clearance.hidden_stacks().await?;
+        let reach = clearance.reach().await?;
+        let others = self.rows_outside(prepared, &stack_names).await?;
+        let rows: Vec<&Row> = prepared.rows.iter().chain(&others).collect();
+        let residents = inventory::residents(prepared, &rows, &*self.catalog);
+
+        // Group the deletes by target and plugin, so that each group needs one call.
+        let mut by_target: BTreeMap<_, Vec<&Deletion<'_>>> = BTreeMap::new();
+        for deletion in &deletions {
+            let target = self.target_key(&deletion.step.stack, &deletion.object.target.name);
+            by_target
+                .entry((target, self.plugin_key(&deletion.object.type_name)))
+                .or_default()
+                .push(deletion);
+        }
+        let mut scopes = Scopes::new(&self.locator, ScopeSource::Records);
+        let mut reported = Scopes::new(&self.locator, ScopeSource::Plugins);
+        for deletions in by_target.into_values() {
+            let site = self.site(&mut scopes, project, deletions, &residents).await?;
+            let mut facts = self.ask_for_contents(prepared, places, &site).await;
+            facts.inside.extend(parents::inside(&site, &facts.answered, &*self.catalog));
+            facts.diagnostics.extend(judge::retained_referrers(prepared, &site, &facts.answered));
+            for loss in judge::losses(plan, &site, &facts.inside) {
+                let resident = loss.resident;
+                let objects = [
+                    (resident.location(project), resident.echo),
+                    (loss.deletion.location(project), Some(&loss.deletion.object.echo)),
+                ];
+                let is_one_target =
+                    resident.stack == objects[1].0.stack && resident.target == objects[1].0.target;
+                let trusts_source =
+                    resident.policy == DeletionPolicy::Delete && reach.includes(resident.stack);
+                if plan.abilities(&loss.deletion.object.type_name).plans
+                    && !is_one_target
+                    && (trusts_source || loss.same_scope != SameScope::Yes)
+                    && scopes.are_addressed_apart(objects, trusts_source).await?
+                {
+                    continue;
+                }
+                // The recorded scopes may not show whether two targets lead to one place. Only then are plugins asked.
+                let same_scope = match loss.same_scope {
+                    SameScope::Unknown => {
+                        let inner = loss.resident.location(project);
+                        let outer = loss.deletion.location(project);
+                        let stack = loss.resident.stack;
+                        // The caller may not connect to that stack's target, so use only its recorded scope.
+                        if !reach.includes(stack) && plan.stacks.iter().all(|planned| planned.id != *stack) {
+                            reported.use_only_record_of(inner).await?;
+                        }
+                        let rules = self.catalog.get(&loss.deletion.object.type_name);
+                        let plans = rules.is_some_and(|rules| rules.abilities().plans);
+                        match compare(&mut reported, inner, outer).await? {
+                            SameScope::Unknown
+                                if reported.are_configured_alike(inner, outer, plans).await? =>
+                            {
+                                SameScope::Yes
+                            }
+                            compared => compared,
+                        }
+                    }
+                    known => known,
+                };
+                match same_scope {
+                    SameScope::No => {}
+                    _ if hidden.contains(loss.resident.stack) => found.push(loss.concealed(same_scope)),
+                    _ => found.push(loss.diagnostic(same_scope, &stack_names)),
+                }
+            }
+            contents.append(&mut facts.contents);
+            for diagnostic in facts.diagnostics {
+                found.push(diagnostic);
+            }
+        }
+        Ok((found, contents))
+    }
+
+    /// The rows of the project that the plan was not made from. A destroy has only the rows that it deletes.
+    pub(super) async fn rows_outside(
+        &self,
+        prepared: &PreparedPlan,
+        stacks: &BTreeMap<StackId, String>,
+    ) -> Result<Vec<Row>, ControlError> {
+        let loaded: BTreeSet<&RowId> = prepared.rows.iter().map(|row| &row.id).collect();
+        let mut others = Vec::new();
+        for stack in stacks.keys() {
+            let rows = self.reader.rows(stack).await?;
+            others.extend(rows.into_iter().filter(|row| !loaded.contains(&row.id)));
+        }
+        Ok(others)
+    }
+
+    /// Pairs the deletes at one target with the residents that could go with them: those of the same plugin that are
+    /// not known to be in another scope.
+    async fn site<'a>(
+        &self,
+        scopes: &mut Scopes<'_>,
+        project: &ProjectId,
+        mut deletions: Vec<&'a Deletion<'a>>,
+        all: &'a [ObjectState<'a>],
+    ) -> Result<DeletionSite<'a>, ControlError> {
+        let mut residents = Vec::new();
+        let Some(&first) = deletions.first() else { return Ok(DeletionSite { deletions, residents }) };
+        let plugin = self.plugin_key(&first.object.type_name);
+        let own = self.target_key(&first.step.stack, &first.object.target.name);
+        let mut known = BTreeMap::from([(own, SameScope::Yes)]);
+        let mut kept = BTreeSet::new();
+        for resident in all {
+            if self.plugin_key(resident.type_name) != plugin {
+                continue;
+            }
+            let target = self.target_key(resident.stack, resident.target);
+            let same_scope = match known.get(&target) {
+                Some(same_scope) => *same_scope,
+                None => compare(scopes, resident.location(project), first.location(project)).await?,
+            };
+            known.insert(target, same_scope);
+            if same_scope == SameScope::Yes && resident.is_declared() {
+                kept.extend(resident.native_id.map(|id| (resident.type_name, id)));
+            }
+            if same_scope != SameScope::No {
+                residents.push((resident, same_scope));
+            }
+        }
+        // No delete is sent for an object that a remaining resource also has.
+        deletions
+            .retain(|deletion| !kept.contains(&(&deletion.object.type_name, &deletion.object.native_id)));
+        Ok(DeletionSite { deletions, residents })
+    }
+
+    /// Identifies a target: by its name if it is shared, and otherwise also by the stack that declares it.
+    fn target_key<'a>(&self, stack: &'a StackId, target: &'a TargetName) -> TargetKey<'a> {
+        ((!self.conventions.shares_targets(stack)).then_some(stack), target)
+    }
+
+    /// A value that is equal for the types of one plugin. A namespace is not: several plugins may share one.
+    fn plugin_key(&self, type_name: &formwork_core_model::TypeName) -> Option<usize> {
+        self.registry.plugin(type_name).map(|plugin| std::sync::Arc::as_ptr(&plugin).cast::<()>().addr())
+    }
+}
+
+/// Compares the scopes of two targets. A scope is the id of the place that a target leads to.
+async fn compare(
+    scopes: &mut Scopes<'_>,
+    one: Location<'_>,
+    other: Location<'_>,
+) -> Result<SameScope, ControlError> {
+    Ok(if scopes.coincide(one, other).await? {
+        SameScope::Yes
+    } else if scopes.differ(one, other).await? {
+        SameScope::No
+    } else {
+        SameScope::Unknown
+    })
+}

@@ -1,0 +1,167 @@
+//! Asks a plugin for the contents of the objects that a plan deletes at one target.
+//!
+//! A *site* has those deletes, and the residents.
+
+use super::inventory::{Deletion, Lifetime, ObjectState};
+use super::judge::{self, Containment};
+use super::{DeletionSite, SameScope};
+use crate::assess::Assessor;
+use crate::describe::contents::DeletedContents;
+use crate::locate::places::Places;
+use crate::prepare::PreparedPlan;
+use crate::shared::targets::is_target_named;
+use formwork_core_model::restore::RestoreRole;
+use formwork_core_model::{ActorId, Diagnostic, Json, Plan, Row, is_target_stack};
+use formwork_engine::{Endpoint, Transition};
+use formwork_plugin::{Fate, ManagedObject};
+use std::collections::BTreeSet;
+
+/// The actor that plugins see in the call.
+const ACTOR: &str = "agent:contents";
+/// The actor for a restore. A plugin then lists plain data too, such as rows, since nobody reads the warning about its loss.
+const RESTORE_ACTOR: &str = "agent:contents_restore";
+/// How many levels of a remaining object's properties a plugin gets. They only have to show where the object is, and a
+/// request has those of all new objects.
+const MAX_LEVELS: usize = 4;
+/// The longest string among them, in bytes.
+const MAX_STRING: usize = 1024;
+
+/// A plugin's answer about the deletes at one target.
+#[derive(Default)]
+pub(super) struct ContentsAnswer {
+    /// The deletions that it answered for, as indices.
+    pub(super) answered: BTreeSet<usize>,
+    pub(super) contents: DeletedContents,
+    pub(super) inside: Vec<Containment>,
+    /// The unmanaged contents and the plugin's warnings, or the reason why there is no answer.
+    pub(super) diagnostics: Vec<Diagnostic>,
+}
+
+impl Assessor {
+    /// Asks the site's plugin which objects go with each delete. A failed call becomes a diagnostic.
+    pub(super) async fn ask_for_contents(
+        &self,
+        prepared: &PreparedPlan,
+        places: &Places,
+        site: &DeletionSite<'_>,
+    ) -> ContentsAnswer {
+        let mut facts = ContentsAnswer::default();
+        let plan = &*prepared.plan;
+        let Some(&first) = site.deletions.first() else { return facts };
+        // Without its plugin or its target, the delete is not sent either.
+        let Some(plugin) = self.registry.plugin(&first.object.type_name) else { return facts };
+        let Some(target) = target_of(first, &prepared.rows) else { return facts };
+
+        let (objects, sent_residents) = request(plan, site);
+        // The plan may be replacing credentials that no longer work.
+        let declared = places.reconfigured.get(target.label.as_str()).cloned();
+        let endpoint = declared.unwrap_or_else(|| Endpoint::from(target.clone()));
+        let is_restore = matches!(plan.restore, Some(RestoreRole::Restore { .. }));
+        let actor = ActorId::from(if is_restore { RESTORE_ACTOR } else { ACTOR });
+        match self.engine.contents(&plan.project, &actor, &*plugin, &endpoint, objects).await {
+            Ok(all) => {
+                for contents in all {
+                    let Some(deletion) = site.deletions.get(contents.deleted) else { continue };
+                    facts.answered.insert(contents.deleted);
+                    facts.diagnostics.extend(judge::answer(plan, deletion, &contents));
+                    // The plugin's indices are into the request, which lists the deleted objects first.
+                    let resident =
+                        |index: &usize| sent_residents.get(index.checked_sub(site.deletions.len())?);
+                    facts.inside.extend(contents.managed.iter().filter_map(resident).map(|resident| {
+                        Containment {
+                            deletion: contents.deleted,
+                            resident: *resident,
+                            relation: contents.relation.clone(),
+                        }
+                    }));
+                    facts
+                        .contents
+                        .insert((deletion.step.row.clone(), deletion.object.native_id.clone()), contents);
+                }
+            }
+            Err(failure) => {
+                let is_at_stake = |(resident, scope): &(&ObjectState<'_>, SameScope)| {
+                    resident.remains() && *scope == SameScope::Yes
+                };
+                let is_at_stake = site.residents.iter().any(is_at_stake);
+                facts.diagnostics.push(judge::unknown(&site.deletions, &failure.message, is_at_stake));
+            }
+        }
+        facts
+    }
+}
+
+/// The state record of a deleted object's target: the stack's own, or else the project's shared one.
+fn target_of<'r>(deletion: &Deletion<'_>, rows: &'r [Row]) -> Option<&'r Row> {
+    let named = || rows.iter().filter(|row| is_target_named(row, deletion.object.target.name.as_str()));
+    let own = named().find(|row| row.stack == deletion.step.stack);
+    own.or_else(|| named().find(|row| is_target_stack(&row.stack)))
+}
+
+/// The objects of the request: the deleted ones, then the others. Also returns the residents that the others stand for.
+fn request(plan: &Plan, site: &DeletionSite<'_>) -> (Vec<ManagedObject>, Vec<usize>) {
+    let mut objects = Vec::new();
+    let mut deleted = BTreeSet::new();
+    for Deletion { step, object, .. } in &site.deletions {
+        deleted.insert((&object.type_name, Some(&object.native_id)));
+        let mut managed =
+            ManagedObject::new(object.type_name.clone(), Some(object.native_id.clone()), Fate::Deleted);
+        if let Some(Transition { prior, desired }) = Transition::of_replaced(plan, step) {
+            managed.prior_properties = prior;
+            managed.desired_properties = desired;
+        }
+        objects.push(managed);
+    }
+    let mut sent_residents = Vec::new();
+    for (index, (resident, _)) in site.residents.iter().enumerate() {
+        if resident.remains() || !deleted.contains(&(resident.type_name, resident.native_id)) {
+            objects.push(managed_object(resident));
+            sent_residents.push(index);
+        }
+    }
+    (objects, sent_residents)
+}
+
+/// Describes a resident to the plugin: its id, whether it remains, and an outline of its properties if it is new or
+/// updated.
+fn managed_object(resident: &ObjectState<'_>) -> ManagedObject {
+    let fate = if resident.remains() { Fate::Remains } else { Fate::DeletedElsewhere };
+    let mut object = ManagedObject::new(resident.type_name.clone(), resident.native_id.cloned(), fate);
+    if let Lifetime::From(step) = resident.lifetime {
+        let Transition { prior, desired } = Transition::new(resident.sent, step.after.as_ref());
+        object.prior_properties = outline(prior, MAX_LEVELS);
+        object.desired_properties = outline(desired, MAX_LEVELS);
+    } else if resident.native_id.is_none() {
+        // A create with an unknown outcome is known only by what was sent.
+        object.desired_properties = outline(Transition::new(resident.sent, None).prior, MAX_LEVELS);
+    }
+    object
+}
+
+/// A value with `null` for its long strings and for everything below `levels`.
+fn outline(value: Json, levels: usize) -> Json {
+    match value {
+        Json::String(text) if text.len() > MAX_STRING => Json::Null,
+        Json::Array(_) | Json::Object(_) if levels == 0 => Json::Null,
+        Json::Array(items) => items.into_iter().map(|item| outline(item, levels - 1)).collect(),
+        Json::Object(members) => Json::Object(
+            members.into_iter().map(|(name, member)| (name, outline(member, levels - 1))).collect(),
+        ),
+        scalar => scalar,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn an_outline_has_short_values_of_four_levels() {
+        let value = json!({ "a": { "b": [{ "c": 1, "d": { "e": 2 } }] }, "long": "x".repeat(2000) });
+        assert_eq!(
+            outline(value, MAX_LEVELS),
+            json!({ "a": { "b": [{ "c": 1, "d": null }] }, "long": null })
+        );
+    }
+}

@@ -1,0 +1,280 @@
+//! Decides which residents a plan would lose with the containers that it deletes, and words the errors and warnings. No
+//! I/O.
+
+use super::inventory::{Deletion, Lifetime, ObjectState};
+use super::{DeletionSite, SameScope};
+use crate::authorise::HIDDEN_RESOURCE;
+use crate::prepare::PreparedPlan;
+use formwork_core_model::{
+    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Plan, RowId,
+    StackId, Step,
+};
+use formwork_engine_core::namespace_of;
+use formwork_plugin::Contents;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The fact that a resident would go with a deletion. Both are indices into a [`DeletionSite`].
+pub(super) struct Containment {
+    pub(super) deletion: usize,
+    pub(super) resident: usize,
+    /// The verb between the two, such as "contains".
+    pub(super) relation: String,
+}
+
+/// A resource that a delete would take along although it must remain.
+pub(super) struct Loss<'a> {
+    pub(super) deletion: &'a Deletion<'a>,
+    pub(super) resident: &'a ObjectState<'a>,
+    pub(super) same_scope: SameScope,
+    relation: &'a str,
+}
+
+/// The losses at a site, one for each resource.
+pub(super) fn losses<'a>(plan: &Plan, site: &DeletionSite<'a>, inside: &'a [Containment]) -> Vec<Loss<'a>> {
+    let mut reported = BTreeSet::new();
+    let mut losses = Vec::new();
+    for Containment { deletion, resident, relation } in inside {
+        let deletion = site.deletions[*deletion];
+        let (resident, same_scope) = site.residents[*resident];
+        // A container that moves to another target is created there again, and its contents with it.
+        let is_moved = same_scope == SameScope::Unknown
+            && resident.native_id.is_none()
+            && plan.steps.iter().any(|step| {
+                step.row == deletion.step.row
+                    && step.action == Action::Replace
+                    && step.target.name == *resident.target
+            });
+        if !is_moved
+            && is_lost(plan, resident.lifetime, deletion.step)
+            && reported.insert((resident.stack, resident.type_name, resident.label, resident.target))
+        {
+            losses.push(Loss { deletion, resident, same_scope, relation });
+        }
+    }
+    losses
+}
+
+/// Whether an object is in its container, and has to be, when `delete` runs.
+fn is_lost(plan: &Plan, lifetime: Lifetime<'_>, delete: &Step) -> bool {
+    match lifetime {
+        Lifetime::Ends => false,
+        Lifetime::Lasts => true,
+        Lifetime::Until(update) => !runs_after(plan, delete, update),
+        Lifetime::From(step) => {
+            // A new object that refers to a replaced container is created in its successor.
+            let is_in_successor = step.action != Action::Update && step.references.contains(&delete.row);
+            !is_in_successor && !runs_after(plan, step, delete)
+        }
+    }
+}
+
+/// Whether a step starts only after another one has ended, through its waits or the waves of a stack.
+fn runs_after(plan: &Plan, later: &Step, earlier: &Step) -> bool {
+    let mut seen = BTreeSet::new();
+    let mut open = vec![later];
+    while let Some(step) = open.pop() {
+        if step.after_steps.contains(&earlier.id) || step.stack == earlier.stack && step.wave > earlier.wave {
+            return true;
+        }
+        let awaited = step.after_steps.iter().filter(|id| **id > earlier.id && seen.insert(**id));
+        open.extend(awaited.filter_map(|id| plan.step(*id)));
+    }
+    false
+}
+
+impl Loss<'_> {
+    /// An error; only a warning if the two objects may be in different scopes, since nobody could then resolve it.
+    pub(super) fn diagnostic(&self, same_scope: SameScope, stacks: &BTreeMap<StackId, String>) -> Diagnostic {
+        let Self { deletion, resident, relation, .. } = *self;
+        let step = deletion.step;
+        let outer = &deletion.step.label;
+        let label = resident.label;
+        let id = resident.native_id.map(|id| format!(" `{id}`")).unwrap_or_default();
+        let stack = if *resident.stack == step.stack { None } else { stacks.get(resident.stack) };
+        let stack = stack.map(|name| format!(" of the stack `{name}`")).unwrap_or_default();
+        let inner = format!("`{label}` ({}{id}){stack}", resident.type_name);
+        if same_scope != SameScope::Yes {
+            let message = format!(
+                "`{outer}` {relation} {inner} if the targets `{}` and `{}` lead to the same place, which their plugin \
+                 does not report",
+                deletion.object.target.name, resident.target
+            );
+            return warning(step, ErrorCode::ContentsUnknown, message);
+        }
+        let cannot =
+            |state: &str| format!("Cannot delete `{outer}`: it {relation} {inner}, which is {state}");
+        let safeguard = match resident.policy {
+            DeletionPolicy::Protect => "protected",
+            DeletionPolicy::Retain => "retained",
+            DeletionPolicy::Delete => {
+                return error(step, ErrorCode::DeclaredContents, cannot("still declared"))
+                    .hint(self.remedy());
+            }
+        };
+        Diagnostic::error(DiagnosticCode::ProtectedResource, path_of(step), cannot(safeguard))
+            .at_step(step)
+            .hint(format!("retain `{outer}` too, or first apply `{label}` without that safeguard"))
+    }
+
+    /// Like [`diagnostic`](Self::diagnostic), but without naming the resource, which the caller may not see.
+    pub(super) fn concealed(&self, same_scope: SameScope) -> Diagnostic {
+        let step = self.deletion.step;
+        let outer = &self.deletion.step.label;
+        let relation = self.relation;
+        if same_scope != SameScope::Yes {
+            let message =
+                format!("`{outer}` {relation} {HIDDEN_RESOURCE}, if their targets lead to the same place");
+            return warning(step, ErrorCode::ContentsUnknown, message);
+        }
+        error(
+            step,
+            ErrorCode::DeclaredContents,
+            format!("Cannot delete `{outer}`: it {relation} {HIDDEN_RESOURCE}"),
+        )
+        .hint(format!("keep `{outer}`, or ask an admin to plan this change"))
+    }
+
+    /// The hint that says how to avoid losing a resource that is still declared.
+    fn remedy(&self) -> String {
+        let outer = &self.deletion.step.label;
+        let inner = self.resident.label;
+        let is_replaced = self.deletion.step.action != (Action::Delete { replacing: false });
+        match self.resident.lifetime {
+            Lifetime::From(step) if is_replaced && step.action != Action::Update => format!(
+                "let `{inner}` refer to `{outer}`, so that it is created after the replacement, or add it in a later apply"
+            ),
+            _ if is_replaced => {
+                format!("replace it too, with `--replace {inner}`, or first move or remove `{inner}`")
+            }
+            _ => format!(
+                "keep `{outer}`, or first move or remove `{inner}`. To stop managing `{outer}` without deleting it, \
+                 retain it or run `formwork state rm {outer}`"
+            ),
+        }
+    }
+}
+
+/// The diagnostics for a plugin's answer: its refusal, its warnings, and the unmanaged contents.
+pub(super) fn answer(plan: &Plan, deletion: &Deletion<'_>, contents: &Contents) -> Vec<Diagnostic> {
+    let step = deletion.step;
+    let label = &deletion.step.label;
+    let verb = if step.action == (Action::Delete { replacing: true }) { "Replacing" } else { "Deleting" };
+    let of_plugin =
+        |text: &String| warning(step, ErrorCode::PluginWarning, format!("{verb} `{label}` {text}"));
+    let mut found: Vec<Diagnostic> = contents.warnings.iter().map(of_plugin).collect();
+    if let Some(reason) = &contents.refusal {
+        let message = format!("Cannot delete `{label}`: {reason}");
+        let refusal = Diagnostic::error(DiagnosticCode::BlockedDeletion, path_of(step), message);
+        found.push(refusal.at_step(step));
+    }
+    if contents.unmanaged.is_empty() {
+        return found;
+    }
+    let count = contents.unmanaged.len().saturating_add(contents.unnamed);
+    let objects =
+        if count == 1 { "1 unmanaged object".to_owned() } else { format!("{count} unmanaged objects") };
+    let effect = if contents.blocks { "fails while it contains" } else { "also deletes" };
+    let more = if contents.unnamed == 0 { String::new() } else { format!(", and {} more", contents.unnamed) };
+    let message = format!("{verb} `{label}` {effect} {objects}: {}{more}", contents.unmanaged.join(", "));
+    // The apply would delete the managed contents first, and could not create them again.
+    let needs_it = |other: &Step| {
+        matches!(other.action, Action::Create | Action::Replace) && other.after_steps.contains(&step.id)
+    };
+    if contents.blocks && plan.steps.iter().any(needs_it) && step.when == Condition::Always {
+        let error = Diagnostic::error(DiagnosticCode::BlockedDeletion, path_of(step), message);
+        found.push(
+            error.refined(ErrorCode::UnmanagedContents).at_step(step).hint("move or delete them first"),
+        );
+    } else {
+        found.push(warning(step, ErrorCode::UnmanagedContents, message));
+    }
+    found
+}
+
+/// A warning for each object that the plan retains although it refers to a deleted one, whose provider cannot say what
+/// it contains. `answered` has the deletions that their plugin knows about.
+pub(super) fn retained_referrers(
+    prepared: &PreparedPlan,
+    site: &DeletionSite<'_>,
+    answered: &BTreeSet<usize>,
+) -> Vec<Diagnostic> {
+    let plan = &*prepared.plan;
+    let plans = |step: &Step| plan.abilities(&step.type_name).plans;
+    let is_retained = |step: &&Step| {
+        step.action == Action::Forget && step.deletion_policy == DeletionPolicy::Retain && plans(step)
+    };
+    let retained: BTreeMap<&RowId, &Step> =
+        plan.steps.iter().filter(is_retained).filter_map(|step| Some((step.row.existing()?, step))).collect();
+    if retained.is_empty() {
+        return Vec::new();
+    }
+    let mut unanswered = BTreeMap::new();
+    for (index, Deletion { step, .. }) in site.deletions.iter().enumerate() {
+        if !answered.contains(&index) && plans(step) {
+            unanswered.extend(step.row.existing().map(|row| (row, *step)));
+        }
+    }
+    let mut warnings = Vec::new();
+    for row in &prepared.rows {
+        let Some(kept) = retained.get(&row.id) else { continue };
+        let is_beside = |delete: &&&Step| namespace_of(&delete.type_name) == namespace_of(&kept.type_name);
+        for delete in row.references.iter().filter_map(|id| unanswered.get(id)).filter(is_beside) {
+            let message = format!(
+                "`{}` is retained, but refers to `{}`, and goes with that if it is a part of it",
+                kept.label, delete.label
+            );
+            let hint = format!(
+                "its provider does not say which objects contain others; to be sure, retain `{}` too",
+                delete.label
+            );
+            warnings.push(warning(delete, ErrorCode::ContentsUnknown, message).hint(hint));
+        }
+    }
+    warnings
+}
+
+/// The diagnostic for deletes whose contents could not be determined: an error if any resource could be among them.
+pub(super) fn unknown(deletions: &[&Deletion<'_>], reason: &str, is_at_stake: bool) -> Diagnostic {
+    let step = deletions[0].step;
+    let more =
+        if deletions.len() == 1 { String::new() } else { format!(" and {} more", deletions.len() - 1) };
+    let message = format!("Cannot find out what deleting `{}`{more} would take along: {reason}", step.label);
+    if !is_at_stake {
+        return warning(step, ErrorCode::ContentsUnknown, message);
+    }
+    error(step, ErrorCode::ContentsUnknown, message).hint(format!(
+        "fix that and try again. If this plan repairs the target, first apply it with `--exclude {}`",
+        step.label
+    ))
+}
+
+/// The errors of a rejected plan. Its warnings are not shown, so a delete's first error notes its unmanaged contents.
+pub(super) fn errors(found: &Diagnostics) -> Vec<Diagnostic> {
+    let mut errors: Vec<Diagnostic> = found.errors().cloned().collect();
+    for listed in
+        found.warnings().filter(|warning| warning.precise_code == Some(ErrorCode::UnmanagedContents))
+    {
+        if let Some(error) = errors.iter_mut().find(|error| error.subject == listed.subject) {
+            error.notes.insert(0, listed.message.clone());
+        }
+    }
+    errors
+}
+
+fn path_of(step: &Step) -> Path {
+    Path::of(["resources"]).key(step.label.as_str())
+}
+
+fn error(step: &Step, code: ErrorCode, message: String) -> Diagnostic {
+    Diagnostic::error(DiagnosticCode::BlockedDeletion, path_of(step), message).refined(code).at_step(step)
+}
+
+fn warning(step: &Step, code: ErrorCode, message: String) -> Diagnostic {
+    // `code` refines one of the broader codes that are already released.
+    let released = if code == ErrorCode::PluginWarning {
+        DiagnosticCode::InvalidValue
+    } else {
+        DiagnosticCode::BlockedDeletion
+    };
+    Diagnostic::warning(released, path_of(step), message).refined(code).at_step(step)
+}

@@ -1,0 +1,314 @@
+//! Refuses to delete or forget a *displaced* resource: one whose shared target was pointed at another place for another
+//! stack.
+//!
+//! Suppose that dev points a target at its own directory with `--take-over`. Prod's destroy would then forget the files
+//! that it does not find there, and delete those that have the same names. So the change records prod's resources, and
+//! they stay out of reach until the target leads back, or an apply of prod accepts the new place.
+
+use crate::assess::GuardContext;
+use crate::assess::assessment::Assessment;
+use crate::locate::displacement::{Displacement, Displacements, FormerPlace};
+use crate::locate::places::{PlaceFinding, Places, Reason, known};
+use crate::shared::targets::is_target_named;
+use formwork_core_model::target::CONFIG;
+use formwork_core_model::{
+    Action, DeletionPolicy, Diagnostic, DiagnosticCode, Digest, ErrorCode, Json, Observation, Path, Row,
+    RowId, Step, Subject, canonical_bytes, is_target_stack, secret_paths_of,
+};
+use formwork_engine::{Endpoint, ScopeRecord, Share};
+use formwork_rules::{Law, shell_word};
+use formwork_services::error::ControlError;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most resources that an error names.
+const MAX_NAMED: usize = 5;
+
+/// Checks each shared target that the plan uses or changes, and updates its record of displaced resources.
+///
+/// # Errors
+/// `VALIDATION_FAILED` if the plan would act on a resource that its target has left behind.
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let GuardContext { plan, prepared, options, assessor, .. } = *context;
+    if prepared.state_edit.is_some() || !Law::Place.is_enforced() {
+        return Ok(());
+    }
+    let is_shared = |row: &&Row| is_target_stack(&row.stack) && is_target_named(row, row.label.as_str());
+    for target in prepared.rows.iter().filter(is_shared) {
+        let step = plan.steps.iter().rfind(|step| step.row.existing() == Some(&target.id));
+        if step.is_none() && plan.steps.iter().all(|step| !is_at(step, target)) {
+            continue;
+        }
+        let stored = Displacements::of(&*assessor.reader, &target.id, options.take_over).await?;
+        let mut record = stored.clone().unwrap_or_default();
+        let places = &assessment.facts.places;
+        let is_changed = step.is_some_and(|step| step.action == Action::Update)
+            || matches!(places.found.get(target.label.as_str()), Some(PlaceFinding::Arrived(_)));
+        if is_changed || !record.entries.is_empty() {
+            let change = TargetChange::of(context, places, target, step).await?;
+            change.check(&mut record).await?;
+            change.add_left_behind(&mut record).await?;
+        }
+        if stored.as_ref() != Some(&record) {
+            assessment.facts.displacements.insert(target.id.clone(), record);
+        }
+    }
+    Ok(())
+}
+
+/// The facts that show where a target leads.
+struct TargetLocation {
+    scope: Option<String>,
+    /// The settings that are not null; `None` for a value that only the run knows.
+    settings: BTreeMap<String, Option<Digest>>,
+    /// The digest of a setting that is not set.
+    unset: Digest,
+}
+
+impl TargetLocation {
+    /// The digest of a setting, set or not; `None` if only the run knows its value.
+    fn setting(&self, key: &str) -> Option<Digest> {
+        self.settings.get(key).copied().unwrap_or(Some(self.unset))
+    }
+
+    /// Whether the target leads to a former place: it has that scope, or all of those settings.
+    fn is_at(&self, place: &FormerPlace) -> bool {
+        match place {
+            FormerPlace::Scope(scope) => self.scope.as_ref() == Some(scope),
+            FormerPlace::Settings(settings) => {
+                settings.iter().all(|(key, digest)| self.setting(key) == Some(*digest))
+            }
+        }
+    }
+}
+
+/// A shared target before and after a plan.
+struct TargetChange<'a> {
+    context: &'a GuardContext<'a>,
+    target: &'a Row,
+    /// Whether all its objects were found at its new address.
+    is_readdressed: bool,
+    /// Whether its plugin tells where it leads, so that its settings do not matter.
+    has_scope: bool,
+    before: TargetLocation,
+    after: TargetLocation,
+}
+
+impl<'a> TargetChange<'a> {
+    /// Finds the scope and the settings of a target before and after the plan. `step` is the target's last step, if
+    /// any.
+    async fn of(
+        context: &'a GuardContext<'a>,
+        places: &Places,
+        target: &'a Row,
+        step: Option<&Step>,
+    ) -> Result<Self, ControlError> {
+        let assessor = context.assessor;
+        let digest = |value: &Json| assessor.key.digest(&canonical_bytes(value));
+        let unset = digest(&Json::Null);
+        let record = ScopeRecord::read_for_replacement(&*assessor.reader, target).await?;
+        let scope = record.scope.as_ref().and_then(known);
+        let arrival = match places.found.get(target.label.as_str()) {
+            Some(PlaceFinding::Arrived(arrival)) => Some(arrival),
+            _ => None,
+        };
+        let new_scope = arrival.and_then(|arrival| arrival.to.clone());
+        let has_scope =
+            scope.is_some() && (new_scope.is_some() || arrival.is_none() && !record.allows_unknown);
+
+        let sent = target.as_target().config().and_then(|config| config.members());
+        let settings: BTreeMap<String, Option<Digest>> = (sent.into_iter().flatten())
+            .map(|(key, value)| (key.to_string(), Some(digest(&value.comparable()))))
+            .collect();
+        let update = step.filter(|step| step.action == Action::Update);
+        let new_settings = match update.and_then(|step| step.as_target().config()?.members()) {
+            Some(members) => (members.into_iter())
+                .map(|(key, value)| (key.to_string(), value.comparable().as_ref().map(digest)))
+                .collect(),
+            None => settings.clone(),
+        };
+        Ok(Self {
+            context,
+            target,
+            is_readdressed: arrival.is_some_and(|arrival| arrival.reason == Reason::Readdressed),
+            has_scope,
+            after: TargetLocation {
+                scope: new_scope.or_else(|| scope.clone()),
+                settings: new_settings,
+                unset,
+            },
+            before: TargetLocation { scope, settings, unset },
+        })
+    }
+
+    /// Refuses the steps on displaced resources, and takes those out of the record that the plan settles.
+    async fn check(&self, record: &mut Displacements) -> Result<(), ControlError> {
+        let GuardContext { plan, prepared, .. } = *self.context;
+        // Nothing is displaced if the objects were found at the new address, or the target already leads back.
+        record.entries.retain(|entry| !self.is_readdressed && !self.before.is_at(&entry.from));
+        for entry in &mut record.entries {
+            for row in prepared.rows.iter().filter(|row| !has_object_at(row, self.target)) {
+                entry.rows.remove(&row.id);
+            }
+            // The entry stays until the target has really changed.
+            if self.after.is_at(&entry.from) {
+                continue;
+            }
+            let is_affected = |step: &&Step| {
+                let only_retains =
+                    step.action == Action::Forget && step.deletion_policy == DeletionPolicy::Retain;
+                !only_retains && step.row.existing().is_some_and(|row| entry.rows.contains(row))
+            };
+            let steps: Vec<&Step> = plan.steps.iter().filter(is_affected).collect();
+            let is_accepted = prepared.target_consent.accepts(self.target.label.as_str(), &entry.from);
+            // A strict entry refuses every step without consent. Otherwise only removals of missing objects are
+            // refused.
+            let refused =
+                if entry.is_strict && !is_accepted { steps.clone() } else { self.missing(&steps).await };
+            if !refused.is_empty() {
+                return Err(self.refusal(entry, &refused));
+            }
+            if is_accepted && self.before.settings == self.after.settings {
+                for row in steps.iter().filter_map(|step| step.row.existing()) {
+                    entry.rows.remove(row);
+                }
+            }
+        }
+        record.entries.retain(|entry| !entry.rows.is_empty());
+        Ok(())
+    }
+
+    /// The steps that remove a resource whose object is not at the target.
+    async fn missing<'s>(&self, steps: &[&'s Step]) -> Vec<&'s Step> {
+        let GuardContext { plan, prepared, clearance, assessor, .. } = *self.context;
+        let mut removals = steps.to_vec();
+        removals.retain(|step| matches!(step.action, Action::Delete { replacing: false } | Action::Forget));
+        let removed: BTreeSet<&RowId> = removals.iter().filter_map(|step| step.row.existing()).collect();
+        // The plan of a destroy is made without reads.
+        let is_unread = |row: &&Row| {
+            removed.contains(&row.id)
+                && !prepared.observed.contains_key(&row.id)
+                && assessor.locator.can_be_read(row)
+        };
+        let unread: Vec<Row> = prepared.rows.iter().filter(is_unread).cloned().collect();
+        let mut seen = BTreeMap::new();
+        if !unread.is_empty() {
+            let request = assessor.locator.observing(clearance, &plan.project, unread, &[], Share::Whole);
+            seen = assessor.engine.observe_at(request, &Endpoint::from(self.target.clone()), None).await;
+        }
+        let is_gone = |row: &RowId| {
+            matches!(prepared.observed.get(row).or_else(|| seen.get(row)), Some(Observation::Gone { .. }))
+        };
+        removals.retain(|step| step.row.existing().is_some_and(is_gone));
+        removals
+    }
+
+    /// Records the resources that the plan leaves behind in the stacks that it does not change.
+    async fn add_left_behind(&self, record: &mut Displacements) -> Result<(), ControlError> {
+        let GuardContext { plan, options, assessor, .. } = *self.context;
+        let Some((from, may_be_address)) = self.place_left() else { return Ok(()) };
+        let environments = assessor.conventions.stack_environments(&*assessor.reader, &plan.project).await?;
+        let planned = plan.stacks.iter().filter_map(|stack| environments.get(&stack.id));
+        let own: Vec<_> = planned.chain(&options.environment).collect();
+        let mut strict = BTreeSet::new();
+        let mut lenient = BTreeSet::new();
+        for row in assessor.locator.rows_at(&plan.project, self.target).await? {
+            let is_of_other_environment =
+                environments.get(&row.stack).is_some_and(|environment| !own.contains(&environment));
+            let is_strict = is_of_other_environment && may_be_address;
+            // A takeover, or a change of only the credentials, is meant for all stacks of the same environment.
+            let is_meant = !is_of_other_environment && (self.has_scope || !may_be_address);
+            let is_recorded = (record.entries.iter())
+                .any(|entry| entry.rows.contains(&row.id) && (entry.is_strict || !is_strict));
+            let is_planned = plan.stacks.iter().any(|stack| stack.id == row.stack);
+            if is_meant || is_recorded || is_planned || assessor.locator.is_data_source(&row) {
+                continue;
+            }
+            if is_strict {
+                strict.insert(row.id);
+            } else {
+                lenient.insert(row.id);
+            }
+        }
+        for (rows, is_strict) in [(strict, true), (lenient, false)] {
+            if !rows.is_empty() {
+                record.entries.push(Displacement { rows, from: from.clone(), is_strict });
+            }
+        }
+        Ok(())
+    }
+
+    /// The place that the plan points the target away from, if any. The flag is false if only secret settings change.
+    fn place_left(&self) -> Option<(FormerPlace, bool)> {
+        if self.is_readdressed {
+            return None;
+        }
+        if self.has_scope {
+            let scope = self.before.scope.clone().filter(|scope| self.after.scope.as_ref() != Some(scope))?;
+            return Some((FormerPlace::Scope(scope), true));
+        }
+        let sent = &self.target.current.as_ref()?.sent;
+        let mut secret = BTreeMap::new();
+        let mut public = BTreeMap::new();
+        for key in self.before.settings.keys().chain(self.after.settings.keys()) {
+            let earlier = self.before.setting(key)?;
+            if self.after.setting(key) == Some(earlier) {
+                continue;
+            }
+            let value = sent.at(&Path::of([CONFIG, key.as_str()]));
+            if value.is_some_and(|value| !secret_paths_of(&value).is_empty()) {
+                secret.insert(key.clone(), earlier);
+            } else {
+                public.insert(key.clone(), earlier);
+            }
+        }
+        if !public.is_empty() {
+            return Some((FormerPlace::Settings(public), true));
+        }
+        (!secret.is_empty()).then_some((FormerPlace::Settings(secret), false))
+    }
+
+    /// The error for steps on displaced resources, which says how to point the target back or give them up.
+    fn refusal(&self, entry: &Displacement, steps: &[&Step]) -> ControlError {
+        let mut addresses = Vec::new();
+        for step in steps {
+            let stack = self.context.plan.stacks.iter().find(|stack| stack.id == step.stack);
+            addresses.push(format!("{}/{}", stack.map_or("", |stack| &*stack.key.name), step.label));
+        }
+        addresses.sort_unstable();
+        addresses.dedup();
+        let named: Vec<_> = addresses.iter().take(MAX_NAMED).map(|address| shell_word(address)).collect();
+        let more = if addresses.len() > MAX_NAMED { " …" } else { "" };
+        let target = &self.target.label;
+        let message = format!(
+            "The target `{target}` was changed for another stack, and may not lead to the objects of this one"
+        );
+        let hint = format!(
+            "to point it back, apply this stack's forma with its own values and `--take-over`. To leave the objects \
+             where they are, run `formwork state rm {}{more}`",
+            named.join(" ")
+        );
+        let mut error = Diagnostic::error(DiagnosticCode::AmbiguousName, Path::root(), message).hint(hint);
+        error.notes.push(match &entry.from {
+            FormerPlace::Scope(scope) => format!("they are in `{scope}`"),
+            FormerPlace::Settings(settings) => {
+                let keys: Vec<&str> = settings.keys().map(String::as_str).collect();
+                format!("they were applied with another `{}`", keys.join("`, `"))
+            }
+        });
+        let mut refusal = ControlError::validation("Nothing was changed.");
+        refusal.subjects = steps.iter().copied().map(Subject::of).collect();
+        refusal.with_diagnostics([error.refined(ErrorCode::WrongCluster)])
+    }
+}
+
+/// Whether a step acts through this target.
+fn is_at(step: &Step, target: &Row) -> bool {
+    step.target.name.as_str() == target.label.as_str()
+}
+
+fn has_object_at(row: &Row, target: &Row) -> bool {
+    row.target().is_some_and(|name| name.as_str() == target.label.as_str())
+}

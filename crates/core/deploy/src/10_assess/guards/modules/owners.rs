@@ -1,0 +1,543 @@
+//! Refuses a plan in which one resource would delete or overwrite the object of another, where either is a group.
+//!
+//! A delete may hit the same object or its container. A create overwrites an object whose name identifies it. All
+//! stacks of the project are compared. The groups' plugin identifies the objects, and this file compares them.
+
+use super::objects::{ProviderObject, created, existing};
+use crate::assess::Assessor;
+use crate::authorise::{Clearance, HIDDEN_RESOURCE};
+use crate::locate::scopes::{Location, ScopeSource, Scopes};
+use crate::prepare::PreparedPlan;
+use crate::shared::targets::is_target_named;
+use formwork_core_model::group::{GroupChanges, InnerAction};
+use formwork_core_model::target::CONFIG;
+use formwork_core_model::{
+    Action, ActorId, Catalog as _, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json,
+    Path, Plan, ProjectId, Row, RowRef, StackId, Step, TypeName, is_target_stack, target_stack,
+};
+use formwork_engine::{Reach, Registry, addresses_differ};
+use formwork_plugin::ResourcePlugin;
+use formwork_rules::shell_word;
+use formwork_services::error::ControlError;
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The caller that plugins see.
+const ACTOR: &str = "agent:plan";
+
+/// The steps that delete objects, by row and by the address in a group; without one, for all of the row's.
+type Deletes<'p> = BTreeMap<(&'p RowRef, Option<&'p str>), &'p Step>;
+
+/// An object that a step deletes or creates, and another that goes with it if both are in one place.
+struct Conflict<'t, 'a> {
+    step: &'t Step,
+    /// The object that the step deletes, creates or imports.
+    affected: &'t ProviderObject<'a>,
+    other: &'t ProviderObject<'a>,
+    relation: Relation,
+}
+
+/// The relation of the other object to the deleted one.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Relation {
+    Same,
+    /// It is new, and its name is not known yet.
+    MaybeSame,
+    Inside,
+    /// It stays, and the step creates an object of its name.
+    Overwritten,
+    /// It stays, and the step imports the same object.
+    Imported,
+}
+
+impl Assessor {
+    /// The errors for objects that one resource deletes while another has or creates them, or has their contents, if
+    /// either is a group.
+    pub(super) async fn shared_with_groups(
+        &self,
+        clearance: &Clearance,
+        prepared: &PreparedPlan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        if deletes_or_changes_group(&prepared.plan) {
+            self.compare_with_groups(clearance, prepared).await
+        } else {
+            Ok(Vec::new())
+        }
+    }
+
+    /// The errors for plain creates that would overwrite an object of a group, unless
+    /// [`shared_with_groups`](Self::shared_with_groups) has looked for them. This reads all rows, so call it only for a
+    /// project that has a group.
+    pub(in crate::assess::guards) async fn overwritten_in_groups(
+        &self,
+        clearance: &Clearance,
+        prepared: &PreparedPlan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        if deletes_or_changes_group(&prepared.plan) {
+            Ok(Vec::new())
+        } else {
+            self.compare_with_groups(clearance, prepared).await
+        }
+    }
+
+    /// Has each plugin with groups identify the stored and the planned objects, and reports at most one conflict for
+    /// each step.
+    async fn compare_with_groups(
+        &self,
+        clearance: &Clearance,
+        prepared: &PreparedPlan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let plan = &*prepared.plan;
+        let project = &plan.project;
+        let deletes = deletes(plan);
+        let first_delete = deletes.values().min_by_key(|step| step.id);
+        let stack_names = self.conventions.stack_names(&*self.reader, project).await?;
+        let others = self.rows_outside(prepared, &stack_names).await?;
+        let rows: Vec<&Row> = prepared.rows.iter().chain(&others).collect();
+
+        let stored_types = rows.iter().filter_map(|row| Some(&row.current.as_ref()?.type_name));
+        let mut group_types: BTreeSet<&TypeName> =
+            stored_types.chain(plan.steps.iter().map(|step| &step.type_name)).collect();
+        group_types.retain(|type_name| self.registry.is_group(type_name));
+        let plugins = plugins_of(&self.registry, &group_types);
+        if plugins.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let shared_targets = self.reader.rows(&target_stack(project)).await?;
+        let targets: Vec<&Row> = rows.iter().copied().chain(&shared_targets).collect();
+        let hidden = clearance.hidden_stacks().await?;
+        let reach = clearance.reach().await?;
+        let mut scopes = Scopes::new(&self.locator, ScopeSource::Records);
+        let mut found = Vec::new();
+        let mut reported = BTreeSet::new();
+        for plugin in plugins {
+            // Each plugin spells identities in its own way, so the groups of two plugins are not compared.
+            // Of the other resources, the plugin gets only those that may have an object of one of its groups.
+            let is_comparable = |type_name: &TypeName| {
+                if group_types.contains(type_name) {
+                    return self.registry.plugin(type_name).is_some_and(|other| Arc::ptr_eq(&other, &plugin));
+                }
+                // The abilities of a broken or missing plugin are unknown.
+                let rules = self.catalog.get(type_name);
+                rules.is_none_or(|rules| rules.unavailable().is_some() || rules.abilities().plans)
+            };
+            let stored = rows.iter().filter_map(|row| {
+                let type_name = &row.current.as_ref()?.type_name;
+                if !is_comparable(type_name) {
+                    return None;
+                }
+                let is_group = group_types.contains(type_name);
+                existing(row, prepared.observed.get(&row.id), is_group)
+            });
+            let (owners, resources): (Vec<_>, Vec<_>) = stored
+                .chain(
+                    plan.steps
+                        .iter()
+                        .filter(|step| is_comparable(&step.type_name))
+                        .filter_map(|step| created(plan, step)),
+                )
+                .unzip();
+            let identities =
+                match self.engine.identities(project, &ActorId::from(ACTOR), &*plugin, resources).await {
+                    Ok(identities) => identities,
+                    Err(failure) => {
+                        return Ok(Vec::from_iter(
+                            first_delete.map(|step| unidentified(step, &failure.message)),
+                        ));
+                    }
+                };
+            let objects: Vec<ProviderObject<'_>> = identities
+                .into_iter()
+                .map(|identity| ProviderObject { owner: &owners[identity.resource], identity })
+                .collect();
+            for conflict in [
+                delete_conflicts(plan, &deletes, &objects),
+                import_conflicts(plan, &objects),
+                overwrite_conflicts(plan, &deletes, &objects),
+            ]
+            .into_iter()
+            .flatten()
+            {
+                if reported.contains(&conflict.step.id) || conflict.is_overruled(plan, &rows, &reach) {
+                    continue;
+                }
+                // A conflict counts only if both objects are in the same account, cluster or directory.
+                let one = location(project, conflict.affected);
+                let other = location(project, conflict.other);
+                let is_one_place = conflict.affected.has_same_global_id(conflict.other)
+                    || scopes.coincide(one, other).await?
+                    || !scopes.differ(one, other).await? && conflict.is_configured_alike(plan, &targets);
+                // A bucket's name is unique only within a scope, which a new target does not have yet.
+                let is_one_place = is_one_place
+                    && (conflict.relation != Relation::Overwritten
+                        || conflict.affected.is_path()
+                        || scopes.coincide(one, other).await?);
+                if is_one_place {
+                    reported.insert(conflict.step.id);
+                    found
+                        .push(conflict.diagnostic(&stack_names, hidden.contains(conflict.other.owner.stack)));
+                }
+            }
+        }
+        Ok(found)
+    }
+}
+
+fn deletes_or_changes_group(plan: &Plan) -> bool {
+    let changes_group = |step: &Step| plan.is_group(&step.type_name) && step.action.has_effect();
+    plan.steps.iter().any(changes_group) || !deletes(plan).is_empty()
+}
+
+/// The loaded plugins that serve these types, each once.
+fn plugins_of(registry: &Registry, types: &BTreeSet<&TypeName>) -> Vec<Arc<dyn ResourcePlugin>> {
+    let mut plugins = Vec::new();
+    for plugin in types.iter().filter_map(|type_name| registry.plugin(type_name)) {
+        if !plugins.iter().any(|known| Arc::ptr_eq(known, &plugin)) {
+            plugins.push(plugin);
+        }
+    }
+    plugins
+}
+
+fn location<'a>(project: &'a ProjectId, object: &ProviderObject<'a>) -> Location<'a> {
+    Location { project, stack: object.owner.stack, target: object.owner.target }
+}
+
+/// The error for a delete that cannot be checked, because a plugin does not identify the objects of its groups.
+fn unidentified(step: &Step, reason: &str) -> Diagnostic {
+    let label = step.label.as_str();
+    let message =
+        format!("Cannot find out whether another resource has an object that `{label}` would lose: {reason}");
+    Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
+        .refined(ErrorCode::ContentsUnknown)
+        .hint("run `formwork plugin list`, and repair or upgrade the plugin that runs this project's modules")
+        .at_step(step)
+}
+
+/// The deletes of the types whose providers plan. Only those can have an object that a group has.
+fn deletes(plan: &Plan) -> Deletes<'_> {
+    let mut all = Deletes::new();
+    for step in &plan.steps {
+        let is_whole = matches!(step.action, Action::Delete { .. } | Action::Replace)
+            && step.deletion_policy == DeletionPolicy::Delete
+            && plan.abilities(&step.type_name).plans;
+        if is_whole {
+            all.insert((&step.row, None), step);
+        }
+        if let Some(changes) = GroupChanges::of(plan, step) {
+            all.extend(changes.deleted().map(|address| ((&step.row, Some(address)), step)));
+        }
+    }
+    all
+}
+
+/// Pairs each deleted object with the others that may go with it. One object of each pair is in a group.
+fn delete_conflicts<'t, 'a>(
+    plan: &Plan,
+    deletes: &Deletes<'t>,
+    objects: &'t [ProviderObject<'a>],
+) -> Vec<Conflict<'t, 'a>> {
+    // Set the deleted objects aside, and index the others by each way in which they could match one.
+    let mut deleted = Vec::new();
+    let mut by_key = BTreeMap::<_, Vec<_>>::new();
+    let mut by_container = BTreeMap::<_, Vec<_>>::new();
+    let mut unnamed = BTreeMap::<_, Vec<_>>::new();
+    let mut old_slots = BTreeSet::new();
+    let mut new_slots = BTreeSet::new();
+    for object in objects {
+        let ProviderObject { owner, identity } = object;
+        if owner.is_new {
+            new_slots.insert((&owner.row, object.address()));
+            if identity.has_unknown_name {
+                unnamed.entry(object.full_kind()).or_default().push(object);
+            }
+        } else {
+            old_slots.insert((&owner.row, object.address()));
+            let step =
+                [None, object.address()].into_iter().find_map(|address| deletes.get(&(&owner.row, address)));
+            if let Some(step) = step {
+                deleted.push((object, *step));
+                continue;
+            }
+            if let Some(container) = &identity.container {
+                by_container.entry((&identity.provider, container)).or_default().push(object);
+            }
+        }
+        for key in object.keys() {
+            by_key.entry((&identity.kind, key)).or_default().push(object);
+        }
+    }
+    let deletes_first = |step: &&Step| {
+        step.action == (Action::Delete { replacing: true }) && !matches!(step.when, Condition::Collided(_))
+    };
+    let cleared: BTreeSet<&RowRef> = plan.steps.iter().filter(deletes_first).map(|step| &step.row).collect();
+    let mut all = Vec::new();
+    for (affected, step) in deleted {
+        let identity = &affected.identity;
+        let row = &affected.owner.row;
+        let involves_group =
+            |other: &ProviderObject<'_>| other.address().is_some() || affected.address().is_some();
+        // A group that is replaced create-first deletes its old objects after it has written the new ones.
+        let meets_own = step.action == Action::Replace && !cleared.contains(&step.row);
+        let sharing_a_key = affected.keys().filter_map(|key| by_key.get(&(&identity.kind, key))).flatten();
+        for other in sharing_a_key.copied() {
+            // A group orders a delete and a create only if they are at one address.
+            let races = step.action == Action::Update
+                && other.owner.is_new
+                && other.address() != affected.address()
+                && affected.has_same_name(other);
+            if (other.owner.row != *row || meets_own || races)
+                && involves_group(other)
+                && affected.agrees_with(other)
+            {
+                all.push(Conflict { step, affected, other, relation: Relation::Same });
+            }
+        }
+        // An object that is removed may come back in another resource. One pair for each is enough.
+        if !identity.has_generated_name {
+            let is_removed = !new_slots.contains(&(row, affected.address()));
+            let mut paired_rows = BTreeSet::new();
+            for other in unnamed.get(&affected.full_kind()).into_iter().flatten().copied() {
+                let is_added = !old_slots.contains(&(&other.owner.row, other.address()));
+                let may_succeed = if other.owner.row == *row { meets_own } else { is_removed && is_added };
+                if may_succeed
+                    && involves_group(other)
+                    && !paired_rows.contains(&other.owner.row)
+                    && affected.agrees_with(other)
+                {
+                    paired_rows.insert(&other.owner.row);
+                    all.push(Conflict { step, affected, other, relation: Relation::MaybeSame });
+                }
+            }
+        }
+        let inside =
+            identity.container_name.as_ref().and_then(|name| by_container.get(&(&identity.provider, name)));
+        for other in inside.into_iter().flatten().copied() {
+            if other.owner.row != *row && involves_group(other) {
+                all.push(Conflict { step, affected, other, relation: Relation::Inside });
+            }
+        }
+    }
+    all
+}
+
+/// Pairs each object that a group imports with the other records of it that the plan keeps or imports.
+fn import_conflicts<'t, 'a>(plan: &'t Plan, objects: &'t [ProviderObject<'a>]) -> Vec<Conflict<'t, 'a>> {
+    let mut imported = BTreeMap::new();
+    let mut forgotten = BTreeSet::new();
+    for step in &plan.steps {
+        if step.action == Action::Forget {
+            forgotten.insert((&step.row, None));
+        }
+        for object in GroupChanges::of(plan, step).into_iter().flat_map(|changes| changes.objects) {
+            if object.action == InnerAction::Adopt {
+                imported.insert((&step.row, Some(object.address)), step);
+            } else if object.action == InnerAction::Forget {
+                forgotten.insert((&step.row, Some(object.address)));
+            }
+        }
+    }
+    let mut all = Vec::new();
+    for new in objects.iter().filter(|object| object.owner.is_new) {
+        let Some(step) = imported.get(&(&new.owner.row, new.address())).copied() else { continue };
+        for other in objects.iter().filter(|other| other.full_kind() == new.full_kind()) {
+            let slot = (&other.owner.row, other.address());
+            let has_object = if other.owner.is_new {
+                slot != (&new.owner.row, new.address()) && imported.contains_key(&slot)
+            } else {
+                !forgotten.contains(&slot) && !forgotten.contains(&(slot.0, None))
+            };
+            if has_object
+                && new.keys().any(|key| other.keys().any(|theirs| theirs == key))
+                && new.agrees_with(other)
+            {
+                all.push(Conflict { step, affected: new, other, relation: Relation::Imported });
+            }
+        }
+    }
+    all
+}
+
+/// Pairs each new object that its name identifies with the remaining ones of that name. One object of each pair is in a
+/// group.
+fn overwrite_conflicts<'t, 'a>(
+    plan: &'t Plan,
+    deletes: &Deletes<'t>,
+    objects: &'t [ProviderObject<'a>],
+) -> Vec<Conflict<'t, 'a>> {
+    let forgets = plan.steps.iter().filter(|step| matches!(step.action, Action::Forget | Action::Replace));
+    let forgotten: BTreeSet<&RowRef> = forgets.map(|step| &step.row).collect();
+    let mut remaining = BTreeMap::<_, Vec<_>>::new();
+    for object in objects.iter().filter(|object| !object.owner.is_new) {
+        let row = &object.owner.row;
+        let is_deleted =
+            [None, object.address()].into_iter().any(|address| deletes.contains_key(&(row, address)));
+        if let Some(name) = object.whole_name()
+            && !is_deleted
+            && !forgotten.contains(row)
+        {
+            remaining.entry((object.full_kind(), name)).or_default().push(object);
+        }
+    }
+    let mut all = Vec::new();
+    for new in objects.iter().filter(|object| object.owner.is_new) {
+        let Some(name) = new.whole_name() else { continue };
+        for other in remaining.get(&(new.full_kind(), name)).into_iter().flatten().copied() {
+            // A relative path starts at the directory of a command, which may be another for another stack.
+            let is_comparable = new.identity.relative_to.is_none()
+                || (new.owner.stack, new.owner.target) == (other.owner.stack, other.owner.target);
+            let involves_group = new.address().is_some() || other.address().is_some();
+            if is_comparable && involves_group && other.owner.row != new.owner.row {
+                let step = plan.steps.iter().find(|step| step.row == new.owner.row);
+                all.extend(step.map(|step| Conflict {
+                    step,
+                    affected: new,
+                    other,
+                    relation: Relation::Overwritten,
+                }));
+            }
+        }
+    }
+    all
+}
+
+/// The configurations of the providers in an object's target: as the plan leaves it for a new object, else as it is
+/// stored.
+fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Json> {
+    let name = object.owner.target.as_str();
+    let is_visible = |stack: &StackId| stack == object.owner.stack || is_target_stack(stack);
+    let is_own_target =
+        |step: &&Step| step.is_target() && step.label.as_str() == name && is_visible(&step.stack);
+    let planned = if object.owner.is_new {
+        plan.steps.iter().filter(is_own_target).find_map(|step| Some(step.after.as_ref()?.masked()))
+    } else {
+        None
+    };
+    let stored = targets.iter().find(|row| is_target_named(row, name) && is_visible(&row.stack));
+    let stored = stored.and_then(|row| Some(row.current.as_ref()?.sent.masked()));
+    let properties = planned.or(stored).unwrap_or_default();
+    match properties[CONFIG]["Targets"].as_object() {
+        Some(all) => all.values().map(|target| target["Config"].clone()).collect(),
+        None => vec![properties[CONFIG].clone()],
+    }
+}
+
+impl Conflict<'_, '_> {
+    /// Whether the other resource is declared `distinct`, has no safeguard, and is in a stack that the caller may plan.
+    fn is_overruled(&self, plan: &Plan, rows: &[&Row], reach: &Reach) -> bool {
+        let other = self.other.owner;
+        let step = plan.steps.iter().find(|step| step.row == other.row && step.metadata.is_distinct());
+        let row = rows.iter().find(|row| other.row.existing() == Some(&row.id));
+        let stored_policy = row.and_then(|row| Some(row.current.as_ref()?.deletion_policy));
+        let is_distinct = step.is_some()
+            || reach.includes(other.stack) && row.is_some_and(|row| row.declared_metadata().is_distinct());
+        let mut policies = stored_policy.into_iter().chain(step.map(|step| step.deletion_policy));
+        self.relation != Relation::Inside
+            && is_distinct
+            && policies.all(|policy| policy == DeletionPolicy::Delete)
+    }
+
+    /// Whether the two objects' targets configure no differing addresses. It decides where their scopes do not.
+    fn is_configured_alike(&self, plan: &Plan, targets: &[&Row]) -> bool {
+        let [first, second] = [self.affected, self.other].map(|object| configs(object, plan, targets));
+        let differ = |one: &Json, other: &Json| {
+            let directories_differ = |key: &str| {
+                let directory = |config: &Json| json!({ "in": config[key].as_str().unwrap_or(".") });
+                addresses_differ(&directory(one), &directory(other), false)
+            };
+            addresses_differ(one, other, true)
+                || self.affected.identity.relative_to.as_deref().is_some_and(directories_differ)
+        };
+        (self.relation == Relation::Inside || self.affected.full_kind() == self.other.full_kind())
+            && first.iter().all(|one| second.iter().all(|other| !differ(one, other)))
+    }
+
+    /// The error for this conflict, with a hint for its case. With `is_hidden`, it does not name the other resource.
+    fn diagnostic(&self, stack_names: &BTreeMap<StackId, String>, is_hidden: bool) -> Diagnostic {
+        let Self { step, affected, other, relation } = self;
+        let is_same_row = other.owner.row == affected.owner.row;
+        let is_sibling = is_same_row && (step.action == Action::Update || *relation == Relation::Imported);
+        let label = affected.owner.label;
+        let owner = match stack_names.get(other.owner.stack) {
+            _ if is_hidden => HIDDEN_RESOURCE.to_owned(),
+            _ if is_same_row && !is_sibling => "its replacement".to_owned(),
+            Some(stack) if other.owner.stack != affected.owner.stack => {
+                format!("{} of the stack `{stack}`", other.description())
+            }
+            _ => other.description(),
+        };
+        let refusal = |code: ErrorCode, reason: &str, hint: String| {
+            let message = format!("Cannot delete {}: {reason}", affected.description());
+            let error =
+                Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message);
+            error.refined(code).at_step(step).hint(hint)
+        };
+        let or_distinct = |hint: &str| {
+            if is_hidden {
+                return hint.to_owned();
+            }
+            format!(
+                "{hint}. If they are two objects, set `formwork {{ distinct = true }}` on `{}`",
+                other.owner.label
+            )
+        };
+        if matches!(relation, Relation::Overwritten | Relation::Imported) {
+            let object = affected.description();
+            let (message, hint) = if *relation == Relation::Imported {
+                (
+                    format!("Cannot import {object}: {owner} has the same object"),
+                    "move it with `formwork state mv`",
+                )
+            } else {
+                (
+                    format!("Cannot create {object}: it would overwrite the object of {owner}"),
+                    "give the object another name",
+                )
+            };
+            return Diagnostic::error(
+                DiagnosticCode::BlockedDeletion,
+                Path::of(["resources", label]),
+                message,
+            )
+            .refined(ErrorCode::SharedObject)
+            .at_step(step)
+            .hint(or_distinct(hint));
+        }
+        if *relation == Relation::Inside {
+            let hint = format!("keep {}, or first move or remove its contents", affected.description());
+            return refusal(ErrorCode::DeclaredContents, &format!("it contains {owner}"), hint);
+        }
+        let (verb, hint) = if is_sibling {
+            let hint = "if the object was renamed, add a `moved` block to the module; otherwise delete the old object in \
+                        one apply, and create the new one in the next";
+            ("creates", hint.to_owned())
+        } else if is_same_row {
+            ("first creates", "replace the call delete-first, or give its new objects other names".to_owned())
+        } else if other.owner.is_new {
+            let hint = format!(
+                "if the call was renamed, set `alias = \"{label}\"` on it; otherwise delete the old object in one apply, \
+                 and create the new one in the next"
+            );
+            ("creates", hint)
+        } else {
+            let name = stack_names
+                .get(affected.owner.stack)
+                .map_or_else(|| label.to_owned(), |stack| format!("{stack}/{label}"));
+            let hint = format!(
+                "to leave all objects of `{label}` in place, run `formwork state rm {}`; to delete the object, remove the \
+                 other resource from the state",
+                shell_word(&name)
+            );
+            ("also has", hint)
+        };
+        let object = match relation {
+            Relation::MaybeSame => "an object that may be the same, since its name is not known yet",
+            Relation::Same | Relation::Inside | Relation::Overwritten | Relation::Imported => {
+                "the same object"
+            }
+        };
+        refusal(ErrorCode::SharedObject, &format!("{owner} {verb} {object}"), or_distinct(&hint))
+    }
+}

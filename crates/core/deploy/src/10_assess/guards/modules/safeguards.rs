@@ -1,0 +1,183 @@
+//! Enforces `protect` and `retain` on a module call, and `prevent_destroy` inside its module. No I/O.
+
+use crate::prepare::PreparedPlan;
+use formwork_core_model::group::{CallView, GroupChanges, inner_addresses};
+use formwork_core_model::{
+    Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Expr, Object, Observation, Path,
+    Planned, RowRef, Step, same,
+};
+use formwork_services::error::ControlError;
+use std::collections::BTreeSet;
+
+/// The most objects that a message names.
+const MAX_NAMED: usize = 5;
+
+/// A step of an existing call.
+struct ModuleCall<'p> {
+    step: &'p Step,
+    object: &'p Object,
+    /// The addresses of the objects that the step deletes or replaces inside it.
+    deleted: Vec<&'p str>,
+    /// The addresses of its objects, if the step deletes all of them.
+    all: Vec<&'p str>,
+    /// Whether the user asks for the replacement of some.
+    is_requested: bool,
+}
+
+/// The steps that act on existing module calls, each with the objects that it deletes.
+fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = ModuleCall<'_>> {
+    let plan = &*prepared.plan;
+    let steps = plan.steps.iter().filter(|step| step.action.has_effect());
+    // A replacement may change the type.
+    steps.filter(|step| plan.is_group(&step.type_name) || step.action == Action::Replace).filter_map(|step| {
+        let RowRef::Existing(id) = &step.row else { return None };
+        let object = prepared.rows.iter().find(|row| row.id == *id)?.current.as_ref();
+        let object = object.filter(|object| plan.is_group(&object.type_name))?;
+        let properties = match prepared.observed.get(id) {
+            Some(Observation::Present { properties, .. }) => properties,
+            _ => &object.echo,
+        };
+        let deletes_call = matches!(step.action, Action::Delete { replacing: false } | Action::Replace);
+        let deleted =
+            GroupChanges::of(plan, step).map(|changes| changes.deleted().collect()).unwrap_or_default();
+        Some(ModuleCall {
+            step,
+            object,
+            deleted,
+            is_requested: prepared
+                .handover
+                .requested
+                .get(&step.id)
+                .is_some_and(|requested| !requested.replace.is_empty()),
+            all: if deletes_call { inner_addresses(properties) } else { Vec::new() },
+        })
+    })
+}
+
+/// An error for each call that would lose objects which are protected or retained.
+pub(super) fn violations(prepared: &PreparedPlan) -> Vec<Diagnostic> {
+    let mut objects = prepared.rows.iter().filter_map(|row| row.current.as_ref());
+    if !objects.any(|object| prepared.plan.is_group(&object.type_name)) {
+        return Vec::new();
+    }
+    let mut reported = BTreeSet::new();
+    let violation = |call: ModuleCall<'_>| {
+        let declared =
+            || call.prevent_destroy_error(&CallView::of(call.step.after.as_ref()?).protected_resources());
+        let found = call
+            .safeguard_error()
+            .or_else(|| call.prevent_destroy_error(&CallView::of(&call.object.sent).protected_resources()))
+            .or_else(declared)?;
+        reported.insert(call.step.row.clone()).then_some(found)
+    };
+    calls(prepared).filter_map(violation).collect()
+}
+
+/// Rejects the destroy of calls whose modules have gained a `prevent_destroy` since they were applied. `declared` finds
+/// the properties that the source has for a step's resource.
+///
+/// # Errors
+/// `VALIDATION_FAILED`, with a diagnostic for each such call.
+pub fn check_declared_protection<'d>(
+    prepared: &PreparedPlan,
+    declared: impl Fn(&Step) -> Option<&'d Expr>,
+) -> Result<(), ControlError> {
+    let mut found = Diagnostics::default();
+    found.extend(calls(prepared).filter_map(|call| {
+        call.prevent_destroy_error(&CallView::of(declared(call.step)?).protected_resources())
+    }));
+    if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+}
+
+/// Whether the module of a call, as it was last applied, sets `prevent_destroy` on the object at an address.
+pub fn prevents_destroy(call: &Object, address: &str) -> bool {
+    CallView::of(&call.sent).protected_resources().contains(&without_keys(address).as_str())
+}
+
+impl ModuleCall<'_> {
+    /// The error for `protect` or `retain`, as it is declared or as it was last applied.
+    fn safeguard_error(&self) -> Option<Diagnostic> {
+        let Self { step, object, deleted, all, is_requested } = self;
+        // An update that only lifts the safeguard is allowed. Otherwise it could never be lifted from a module that
+        // deletes an object in every run, as a module does with a tainted one.
+        let declared = step.after.as_ref().and_then(Planned::comparable);
+        let is_as_applied = step.action == Action::Update
+            && declared.is_some_and(|declared| same(&declared, &object.sent.comparable()));
+        let is_lifted = step.deletion_policy == DeletionPolicy::Delete;
+        let policy = if is_lifted { object.deletion_policy } else { step.deletion_policy };
+        let (state, setting) = match policy {
+            DeletionPolicy::Delete => return None,
+            _ if is_lifted && is_as_applied && !is_requested => return None,
+            DeletionPolicy::Protect => ("is protected", "protect"),
+            DeletionPolicy::Retain => ("retains its objects", "retain"),
+        };
+        let names = listed(deleted.iter().chain(all).copied())?;
+        let hint = if is_lifted {
+            format!(
+                "`{setting} = false` takes effect once it is applied: apply it without the other change first"
+            )
+        } else {
+            format!("revert the change, or first apply `formwork {{ {setting} = false }}` on it")
+        };
+        Some(self.error(&format!("{state}, and its module would delete or replace {names}"), hint))
+    }
+
+    /// The error if the step deletes the whole call, including an object of one of the protected `resources`.
+    fn prevent_destroy_error(&self, resources: &[&str]) -> Option<Diagnostic> {
+        let is_kept = |address: &&str| resources.contains(&without_keys(address).as_str());
+        let names = listed(self.all.iter().copied().filter(is_kept))?;
+        let hint = "first apply a version of the module without `prevent_destroy`, or keep the objects and run \
+                    `formwork state rm`";
+        Some(self.error(
+            &format!("would be deleted, but its module sets `prevent_destroy` on {names}"),
+            hint.to_owned(),
+        ))
+    }
+
+    fn error(&self, text: &str, hint: String) -> Diagnostic {
+        let label = self.step.label.as_str();
+        let path = Path::of(["resources", label]);
+        let message = format!("`{label}` {text}");
+        Diagnostic::error(DiagnosticCode::ProtectedResource, path, message).at_step(self.step).hint(hint)
+    }
+}
+
+/// Some addresses for a message; `None` if there are none.
+fn listed<'a>(addresses: impl Iterator<Item = &'a str>) -> Option<String> {
+    let mut names: Vec<String> = addresses.map(|address| format!("`{address}`")).collect();
+    let more = names.len().checked_sub(1)?.saturating_sub(MAX_NAMED - 1);
+    names.truncate(MAX_NAMED);
+    if more > 0 {
+        names.push(format!("and {more} more"));
+    }
+    Some(names.join(", "))
+}
+
+/// Removes the instance keys from an address: `module.a["x"].b_c.d[0]` becomes `module.a.b_c.d`.
+fn without_keys(address: &str) -> String {
+    let mut is_in_key = false;
+    let mut is_quoted = false;
+    let mut is_escaped = false;
+    let mut kept = String::new();
+    for character in address.chars() {
+        let was_in_key = is_in_key;
+        is_quoted ^= character == '"' && !is_escaped;
+        is_escaped = character == '\\' && !is_escaped;
+        // A `]` inside a quoted key does not end the key.
+        is_in_key = character == '[' || is_in_key && (is_quoted || character != ']');
+        if !was_in_key && !is_in_key {
+            kept.push(character);
+        }
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_keys_of_an_address_are_dropped_whatever_they_contain() {
+        assert_eq!(without_keys(r#"module.a["x\"].y"].b_c.d[0]"#), "module.a.b_c.d");
+    }
+}

@@ -1,0 +1,190 @@
+//! Refuses a create whose object would have the same name as that of a remaining resource (its *namesake*). For an
+//! object that the plan retains, it refuses or warns.
+//!
+//! A provider's create may overwrite an object of the same name. Where the name or the place is known only during the
+//! run, the engine makes this check before the call.
+
+use crate::assess::GuardContext;
+use crate::assess::assessment::Assessment;
+use crate::authorise::HIDDEN_RESOURCE;
+use crate::locate::scopes::declared_target;
+use crate::prepare::PreparedPlan;
+use crate::shared::working_directory::WorkingDirectory;
+use formwork_core_model::{
+    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Row, Step, TargetName, WireCode,
+};
+use formwork_engine::{DeclaredTargets, Namesake, NamesakeKind, may_take_over};
+use formwork_rules::shell_word;
+use formwork_services::error::ControlError;
+use std::sync::Arc;
+
+/// The actor that plugins see in the calls of this check.
+const ACTOR: &str = "agent:plan";
+
+/// Searches for the namesakes of the plan's creates. A certain conflict is an error, and a possible one is a warning.
+///
+/// # Errors
+/// `PLAN_OUTDATED` if a saved plan would create a file in another directory than it was made for.
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
+    if !plan.steps.iter().any(|step| may_take_over(plan, step)) {
+        return Ok(());
+    }
+    let search =
+        assessor.engine.owner_search(Arc::clone(&prepared.plan), ACTOR.into(), clearance.reach().await?);
+    let mut declared = declared_targets(prepared);
+    if let Some(planned_in) = &prepared.notes.planned_in
+        && WorkingDirectory::current().as_ref() != Some(planned_in)
+        && let Some(step) = search.find_relative_create(&declared).await?.and_then(|step| plan.step(step))
+    {
+        let message = format!(
+            "`{}` has a relative path, and the plan was made in {planned_in}. Apply it there, or plan again.",
+            step.label
+        );
+        return Err(ControlError::new(WireCode::PlanOutdated, message));
+    }
+    let mut namesakes = search.find_namesakes(&declared).await?;
+    // A new target is asked where it leads only if that decides something.
+    let is_open = namesakes.iter().any(|namesake| !namesake.is_certain);
+    if is_open && !declared.endpoints.is_empty() && clearance.may_connect() {
+        assessor.host.check_host_to_start(clearance, plan, &prepared.rows).await?;
+        declared.may_connect = true;
+        namesakes = search.find_namesakes(&declared).await?;
+    }
+    let mut found = Diagnostics::default();
+    if search.has_seen_group() {
+        found.extend(assessor.overwritten_in_groups(clearance, prepared).await?);
+    }
+    // Nothing can be said about a new target whose configuration only the run knows.
+    let is_unknown_target = |target: &TargetName| {
+        !declared.endpoints.contains_key(target)
+            && plan.steps.iter().any(|step| step.creates_target() && step.label.as_str() == target.as_str())
+    };
+    namesakes.retain(|namesake| {
+        namesake.is_certain
+            || namesake.kind != NamesakeKind::New
+                && plan.step(namesake.step).is_some_and(|step| !is_unknown_target(&step.target.name))
+    });
+    if namesakes.is_empty() && !found.has_errors() {
+        return Ok(());
+    }
+    let stacks = assessor.conventions.stack_names(&*assessor.reader, &plan.project).await?;
+    let hidden = clearance.hidden_stacks().await?;
+    for namesake in &namesakes {
+        let Some(step) = plan.step(namesake.step) else { continue };
+        if hidden.contains(&namesake.stack) {
+            let hint = "give the object another name, or ask an admin to plan this change";
+            if namesake.is_certain {
+                found.push(overwrites(step, namesake, HIDDEN_RESOURCE).hint(hint));
+            } else {
+                assessment.warn([may_overwrite(step, HIDDEN_RESOURCE)]);
+            }
+            continue;
+        }
+        let planned =
+            plan.stacks.iter().find(|stack| stack.id == namesake.stack).map(|stack| &*stack.key.name);
+        let stack = stacks.get(&namesake.stack).map(String::as_str).or(planned).unwrap_or_default();
+        let are_formae = [&step.stack, &namesake.stack].map(|id| assessor.conventions.shares_targets(id));
+        let owner = if namesake.stack == step.stack {
+            format!("`{}`", namesake.label)
+        } else {
+            format!("`{}` in stack `{stack}`", namesake.label)
+        };
+        if namesake.kind == NamesakeKind::Inherited {
+            assessment.warn([inherits(step, &owner)]);
+        } else if namesake.kind == NamesakeKind::Sibling {
+            assessment.warn([shares_name(step, &owner)]);
+        } else if namesake.is_certain {
+            found.push(overwrites(step, namesake, &owner).hint(remedy(namesake, stack, are_formae)));
+        } else {
+            assessment.warn([may_overwrite(step, &owner)]);
+        }
+    }
+    assessment.report(&found);
+    Ok(())
+}
+
+/// The targets that a plan creates or changes, as far as their configurations are known.
+fn declared_targets(prepared: &PreparedPlan) -> DeclaredTargets {
+    let mut declared = DeclaredTargets::default();
+    for step in prepared.plan.steps.iter().filter(|step| step.configures_target()) {
+        let Some(mut endpoint) = declared_target(step, &prepared.secrets) else { continue };
+        // A target that changes in place keeps its resources.
+        if let (Action::Update, Some(id)) = (&step.action, step.row.existing()) {
+            endpoint.row = Row { id: id.clone(), ..endpoint.row };
+        }
+        declared.endpoints.insert(step.label.as_str().into(), endpoint);
+    }
+    declared
+}
+
+/// The error for a create that would certainly overwrite the object of `owner`.
+fn overwrites(step: &Step, namesake: &Namesake, owner: &str) -> Diagnostic {
+    let label = step.label.as_str();
+    let object = if namesake.kind == NamesakeKind::Retained { "retained object" } else { "object" };
+    let message = format!("Cannot create `{label}`: it would overwrite the {object} of {owner}");
+    Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
+        .refined(ErrorCode::SharedObject)
+        .at_step(step)
+}
+
+/// The warning for a create that overwrites the object of `owner` if their targets lead to the same place.
+fn may_overwrite(step: &Step, owner: &str) -> Diagnostic {
+    let label = step.label.as_str();
+    let message = format!(
+        "`{label}` has the name of the object of {owner}, and overwrites that if both are in one place"
+    );
+    Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
+        .refined(ErrorCode::SharedObject)
+        .at_step(step)
+        .hint("the targets do not show whether they are; say so with `place` on both, or give the object another name")
+}
+
+/// The warning for a create that may only write another part of the object of `owner`.
+fn shares_name(step: &Step, owner: &str) -> Diagnostic {
+    let label = step.label.as_str();
+    let message = format!("`{label}` has the name of the object of {owner}, and may overwrite it");
+    Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
+        .refined(ErrorCode::SharedObject)
+        .at_step(step)
+        .hint("give the object another name. If they do not overlap, set `formwork { distinct = true }` on either")
+}
+
+/// The warning for a new object that has the name of the retained object of `owner`.
+fn inherits(step: &Step, owner: &str) -> Diagnostic {
+    let label = step.label.as_str();
+    let message =
+        format!("The new `{label}` has the name of the retained object of {owner}, and may overwrite it");
+    Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
+        .refined(ErrorCode::SharedObject)
+        .at_step(step)
+        .hint("to keep the old object as it is, give the new one another name")
+}
+
+/// The hint on how to resolve a conflict. `are_formae` says whether the create's stack, and that of its namesake, come
+/// from Pkl sources (formae) and not from templates.
+fn remedy(namesake: &Namesake, stack: &str, are_formae: [bool; 2]) -> String {
+    let address = format!("{stack}/{}", namesake.label);
+    let handover = match are_formae {
+        _ if namesake.kind == NamesakeKind::Retained => {
+            return format!(
+                "give the object another name. To overwrite it, first lift `retain` from `{}` in an apply of its own",
+                namesake.label
+            );
+        }
+        _ if namesake.kind == NamesakeKind::New => {
+            return "give the objects different names, or declare the object once".to_owned();
+        }
+        [true, true] if namesake.has_same_type => format!("add `alias = \"{address}\"`"),
+        [_, true] => format!("first run `formwork state rm {}`", shell_word(&address)),
+        [_, false] => "first remove it from its template with `deletion_policy: retain`".to_owned(),
+    };
+    let option = if are_formae[1] { "formwork { distinct = true }" } else { "metadata: { $distinct: true }" };
+    format!(
+        "give the object another name. To move it to this resource, {handover}. If they are two objects, set `{option}` \
+         on `{address}`, which must not be protected or retained"
+    )
+}

@@ -1,0 +1,66 @@
+//! The values that failed operations sent to objects which did not become ready.
+//!
+//! The row of such an object still has the earlier values. Only the plans of those operations distinguish Formwork's
+//! own change from one that was made by hand afterwards.
+
+use crate::assess::overwrite::OverwriteFinder;
+use crate::prepare::PreparedPlan;
+use formwork_core_model::{
+    Action, Condition, Observation, OperationStatus, Planned, Row, RowId, RowRef, Step,
+};
+use formwork_services::error::ControlError;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How many of a project's latest operations are searched.
+pub(super) const MAX_OPERATIONS: usize = 200;
+
+/// By unready row, the declarations that were sent for it.
+pub(super) type Attempts = BTreeMap<RowId, Vec<Planned>>;
+
+impl OverwriteFinder {
+    /// Collects the declarations that unsuccessful operations sent for the plan's unready rows.
+    ///
+    /// A row has no entry if those operations are not found. Nor has a row whose create never ended: without a
+    /// response, values that the provider has only normalised would look like changes.
+    pub(crate) async fn attempts(&self, prepared: &PreparedPlan) -> Result<Attempts, ControlError> {
+        let is_present =
+            |row: &Row| matches!(prepared.observed.get(&row.id), Some(Observation::Present { .. }));
+        let unready: Vec<&Row> =
+            prepared.rows.iter().filter(|row| row.is_unready() && is_present(row)).collect();
+        let mut attempts = Attempts::new();
+        if unready.is_empty() {
+            return Ok(attempts);
+        }
+        let mut created = BTreeSet::new();
+        let latest = self.reader.latest_operations(&prepared.plan.project, None, MAX_OPERATIONS).await?;
+        for record in latest.into_iter().filter_map(|(_, record)| record.ok()) {
+            let is_related = unready.iter().any(|row| record.stacks.contains(&row.stack));
+            if record.status == OperationStatus::Succeeded || !is_related {
+                continue;
+            }
+            let Some(plan) = self.reader.plan(&record.id).await? else { continue };
+            for step in &plan.steps {
+                if let (Some(row), Some(after)) = (unready.iter().find(|row| writes(step, row)), &step.after)
+                {
+                    attempts.entry(row.id.clone()).or_default().push(after.clone());
+                    if step.action != Action::Update && step.when == Condition::Always {
+                        created.insert(&row.id);
+                    }
+                }
+            }
+        }
+        attempts.retain(|row, _| !created.contains(row));
+        Ok(attempts)
+    }
+}
+
+/// Whether a step creates, updates or replaces the object of this row.
+fn writes(step: &Step, row: &Row) -> bool {
+    let is_of_row = match &step.row {
+        RowRef::Existing(id) => *id == row.id,
+        RowRef::New(_) => {
+            (&step.stack, &step.type_name, &step.label) == (&row.stack, &row.type_name, &row.label)
+        }
+    };
+    is_of_row && matches!(step.action, Action::Create | Action::Update | Action::Replace)
+}

@@ -1,0 +1,218 @@
+//! The stored form of a prepared plan, for plan files and for the saved plans of templates.
+
+use crate::assess::{Assessor, Preview, ShownPlan};
+use crate::locate::displacement::TargetConsent;
+use crate::locate::places::Arrivals;
+use crate::prepare::PreparedPlan;
+use crate::prepare::unread::RefreshReport;
+use crate::shared::history::Notes;
+use crate::shared::history::confirmations::{LatestConfirmations, PartsByStack};
+use crate::shared::request::options::{RequestOptions, SavedAt};
+use formwork_core_model::{
+    Handover, Json, Observation, Plan, PlanHash, Row, RowId, RowRef, RowState, SecretSlots, StackId,
+    Timestamp, WireCode, is_target_stack,
+};
+use formwork_engine::versions::SavedVersions;
+use formwork_planner::{PartialText, ProviderValue};
+use formwork_services::error::ControlError;
+use formwork_store_core::{ObjectChange, ObjectWrite};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// All that is saved beside a plan and its secrets. The members of both parts are stored in one JSON object.
+#[derive(Serialize)]
+pub struct Saved<T> {
+    #[serde(flatten)]
+    pub inputs: SavedInputs,
+    /// The facts that only one front end has.
+    #[serde(flatten)]
+    pub own: T,
+}
+
+impl<T: DeserializeOwned> Saved<T> {
+    /// Reads each part by itself, because Serde cannot read a flattened map whose keys are numbers.
+    pub fn decode(stored: &Json) -> Result<Self, serde_json::Error> {
+        Ok(Self { inputs: SavedInputs::deserialize(stored)?, own: T::deserialize(stored)? })
+    }
+}
+
+/// The fields of a [`PreparedPlan`] that are saved, and the conditions under which it is still current. Earlier releases
+/// saved only some of them.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SavedInputs {
+    /// The number of the project's latest operation when planning began.
+    pub after_operation: Option<u64>,
+    /// The latest confirmations of the stacks that it changes.
+    pub confirmations: LatestConfirmations,
+    /// The rows that it uses and does not change, with their revisions at planning time.
+    pub used: BTreeMap<RowId, u64>,
+    /// The places that it was made for, where they were not the recorded ones.
+    pub places: Arrivals,
+    /// The versions of all providers at planning time, since a call of a module pins none.
+    pub provider_versions: String,
+    /// The choice among the installed versions, which it runs with.
+    pub versions: Option<SavedVersions>,
+    pub observed: Vec<Observation>,
+    pub refresh: Option<RefreshReport>,
+    pub may_connect: bool,
+    pub partial_texts: Vec<PartialText>,
+    pub provider_values: Vec<ProviderValue>,
+    pub records: Vec<ObjectWrite>,
+    pub file_changes: Vec<ObjectChange>,
+    pub confirms: PartsByStack,
+    pub notes: Notes,
+    pub target_consent: TargetConsent,
+}
+
+impl Assessor {
+    /// Splits a preview into the plan to show, and the inputs and the secrets to save.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn save(
+        &self,
+        preview: Preview,
+        after_operation: u64,
+    ) -> Result<(ShownPlan, SavedInputs, SecretSlots), ControlError> {
+        let Preview { shown, prepared, places } = preview;
+        // Every field is named, so that a new one cannot be lost without a decision.
+        let PreparedPlan {
+            plan,
+            secrets,
+            handover,
+            rows,
+            observed,
+            refresh,
+            may_connect,
+            partial_texts,
+            provider_values,
+            records,
+            file_changes,
+            confirms,
+            notes,
+            target_consent,
+            // The preview has these.
+            hash: _,
+            warnings: _,
+            known_places: _,
+            // The plan has passed the guards that need these.
+            findings: _,
+            unread: _,
+            adopt_unchanged: _,
+            scope: _,
+            overwrite_consent: _,
+            remains: _,
+            stack_secrets: _,
+            // Such plans are not saved.
+            is_incomplete: _,
+            state_edit: _,
+            is_unattended: _,
+            lists_failed_reads: _,
+            // These are set when it is applied.
+            saved_provider_versions: _,
+            takes_decisions_later: _,
+            restore_inputs: _,
+        } = prepared;
+        let inputs = SavedInputs {
+            after_operation: Some(after_operation),
+            confirmations: self
+                .confirmations
+                .latest_confirmations(&plan.project, &self.describer.changed_parts(&plan, &shown.changes))
+                .await?,
+            used: used(&plan, &rows),
+            places: places.arrivals(),
+            provider_versions: self.catalog.provider_versions(),
+            versions: self.versions.saved(),
+            observed: observed.into_values().collect(),
+            refresh,
+            may_connect,
+            partial_texts,
+            provider_values,
+            records,
+            file_changes,
+            confirms,
+            notes,
+            target_consent,
+        };
+        Ok((shown, inputs, handover.stored_with(&secrets)))
+    }
+}
+
+impl SavedInputs {
+    /// The options of a request that applies the plan, which was saved at this time.
+    pub fn options(&self, of_request: &RequestOptions, created_at: Timestamp) -> RequestOptions {
+        RequestOptions {
+            saved_at: Some(SavedAt::of(self.after_operation, created_at)),
+            saved_confirmations: self.confirmations.clone(),
+            ..of_request.for_saved_plan()
+        }
+    }
+
+    /// Rejects a plan if a row that it changes or uses has changed since planning.
+    pub fn check_rows_unchanged(&self, plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
+        let states = |stack: &StackId| {
+            let of_stack = rows.iter().filter(|row| row.stack == *stack);
+            let state =
+                |row: &Row| RowState { id: row.id.clone(), label: row.label.clone(), revision: row.revision };
+            Ok::<_, ControlError>(of_stack.map(state).collect())
+        };
+        if let Some(step) = plan.first_moved(states)? {
+            return Err(ControlError::moved(step, plan));
+        }
+        let rows: BTreeMap<&RowId, &Row> = rows.iter().map(|row| (&row.id, row)).collect();
+        for (id, revision) in &self.used {
+            let row = rows.get(id);
+            if row.is_none_or(|row| row.revision != *revision) {
+                let label = row.map_or(id.as_str(), |row| row.label.as_str());
+                let message =
+                    format!("`{label}`, which the plan uses, changed since the plan was made. Plan again.");
+                return Err(ControlError::new(WireCode::PlanOutdated, message));
+            }
+        }
+        Ok(())
+    }
+
+    /// The plan as it was prepared, with the present rows.
+    pub fn into_prepared(
+        self,
+        plan: Arc<Plan>,
+        hash: PlanHash,
+        mut secrets: SecretSlots,
+        rows: Vec<Row>,
+    ) -> PreparedPlan {
+        PreparedPlan {
+            handover: Handover::take_from(&mut secrets),
+            secrets,
+            known_places: self.places.into(),
+            saved_provider_versions: Some(self.provider_versions),
+            observed: self.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect(),
+            refresh: self.refresh,
+            may_connect: self.may_connect,
+            partial_texts: self.partial_texts,
+            provider_values: self.provider_values,
+            records: self.records,
+            file_changes: self.file_changes,
+            confirms: self.confirms,
+            notes: self.notes,
+            target_consent: self.target_consent,
+            ..PreparedPlan::new(plan, hash, rows)
+        }
+    }
+}
+
+/// The revisions of the rows that a plan uses: those that its steps refer to, and their targets.
+fn used(plan: &Plan, rows: &[Row]) -> BTreeMap<RowId, u64> {
+    let mut ids: BTreeSet<&RowId> = BTreeSet::new();
+    let mut targets: BTreeSet<&str> = BTreeSet::new();
+    for step in &plan.steps {
+        targets.insert(step.target.name.as_str());
+        ids.extend(step.references.iter().filter_map(RowRef::existing));
+    }
+    let is_used = |row: &&Row| {
+        ids.contains(&row.id) || (is_target_stack(&row.stack) && targets.contains(row.label.as_str()))
+    };
+    rows.iter().filter(is_used).map(|row| (row.id.clone(), row.revision)).collect()
+}

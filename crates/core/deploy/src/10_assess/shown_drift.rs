@@ -1,0 +1,116 @@
+//! Makes the drift in a plan's changes agree with the drift that the plan would overwrite.
+//!
+//! Clients absorb the former, so it must have neither differences that are nobody's change nor secrets.
+
+use super::Assessor;
+use super::overwrite::Overwrite;
+use crate::authorise::Clearance;
+use crate::describe::changes::PlanChange;
+use crate::observe::drift::{DriftChange, DriftFound};
+use crate::observe::pasted::texts::has_ignored_text;
+use crate::observe::pasted::{SecretSources, StackSecrets, has_new_text};
+use crate::prepare::PreparedPlan;
+use formwork_core_model::{Amend, Amendment, DriftedProperty, InstanceKey, Row, Segment, Unabsorbed};
+use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
+use std::collections::{BTreeMap, BTreeSet};
+
+impl Assessor {
+    /// Gives a plan the secrets that its drift may contain.
+    pub(super) async fn load_stack_secrets(
+        &self,
+        clearance: &Clearance,
+        prepared: &mut PreparedPlan,
+    ) -> Result<(), ControlError> {
+        if prepared.is_unattended && prepared.plan.is_no_op() {
+            return Ok(());
+        }
+        let mut overwrites = self.overwrites.find(prepared).await?;
+        overwrites.retain(|overwrite| overwrite.drift.may_have_secret());
+        let mut stacks: BTreeSet<_> = overwrites.into_iter().map(|overwrite| overwrite.resource.0).collect();
+        let reads = &prepared.observed;
+        stacks
+            .extend(prepared.rows.iter().filter(|row| has_new_text(row, reads)).map(|row| row.stack.clone()));
+        // An ignored value alone costs no call of a provider.
+        let sources = if stacks.is_empty() {
+            SecretSources::StateAndReads(reads)
+        } else {
+            SecretSources::StateAndProviders(clearance, reads)
+        };
+        stacks.extend(prepared.rows.iter().filter(|row| has_ignored_text(row)).map(|row| row.stack.clone()));
+        let project = &prepared.plan.project;
+        let mut secrets =
+            self.observer.stack_secrets(clearance, project, &prepared.rows, &stacks, sources).await;
+        secrets.add_remains(&prepared.rows, &prepared.remains, reads);
+        prepared.stack_secrets = secrets;
+        Ok(())
+    }
+
+    /// One change for each resource, with the drift that it would overwrite.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn changes(&self, prepared: &PreparedPlan) -> Result<Vec<PlanChange>, ControlError> {
+        let _stage = Stage::for_plan("describe", &prepared.plan);
+        let overwrites = self.overwrites.find(prepared).await?;
+        let overwrites: BTreeMap<_, _> =
+            overwrites.iter().map(|overwrite| (&overwrite.drift.row, overwrite)).collect();
+        let mut changes = self.describer.changes(prepared);
+        let edited: BTreeSet<&str> = rows_with_foreign_text(prepared)
+            .filter_map(|row| Some(row.current.as_ref()?.native_id.as_str()))
+            .collect();
+        for change in &mut changes {
+            let row = change.details.steps.iter().find_map(|id| prepared.plan.step(*id)?.row.existing());
+            let Some(overwrite) = row.and_then(|row| overwrites.get(row)) else {
+                change.drift = None;
+                if change.physical_resource_id.as_ref().is_some_and(|id| edited.contains(id.as_str())) {
+                    conceal_change(&prepared.stack_secrets, change, &self.key);
+                }
+                continue;
+            };
+            // Its provider has reported an edited object as gone.
+            if let (Some(Unabsorbed::Gone), DriftFound::Changed(found)) =
+                (&change.drift, &overwrite.drift.found)
+            {
+                let properties = found.iter().filter_map(|found| replacement(found, overwrite));
+                change.drift = Some(Unabsorbed::Changed(properties.collect()));
+            }
+            conceal_change(&prepared.stack_secrets, change, &self.key);
+        }
+        Ok(changes)
+    }
+}
+
+/// The rows whose objects may have had a secret pasted into them, whether or not the plan overwrites it.
+fn rows_with_foreign_text(prepared: &PreparedPlan) -> impl Iterator<Item = &Row> {
+    prepared.rows.iter().filter(move |row| has_new_text(row, &prepared.observed) || has_ignored_text(row))
+}
+
+/// The edit that declares a property's whole live value.
+fn replacement(change: &DriftChange, overwrite: &Overwrite) -> Option<DriftedProperty> {
+    let [Segment::Key(name)] = change.path.segments() else { return None };
+    let amendment = Amendment { path: change.path.clone(), op: Amend::Replace(change.is.clone()?) };
+    // Declaring an older copy would undo the last apply.
+    let amendments = if overwrite.may_be_stale { Vec::new() } else { vec![amendment] };
+    Some(DriftedProperty { name: name.clone(), conflict: overwrite.is_edited, amendments })
+}
+
+/// Masks the live values in a plan's change.
+fn conceal_change(secrets: &StackSecrets, change: &mut PlanChange, key: &InstanceKey) {
+    if let Some(drift) = &mut change.drift {
+        secrets.conceal_amendments(drift);
+    }
+    if let Some(diff) = &mut change.diff {
+        // An ignored property keeps its live value, which is then on both sides.
+        for side in diff.current.iter_mut().chain([&mut diff.desired]) {
+            secrets.conceal(side);
+        }
+    }
+    let inner = change.details.inner_changes.iter_mut().flat_map(|inner| &mut inner.properties);
+    let properties = change.details.properties.iter_mut().flatten().chain(inner);
+    for property in properties {
+        if property.before.is_some() {
+            secrets.conceal_sides(property.before.as_mut(), property.after.as_mut(), key);
+        }
+    }
+}

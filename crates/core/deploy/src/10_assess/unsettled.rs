@@ -1,0 +1,47 @@
+//! Reads the groups whose rows may not list all of their objects, before the guards judge their deletion.
+
+use super::Assessor;
+use crate::authorise::Clearance;
+use crate::prepare::PreparedPlan;
+use formwork_core_model::{Action, Certainty, Row, RowRef, Step};
+use formwork_services::error::ControlError;
+
+impl Assessor {
+    /// Reads the groups that the plan deletes after an unsuccessful run, so that the guards see all of their objects.
+    pub(crate) async fn observe_unsettled(
+        &self,
+        clearance: &Clearance,
+        prepared: &mut PreparedPlan,
+    ) -> Result<(), ControlError> {
+        let unsettled = unsettled(prepared);
+        if unsettled.is_empty() {
+            return Ok(());
+        }
+        // Authorise the plan here, because this read comes before the guard that normally does so.
+        clearance.authorise_plan(&prepared.plan, &prepared.rows).await?;
+        let seen =
+            self.observer.observe(clearance, &prepared.plan.project, &unsettled, &prepared.rows).await?;
+        prepared.observed.extend(seen);
+        Ok(())
+    }
+}
+
+/// The state records of the groups that a plan deletes without having read them, although their last runs did not
+/// succeed. Those records do not list the objects of such runs.
+fn unsettled(prepared: &PreparedPlan) -> Vec<Row> {
+    let deletes = |step: &&Step| {
+        prepared.plan.is_group(&step.type_name) && matches!(step.action, Action::Delete { .. })
+    };
+    let rows = prepared.plan.steps.iter().filter(deletes).filter_map(|step| match &step.row {
+        RowRef::Existing(id) if !prepared.observed.contains_key(id) => {
+            prepared.rows.iter().find(|row| row.id == *id)
+        }
+        _ => None,
+    });
+    let is_unsettled = |row: &&Row| {
+        row.current
+            .as_ref()
+            .is_some_and(|object| object.certainty != Certainty::Certain || row.intent.is_some())
+    };
+    rows.filter(is_unsettled).cloned().collect()
+}

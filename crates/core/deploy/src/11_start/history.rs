@@ -1,0 +1,108 @@
+//! Builds the history entries of an operation that is about to begin.
+
+use super::Starter;
+use super::provenance::provenance;
+use crate::approval::ReviewRecord;
+use crate::describe::changes::StoredSettings;
+use crate::prepare::PreparedPlan;
+use crate::shared::history::{
+    ChangedRow, Creation, EarlierRows, HistorySubject, Line, NewSecrets, PropertyEntry, leaves, person_of,
+};
+use crate::shared::request::emergency::EmergencyReason;
+use crate::shared::steps::changes_state;
+use formwork_core_model::{Action, InstanceKey, Row, RowId, Step};
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_store_core::HistoryEntry;
+use std::collections::{BTreeMap, HashMap};
+
+impl Starter {
+    /// The entries of an operation that is about to begin. `minted` has the ids of its new rows.
+    pub(super) async fn history_entries(
+        &self,
+        principal: &Principal,
+        prepared: &PreparedPlan,
+        minted: &[RowId],
+        review: Option<&ReviewRecord>,
+        emergency: Option<&EmergencyReason>,
+    ) -> Result<Vec<HistoryEntry>, ControlError> {
+        let plan = &*prepared.plan;
+        let mut about = provenance(person_of(&*self.reader, principal).await?, principal, prepared, review);
+        about.emergency = emergency.map(|reason| reason.as_str().to_owned());
+        let mut entries = vec![HistorySubject::About(&plan.project).entry(&about)];
+        let settings = StoredSettings::of(self.conventions, prepared);
+        if !settings.is_empty() {
+            entries.push(HistorySubject::Settings(&plan.project).entry(&settings));
+        }
+        let touched = touched(prepared, minted);
+        for stack in &plan.stacks {
+            entries
+                .push(HistorySubject::Earlier(&stack.id).entry(&EarlierRows::of(plan, &stack.id, &touched)));
+            let mut secrets = NewSecrets::of(&stack.id, &touched);
+            secrets.pasted = prepared.stack_secrets.concealed_digests(plan, &stack.id, &self.locator.key);
+            if !secrets.digests.is_empty() || !secrets.pasted.is_empty() {
+                entries.push(HistorySubject::Secrets(&stack.id).entry(&secrets));
+            }
+        }
+        let recreated = crate::prepare::relabelled::recreated(prepared);
+        for row in &touched {
+            let is_recreated = row.steps.iter().any(|step| recreated.contains(&step.id));
+            add_entries(row, is_recreated, prepared, &self.locator.key, &mut entries);
+        }
+        Ok(entries)
+    }
+}
+
+/// Groups the steps that change the state by their row. `minted` has the ids of the plan's new rows.
+fn touched<'a>(prepared: &'a PreparedPlan, minted: &'a [RowId]) -> Vec<ChangedRow<'a>> {
+    let rows: HashMap<&RowId, &Row> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
+    let mut all: BTreeMap<&RowId, ChangedRow<'a>> = BTreeMap::new();
+    for step in prepared.plan.steps.iter().filter(|step| changes_state(step)) {
+        let Some(id) = step.row.id(minted) else { continue };
+        let new = || ChangedRow { id, row: rows.get(id).copied(), steps: Vec::new() };
+        all.entry(id).or_insert_with(new).steps.push(step);
+    }
+    all.into_values().collect()
+}
+
+/// Adds the entries for a row. `is_recreated` means that its object was deleted outside Formwork.
+fn add_entries(
+    row: &ChangedRow<'_>,
+    is_recreated: bool,
+    prepared: &PreparedPlan,
+    key: &InstanceKey,
+    entries: &mut Vec<HistoryEntry>,
+) {
+    let (sent, echo) =
+        row.row.and_then(|row| row.current.as_ref()).map(|object| (&object.sent, &object.echo)).unzip();
+    let lines_of = |step: &Step| prepared.notes.lines.get(&step.id);
+    let declaring = row.steps.iter().rev().find(|step| step.after.is_some());
+    let creates = |step: &&&Step| {
+        matches!(step.action, Action::Create | Action::Adopt { .. }) && !step.recreates_lost()
+            || step.action == Action::Replace && (is_recreated || sent.is_none())
+    };
+    if let Some(step) = row.steps.iter().find(creates) {
+        let declaring = declaring.unwrap_or(step);
+        let line = declaring.place.as_ref().map(Line::from);
+        let lines = lines_of(declaring).cloned().unwrap_or_default();
+        entries.push(HistorySubject::Created(row.id).entry(&Creation { step: step.id, line, lines }));
+        return;
+    }
+    entries.push(HistoryEntry::mark(HistorySubject::Changed(row.id).key()));
+    // A later step of the row can be a fallback, which the first one makes unnecessary.
+    let acting = row.steps.iter().find(|step| step.after.is_some() && step.action.has_effect());
+    let Some(step) = acting.or(declaring) else { return };
+    // Keep the old values of the properties that this step makes secret out of the history.
+    let [sent, echo] = [sent, echo].map(|properties| {
+        let mut value = properties?.clone();
+        formwork_planner::conceal_like(step, &mut value, None);
+        Some(value)
+    });
+    for path in step.after.iter().flat_map(leaves) {
+        if let Some(mut entry) = PropertyEntry::of(step, [sent.as_ref(), echo.as_ref()], &path) {
+            entry.line = lines_of(step).and_then(|lines| lines.get(&path.pointer()).cloned()).or(entry.line);
+            prepared.stack_secrets.conceal_sides(entry.live.as_mut(), None, key);
+            entries.push(HistorySubject::Property(row.id, &path).entry(&entry));
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! Collects who starts an operation, from where, and why.
+
+use crate::approval::ReviewRecord;
+use crate::prepare::PreparedPlan;
+use crate::shared::history::{Provenance, StartedIn};
+use formwork_identity::{ClientReport, Principal};
+
+/// Collects the circumstances from the caller's client, the plan and the review that it applies, if any.
+pub(super) fn provenance(
+    person: Option<String>,
+    principal: &Principal,
+    prepared: &PreparedPlan,
+    review: Option<&ReviewRecord>,
+) -> Provenance {
+    let notes = &prepared.notes;
+    let mut report = principal.via.report.as_deref().cloned().unwrap_or_default();
+    let own = StartedIn { project: report.project.clone(), environment: report.environment.clone() };
+    // For a review or a saved plan, describe the source as the planning client reported it.
+    if let Some(source) = review.map(|review| &review.doc.report).or(notes.planned_from.as_ref()) {
+        let host = report.host;
+        let account = report.account;
+        let mcp_client = report.mcp_client;
+        let message = report.message.or_else(|| source.message.clone());
+        // The operation runs with the credentials of the client that applies it, so that one's project comes first.
+        let project = report.project.or_else(|| source.project.clone());
+        let environment = report.environment.or_else(|| source.environment.clone());
+        report = ClientReport { host, account, message, mcp_client, project, environment, ..source.clone() };
+    }
+    // A review that is applied from its merged source has the files and lines of that commit.
+    if let Some(planned) = notes.planned_from.as_ref()
+        && review.is_some_and(|review| review.doc.plan_hash != prepared.hash)
+    {
+        report.commit.clone_from(&planned.commit);
+        report.commit_url = None;
+        report.dirty = planned.dirty;
+    }
+    let is_own = own.project == report.project && own.environment == report.environment;
+    Provenance {
+        person,
+        report,
+        started_in: (!is_own).then_some(own),
+        variables: notes.variables.clone(),
+        review_id: review.map(|review| review.id.clone()),
+        approved_by: review.and_then(|review| review.doc.approver_names()),
+        emergency: None,
+        rollback_to: notes.rollback_to.clone(),
+        rotates: notes.rotates.clone(),
+        changes: Provenance::count(&prepared.plan),
+        object_changes: Provenance::count_objects(&prepared.plan, &prepared.rows),
+    }
+}

@@ -1,0 +1,110 @@
+//! Who started an operation, from where, and why.
+
+use formwork_core_model::{
+    Action, EditRole, Json, ObjectAction, OperationId, OperationKind, Plan, Row, is_target_stack,
+};
+use formwork_identity::{ClientReport, Principal};
+use formwork_services::error::ControlError;
+use formwork_store_core::{Reader, StoredObject};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The circumstances of an operation.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Provenance {
+    /// The name of the user who owns the credential. For a data directory's own token, the client's account.
+    pub person: Option<String>,
+    /// The client's report. For a plan that was saved, the source is that of the client which planned it.
+    pub report: ClientReport,
+    /// The client's own project and environment, if the report has those of a saved plan in their place.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub started_in: Option<StartedIn>,
+    /// The variables of the forma or the template, with secrets masked.
+    pub variables: BTreeMap<String, Json>,
+    /// The review that it applies.
+    pub review_id: Option<String>,
+    /// The person who approved that review.
+    pub approved_by: Option<String>,
+    /// The reason that was given for applying it without the approval that a stack requires.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub emergency: Option<String>,
+    /// The operation that it rolls back to.
+    pub rollback_to: Option<OperationId>,
+    /// The generator that it rotates, as `STACK/LABEL`, if it does nothing else.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rotates: Option<String>,
+    /// The number of planned changes of resources, by action.
+    pub changes: BTreeMap<String, usize>,
+    /// The same for the objects of groups.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub object_changes: BTreeMap<String, usize>,
+}
+
+/// The project and the environment that a command has selected.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StartedIn {
+    /// The project's id.
+    pub project: Option<String>,
+    /// The environment's name.
+    pub environment: Option<String>,
+}
+
+impl Provenance {
+    /// The number of changes of resources in a plan, by action.
+    pub fn count(plan: &Plan) -> BTreeMap<String, usize> {
+        let steps = plan.steps.iter().filter(|step| !is_target_stack(&step.stack));
+        count_by_name(steps.filter_map(|step| match (&step.action, plan.own_action(step)?) {
+            // These steps are part of another change.
+            (Action::Cleanup { .. } | Action::Edit { role: EditRole::Gives | EditRole::Leaves }, _) => None,
+            // A state edit counts as it does for a whole resource.
+            (Action::Edit { .. }, _) if plan.kind == OperationKind::Delete => Some(ObjectAction::Forget),
+            (_, action) => Some(action),
+        }))
+    }
+
+    /// The number of changes inside groups, by action.
+    pub(crate) fn count_objects(plan: &Plan, rows: &[Row]) -> BTreeMap<String, usize> {
+        let mut actions = Vec::new();
+        for step in plan.steps.iter().filter(|step| plan.is_group(&step.type_name)) {
+            // A group that is only moved or forgotten counts as one resource.
+            let row = match step.action {
+                Action::Delete { replacing: false } | Action::Replace => {
+                    rows.iter().find(|row| Some(&row.id) == step.row.existing())
+                }
+                _ => None,
+            };
+            let changes = plan.object_changes(step, row.and_then(|row| Some(&row.current.as_ref()?.echo)));
+            actions.extend(changes.iter().filter(|change| change.is_inner()).map(|change| change.action));
+        }
+        count_by_name(actions)
+    }
+}
+
+/// The name of the person, service account or sign-on rule behind a request.
+pub async fn person_of(reader: &dyn Reader, principal: &Principal) -> Result<Option<String>, ControlError> {
+    let owner = reader.object(principal.owner.as_str()).await?;
+    let names = owner.as_ref().map(StoredObject::names).unwrap_or_default();
+    let name = if principal.via.is_job { names.actor() } else { names.username };
+    Ok(name.map(str::to_owned).or_else(|| principal.via.report.as_ref()?.account.clone()))
+}
+
+/// Counts the actions that change an object, under the names that the history has for them.
+fn count_by_name(actions: impl IntoIterator<Item = ObjectAction>) -> BTreeMap<String, usize> {
+    let mut counts = BTreeMap::new();
+    for action in actions {
+        let action = match action {
+            ObjectAction::Create => "create",
+            ObjectAction::Adopt => "adopt",
+            ObjectAction::Update => "update",
+            ObjectAction::Move => "rename",
+            ObjectAction::Replace => "replace",
+            ObjectAction::Delete => "delete",
+            ObjectAction::Forget => "forget",
+            _ => continue,
+        };
+        *counts.entry(action.to_owned()).or_insert(0) += 1;
+    }
+    counts
+}

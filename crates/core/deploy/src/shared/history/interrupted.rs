@@ -1,0 +1,107 @@
+//! The facts by which a command decides whether, and how far, it resumes an operation whose process is gone.
+
+use crate::shared::history::{HistorySubject, Provenance, StartedIn, read_entry};
+use formwork_core_model::{Label, NativeId, OperationRecord, Plan, StepId, TypeName};
+use formwork_engine::PendingUndo;
+use formwork_services::error::ControlError;
+use formwork_store_core::{Reader, is_restored};
+use futures_util::future::BoxFuture;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// An unfinished operation that no process runs.
+#[derive(Clone, Debug)]
+pub struct InterruptedOperation {
+    /// Its record.
+    pub record: OperationRecord,
+    /// The id of the project whose command started it, if that is recorded.
+    pub project: Option<String>,
+    /// The environment of that command, if it had one.
+    pub environment: Option<String>,
+    /// The project and environment that the command selected itself, if the two above come from the saved plan that it
+    /// applied.
+    started_in: Option<StartedIn>,
+    /// Whether ending it changes no object, because it comes from a backup or is canceled by force.
+    pub is_inert: bool,
+    /// Whether a cancel of it is requested.
+    pub is_canceled: bool,
+}
+
+impl InterruptedOperation {
+    /// Reads where an operation was started, and whether its cancellation was requested.
+    pub fn load(reader: &dyn Reader, record: OperationRecord) -> BoxFuture<'_, Result<Self, ControlError>> {
+        Box::pin(async move {
+            let entry = reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
+            // A damaged entry records no project, and must not keep every command from starting.
+            let about = entry.and_then(|entry| read_entry::<Provenance>(entry).ok()).unwrap_or_default();
+            let cancel = reader.cancel_request(&record.id).await.ok().flatten();
+            // `Some(true)` is a forced cancel.
+            let is_inert = cancel == Some(true) || is_restored(&record);
+            let is_canceled = cancel.is_some();
+            Ok(Self {
+                record,
+                project: about.report.project,
+                environment: about.report.environment,
+                started_in: about.started_in,
+                is_inert,
+                is_canceled,
+            })
+        })
+    }
+
+    /// Whether a command without a server may resume it, in this project and environment. The command's credentials may
+    /// be for another account if either differs from the recorded one.
+    pub fn may_be_resumed_in(&self, project: Option<&str>, environment: Option<&str>) -> bool {
+        let fits = |recorded: Option<&str>, own: Option<&str>| recorded.is_none() || recorded == own;
+        let is_repeated = (self.started_in.as_ref()).is_some_and(|own| {
+            own.project.as_deref() == project && own.environment.as_deref() == environment
+        });
+        self.is_inert
+            || is_repeated
+            || fits(self.project.as_deref(), project) && fits(self.environment.as_deref(), environment)
+    }
+}
+
+/// The rest of an interrupted operation's rollback.
+#[derive(Clone, Debug, Default)]
+pub struct PendingRollback {
+    /// The steps that it undoes by a delete.
+    pub steps: BTreeSet<StepId>,
+    /// The objects of those steps. Targets are left out, since they are only records.
+    pub deletes: Vec<RollbackDelete>,
+}
+
+/// An object that a rollback would delete.
+#[derive(Clone, Debug)]
+pub struct RollbackDelete {
+    /// The name of its stack or formation.
+    pub stack: Arc<str>,
+    /// Its type.
+    pub type_name: TypeName,
+    /// Its resource's label.
+    pub label: Label,
+    /// Its id; `None` if its create was in flight.
+    pub native_id: Option<NativeId>,
+}
+
+impl PendingRollback {
+    /// Describes the pending undos of a plan as steps and objects to delete.
+    pub fn of(plan: &Plan, undos: Vec<PendingUndo>) -> Self {
+        let mut rollback = Self::default();
+        for PendingUndo { step, native_id } in undos {
+            let Some(step) = plan.step(step) else { continue };
+            rollback.steps.insert(step.id);
+            if step.is_target() {
+                continue;
+            }
+            let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
+            rollback.deletes.push(RollbackDelete {
+                stack: stack.map(|stack| Arc::clone(&stack.key.name)).unwrap_or_default(),
+                type_name: step.type_name.clone(),
+                label: step.label.clone(),
+                native_id,
+            });
+        }
+        rollback
+    }
+}

@@ -1,0 +1,18 @@
+//! The data, records and helpers that several stages or front ends use. Nothing here uses a stage.
+
+pub mod conventions;
+pub(crate) mod handler_limits;
+pub mod history;
+pub mod kept_safeguards;
+pub mod omitted;
+pub mod outdated;
+pub mod request;
+pub mod restore;
+pub mod secrets;
+pub mod stand_ins;
+pub mod steps;
+pub mod takeover;
+pub mod targets;
+pub(crate) mod timer;
+pub(crate) mod versions;
+pub(crate) mod working_directory;

@@ -1,0 +1,151 @@
+//! The options of a request, which reach every stage and guard in one struct.
+
+use crate::shared::request::Refresh;
+use crate::shared::request::decisions::Decisions;
+use crate::shared::request::emergency::EmergencyReason;
+use formwork_core_model::{PlanHash, ProjectId, Timestamp};
+use formwork_services::error::ControlError;
+use formwork_services::request::environment::EnvironmentName;
+use formwork_store_core::Reader;
+use futures_util::future::BoxFuture;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The maximum length of a project's id, in bytes.
+const MAX_ID: usize = 100;
+/// The maximum length of a file's path, in bytes.
+const MAX_FILE: usize = 4096;
+
+/// The options of a request that plans or starts an operation. The default allows no exception.
+#[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent flag of the request")]
+pub struct RequestOptions {
+    /// The hash of the approved plan. Any other plan is rejected.
+    pub plan_hash: Option<PlanHash>,
+    /// Whether to overwrite all drift. A forma's selection can allow that for single resources.
+    pub force: bool,
+    /// Whether dependents that the request does not name may change too. If not, such a plan is refused.
+    pub cascade: bool,
+    /// Whether the request may change a stack of another project or environment, and whether a target may lead to
+    /// another place than the one that has its resources.
+    pub take_over: bool,
+    /// Whether the apply of a forma is restored if it fails. Its `on_failure` must then be `Continue`.
+    pub restores: bool,
+    /// The objects that the apply of a forma or a template reads. Other requests make their usual reads.
+    pub refresh: Refresh,
+    /// The logical ids of a template's resources that [`Refresh::Changed`] reads in any case. `*` stands for those with
+    /// known drift.
+    pub refresh_resources: Vec<String>,
+    /// The user's decisions about creates of unknown outcome.
+    pub decisions: Decisions,
+    /// The project and the file that the request comes from.
+    pub source: RequestSource,
+    /// The environment that the request is made for.
+    pub environment: Option<EnvironmentName>,
+    /// The texts of the rules that the request brings from its project, by name. They add to the stored ones.
+    pub project_rules: Arc<BTreeMap<String, String>>,
+    /// The review that the request applies. Naming one grants nothing: the approval guard checks it.
+    pub review_id: Option<String>,
+    /// A fresh plan with the changes of that review, which runs in place of the stored one. Only the use case that has
+    /// compared them sets it.
+    pub equivalent_plan: Option<PlanHash>,
+    /// Whether to save the plan that a caller who may only plan would get, for a comparison with such a caller's review.
+    pub forgoes_connecting: bool,
+    /// The reason for skipping the approvals that the plan needs. Giving one grants nothing: the approval guard checks
+    /// the caller.
+    pub emergency: Option<EmergencyReason>,
+    /// When the plan was made, if the request applies a saved one. The use case that opens the plan sets it.
+    pub saved_at: Option<SavedAt>,
+    /// For a plan file: the number of each stack's latest apply without changes when it was made, by the stack's name.
+    pub saved_confirmations: BTreeMap<String, u64>,
+    /// Whether the request only asks if a saved plan or a review would run. It gets every check, and starts nothing.
+    pub dry_run: bool,
+}
+
+/// The point in a project's history at which a saved plan was made.
+#[derive(Clone, Copy, Debug)]
+pub enum SavedAt {
+    /// After the operation with this number, and before the next.
+    AfterOperation(u64),
+    /// At this time. Earlier releases saved only that.
+    Time(Timestamp),
+}
+
+impl SavedAt {
+    /// The number of a project's latest operation, or 0. Take it before planning, so that no operation falls between.
+    pub fn latest_operation<'a>(
+        reader: &'a dyn Reader,
+        project: &'a ProjectId,
+    ) -> BoxFuture<'a, Result<u64, ControlError>> {
+        Box::pin(async move {
+            Ok(reader.latest_operations(project, None, 1).await?.first().map_or(0, |(number, _)| *number))
+        })
+    }
+
+    /// The point of a plan that was saved with this operation's number, if any, and at this time.
+    pub fn of(after_operation: Option<u64>, created_at: Timestamp) -> Self {
+        after_operation.map_or(Self::Time(created_at), Self::AfterOperation)
+    }
+}
+
+impl RequestOptions {
+    /// The options that still count when a saved plan is applied. The others were settled when it was made.
+    #[must_use]
+    pub fn for_saved_plan(&self) -> Self {
+        Self {
+            decisions: self.decisions.clone(),
+            environment: self.environment.clone(),
+            project_rules: Arc::clone(&self.project_rules),
+            review_id: self.review_id.clone(),
+            equivalent_plan: self.equivalent_plan,
+            emergency: self.emergency.clone(),
+            dry_run: self.dry_run,
+            ..Self::default()
+        }
+    }
+}
+
+/// The directory of formae and the file that a request comes from. The default is an unknown source.
+///
+/// "Project" here is a directory with a `formwork.json`, not the tenant that a `ProjectId` names.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RequestSource {
+    pub project: Option<String>,
+    pub file: Option<String>,
+}
+
+impl RequestSource {
+    /// `file` is relative to the project if that has an id.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` for an id that is not well formed, or a path that is too long.
+    pub fn new(project: Option<String>, file: Option<String>) -> Result<Self, ControlError> {
+        if let Some(problem) = project.as_deref().and_then(Self::id_problem) {
+            return Err(ControlError::validation(format!("`source_project` {problem}")));
+        }
+        if file.as_ref().is_some_and(|file| file.len() > MAX_FILE) {
+            return Err(ControlError::validation(format!("`SourceFile` is longer than {MAX_FILE} bytes")));
+        }
+        Ok(Self { project, file })
+    }
+
+    /// Why a string cannot be a project's id, as the end of a sentence.
+    pub fn id_problem(id: &str) -> Option<String> {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        let is_valid = (1..=MAX_ID).contains(&id.len()) && id.bytes().all(is_allowed);
+        (!is_valid).then(|| format!("must be 1 to {MAX_ID} ASCII letters, digits, `-`, `_` or `.`"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_and_paths_are_bounded() {
+        for id in [String::new(), "a b".to_owned(), "a".repeat(MAX_ID + 1)] {
+            assert!(RequestSource::new(Some(id), None).is_err());
+        }
+        assert!(RequestSource::new(None, Some("a".repeat(MAX_FILE + 1))).is_err());
+    }
+}

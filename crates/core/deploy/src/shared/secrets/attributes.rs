@@ -1,0 +1,76 @@
+//! The attributes of an object as users see them. No I/O.
+
+use crate::shared::secrets::clear_credentials;
+use formwork_core_model::group::RESOURCES;
+use formwork_core_model::reserved::{APPLIED_CONTENT, TARGET_ADDRESS, UNDECLARABLE};
+use formwork_core_model::{ContentHint, Json, OMITTED_SECRETS, Object, Path, PluginHints, Stored, mask};
+use formwork_services::types::catalog::TypeCatalog;
+
+/// The provider's response for an object, with its secrets masked. So are the sizes and checksums of secret content,
+/// since they let anyone test a guess.
+pub fn shown_attributes(object: &Object, catalog: &TypeCatalog) -> Json {
+    let hints = catalog.hints();
+    let properties = object.sent.masked();
+    let mut attributes = object.echo.masked();
+    if let Some(members) = attributes.as_object_mut() {
+        members.shift_remove(OMITTED_SECRETS);
+        members.shift_remove(UNDECLARABLE);
+        members.shift_remove(APPLIED_CONTENT);
+        members.shift_remove(TARGET_ADDRESS);
+        if formwork_core_model::group::is_module_call(&object.type_name) {
+            // These keys of a module's call are marks for the planner.
+            members.retain(|name, _| !name.starts_with('$'));
+            if let Some(Json::Object(objects)) = members.get_mut(RESOURCES) {
+                for (address, shown) in objects {
+                    *shown = shown_inner_attributes(&object.echo, address, hints).unwrap_or_default();
+                }
+            }
+        }
+    }
+    mask_derived(&mut attributes, &properties, hints.contents(&object.type_name), hints);
+    clear_credentials::masked(attributes, object, catalog)
+}
+
+/// The properties that were last sent to an object, with its secrets masked.
+pub fn shown_properties(object: &Object, catalog: &TypeCatalog) -> Json {
+    clear_credentials::masked(object.sent.masked(), object, catalog)
+}
+
+/// The masked attributes of one object in a group's response. The secrets that the response leaves out are missing.
+pub fn shown_inner_attributes(response: &Stored, address: &str, hints: &PluginHints) -> Option<Json> {
+    let mut attributes = response.at(&Path::of([RESOURCES, address]))?.masked();
+    if let Some(omitted) = response.at(&Path::of([OMITTED_SECRETS, RESOURCES, address])) {
+        let stored = attributes.clone();
+        mask_derived(&mut attributes, &omitted.masked(), &[], hints);
+        // A provider may use one of the checksums as the id.
+        let id = &stored["id"];
+        if member_names(&stored).into_iter().any(|name| stored[name] == *id && attributes[name] != *id) {
+            attributes["id"] = mask();
+        }
+    }
+    Some(attributes)
+}
+
+/// Masks the attributes that are computed from a masked property, by the `declared` contents or by their names.
+pub(crate) fn mask_derived(
+    attributes: &mut Json,
+    properties: &Json,
+    declared: &[ContentHint],
+    hints: &PluginHints,
+) {
+    let guessed = hints.guessed_contents(&member_names(properties), &member_names(attributes));
+    for content in declared.iter().chain(&guessed) {
+        if !content.spelling_paths().iter().any(|path| path.get(properties) == Some(&mask())) {
+            continue;
+        }
+        for key in content.derived_keys() {
+            if let Some(value) = attributes.get_mut(key).filter(|value| !value.is_null()) {
+                *value = mask();
+            }
+        }
+    }
+}
+
+fn member_names(value: &Json) -> Vec<&str> {
+    value.as_object().into_iter().flatten().map(|(name, _)| name.as_str()).collect()
+}

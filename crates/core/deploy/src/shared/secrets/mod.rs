@@ -1,0 +1,29 @@
+//! Keeps a value secret across applies, whatever their sources mark, and finds its users.
+
+pub mod attributes;
+pub mod clear_credentials;
+pub mod former_secrets;
+pub mod kept_secrecy;
+pub mod kept_write_only;
+pub mod later_secrets;
+pub mod users;
+
+use formwork_core_model::{ExprLeaf, Part, Visibility};
+
+/// Whether a declared leaf is a secret, or contains or refers to one.
+pub(crate) fn is_secret(leaf: &ExprLeaf) -> bool {
+    match leaf {
+        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => true,
+        ExprLeaf::Ref(reference) => reference.visibility == Visibility::Opaque,
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => parts.iter().any(|part| match part {
+            Part::Text(_) => false,
+            Part::Ref(reference) => reference.visibility == Visibility::Opaque,
+            Part::Secret(_) => true,
+        }),
+        ExprLeaf::Once(inner) => {
+            let mut found = false;
+            inner.for_each_leaf(&mut |_, leaf| found |= is_secret(leaf));
+            found
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! Facts about the steps of a plan.
+
+use formwork_core_model::{Action, InputLeaf, Label, Plan, StackId, Step, TypeName};
+
+/// The stack, type and label of a resource.
+pub type ResourceKey = (StackId, TypeName, Label);
+
+/// The resource that a step is for.
+pub fn key_of(step: &Step) -> ResourceKey {
+    (step.stack.clone(), step.type_name.clone(), step.label.clone())
+}
+
+/// The label of one of a plan's stacks.
+pub fn stack_name<'p>(plan: &'p Plan, stack: &StackId) -> &'p str {
+    plan.stacks.iter().find(|planned| planned.id == *stack).map_or("", |planned| &planned.key.name)
+}
+
+/// Whether a step changes an object or its record in the state.
+pub fn changes_state(step: &Step) -> bool {
+    !matches!(step.action, Action::NoOp | Action::Read)
+}
+
+/// Whether a step changes a target to a configuration that may be complete only during the run. Its objects could then
+/// be read only with the old one, whose credentials may be the very thing that the plan repairs.
+pub(crate) fn is_pending_target(step: &Step) -> bool {
+    let mut is_derived = false;
+    if step.reconfigures_target()
+        && let Some(inputs) = &step.inputs
+    {
+        inputs.for_each_leaf(&mut |_, leaf| {
+            is_derived |= matches!(leaf, InputLeaf::Ref(_) | InputLeaf::Template(_) | InputLeaf::Formula(..));
+        });
+    }
+    is_derived
+}
