@@ -1,20 +1,22 @@
 //! The differences between the stacks of the two front ends, as the deploy pipeline needs to know them. Also finds
 //! formations by name.
 
+use crate::forma::generators::lost_objects;
 use crate::forma::stacks::policies::users_of;
 use crate::forma::stacks::settings::SettingChange;
-use crate::forma::stacks::{all_stacks, stack_ids};
+use crate::forma::stacks::{StackDoc, all_stacks, stack_ids};
 use crate::formation::{FormationStatus, live_formations};
 use async_trait::async_trait;
 use formwork_access::authorise;
-use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId};
+use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId, Step};
 use formwork_deploy::shared::conventions::StackConventions;
 use formwork_forma_model::{Annotations, is_forma_stack, stack_id};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
 use formwork_services::services::Services;
-use formwork_store_core::Reader;
+use formwork_services::types::catalog::TypeCatalog;
+use formwork_store_core::{Reader, Record as _};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -83,6 +85,18 @@ impl StackConventions for FrontEndConventions {
             names.insert(record.id, record.doc.name);
         }
         Ok(names)
+    }
+
+    async fn stack_label(
+        &self,
+        reader: &dyn Reader,
+        stack: &StackId,
+    ) -> Result<Option<String>, ControlError> {
+        Ok(StackDoc::load(reader, stack.as_str()).await?.map(|record| record.doc.label))
+    }
+
+    fn lost_objects(&self, plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Vec<String> {
+        lost_objects(plan, step, catalog)
     }
 
     fn stack_id(&self, project: &ProjectId, name: &str) -> StackId {

@@ -288,7 +288,7 @@ impl Control {
                 pipeline,
             ),
             forma_graphs: FormaGraphs::new(services, &projects, &planner),
-            lookups: Lookups::new(&projects, &formation_views, &stacks, &planner, pipeline),
+            lookups: Lookups::new(services, &projects, &formation_views, &stacks, &planner, pipeline),
             extractor: Extractor::new(services, &projects, &authoriser, &formation_views, &stacks, pipeline),
             monitoring: Monitoring::new(services, &projects, &stacks, &watched),
             projects: Projects::new(services, &projects, &authoriser),

@@ -25,6 +25,12 @@ impl Stage {
         Self { name, stacks: None, stack_ids: None, began: Instant::now() }
     }
 
+    /// Begins a stage that has only the names of its stacks. `names` is called only if the stage is logged.
+    pub fn for_names(name: &'static str, names: impl FnOnce() -> BTreeSet<String>) -> Self {
+        let stacks = if is_on() { list(names().iter().map(String::as_str)) } else { None };
+        Self { name, stacks, stack_ids: None, began: Instant::now() }
+    }
+
     /// Begins a stage that works on a desired state.
     pub fn for_desired(name: &'static str, desired: &Desired) -> Self {
         let stacks = list(desired.stacks.iter().map(|stack| &*stack.key.name));

@@ -36,5 +36,8 @@ fn the_log_explains_a_replacement_and_its_delay_without_values() {
     for parts in expected {
         assert!(log.lines().any(|line| parts.iter().all(|part| line.contains(part))), "{parts:?}\n{log}");
     }
+    for phase in ["select", "declare", "load", "complete", "plan", "record", "prepare"] {
+        assert!(log.contains(&format!("stage={phase} stacks=")), "{phase}\n{log}");
+    }
     assert!(!log.contains("canary"), "{log}");
 }

@@ -12,7 +12,7 @@ mod apply;
 pub mod destroy;
 pub(crate) mod effects;
 mod export;
-mod generators;
+pub(crate) mod generators;
 pub mod lookups;
 pub mod objects;
 pub mod plan;
@@ -42,12 +42,17 @@ use formwork_access::Authoriser;
 use formwork_access::projects::ProjectRecords;
 use formwork_core_model::InstanceKey;
 use formwork_deploy::pipeline::Pipeline;
-use formwork_engine::{Clock, Registry};
-use formwork_forma_model::Schemas;
+use formwork_engine::Clock;
 use formwork_identity::Authenticator;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::Reader;
+use generators::{RotationFinder, TextReader};
+use lookups::SavedLookups;
+use plan::left_behind::LeftoverFinder;
+use plan::phases::ApplyPlanner;
+use plan::targets::TargetComparer;
+use plan::validate::FormaValidator;
 use std::sync::Arc;
 
 /// Reads the stored side of formae: stacks, rows, policies, outputs and discovered resources.
@@ -72,14 +77,13 @@ impl FormaStacks {
     }
 }
 
-/// Plans the apply or destroy of a forma, with its patches, imports, moves and cascades.
+/// Loads and plans a desired state with its cascades. Every command on the stacks of formae calls it.
 pub struct FormaPlanner {
     stacks: Arc<FormaStacks>,
     reader: Arc<dyn Reader>,
     pipeline: Arc<Pipeline>,
-    registry: Arc<Registry>,
+    texts: TextReader,
     catalog: Arc<TypeCatalog>,
-    schemas: Option<Arc<dyn Schemas>>,
     key: InstanceKey,
 }
 
@@ -89,9 +93,8 @@ impl FormaPlanner {
             stacks: stacks.clone(),
             reader: services.reader.clone(),
             pipeline: pipeline.clone(),
-            registry: services.registry.clone(),
+            texts: TextReader::new(services, stacks),
             catalog: services.catalog.clone(),
-            schemas: services.schemas.clone(),
             key: services.key.clone(),
         }
     }
@@ -101,7 +104,12 @@ impl FormaPlanner {
 pub struct Formae {
     projects: Arc<ProjectRecords>,
     authoriser: Arc<Authoriser>,
-    formation_names: FormationNames,
+    applies: ApplyPlanner,
+    validator: FormaValidator,
+    targets: TargetComparer,
+    rotations: RotationFinder,
+    leftovers: LeftoverFinder,
+    saved_lookups: SavedLookups,
     stacks: Arc<FormaStacks>,
     planner: Arc<FormaPlanner>,
     pub restorer: Arc<restore::Restorer>,
@@ -124,7 +132,12 @@ impl Formae {
         Self {
             projects: projects.clone(),
             authoriser: authoriser.clone(),
-            formation_names: FormationNames::new(services),
+            applies: ApplyPlanner::new(services, stacks, planner, pipeline),
+            validator: FormaValidator::new(services),
+            targets: TargetComparer::new(services),
+            rotations: RotationFinder::new(services, planner),
+            leftovers: LeftoverFinder::new(services, stacks),
+            saved_lookups: SavedLookups::new(services, stacks, planner, pipeline),
             restorer: Arc::new(restore::Restorer::new(services, stacks, planner, pipeline)),
             stacks: stacks.clone(),
             planner: planner.clone(),

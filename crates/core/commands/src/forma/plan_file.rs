@@ -7,6 +7,7 @@
 use super::Formae;
 use super::destroy::saved_destroy::SavedDestroy;
 use super::lookups::SavedRead;
+use super::plan::shared_targets::shared_targets;
 use super::stacks::NamedStack;
 use super::stacks::origin::{Origin, Owners};
 use super::start::{labels_of, show_or_start};
@@ -179,7 +180,10 @@ impl Formae {
                 origin: Some(request.origin()),
                 rule_checks: planned.rule_checks,
                 effects: clearance.effects(),
-                reads: self.reads_to_repeat(clearance, request, &planned.plan, &planned.changes).await?,
+                reads: self
+                    .saved_lookups
+                    .reads_to_repeat(clearance, request, &planned.plan, &planned.changes)
+                    .await?,
                 destroy: None,
                 sealed_plan,
             };
@@ -305,15 +309,19 @@ impl Formae {
                 ))?;
             }
             if let Some(origin) = &rest.origin {
-                origin.check_shared(self.stacks.shared_targets(clearance, origin, &public.plan).await?)?;
+                origin.check_shared(
+                    shared_targets(&*self.reader, &self.catalog, clearance, origin, &public.plan).await?,
+                )?;
             }
             let mut rows = Vec::new();
             for stack in &rest.stacks {
                 rows.extend(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?);
             }
             inputs.check_rows_unchanged(&public.plan, &rows)?;
-            self.check_lookups_unchanged(&public.plan, &public.lookups).await?;
-            self.check_answers_unchanged(clearance, &project, &rest.reads, request.simulate).await?;
+            self.saved_lookups.check_lookups_unchanged(&public.plan, &public.lookups).await?;
+            self.saved_lookups
+                .check_answers_unchanged(clearance, &project, &rest.reads, request.simulate)
+                .await?;
             let mut prepared = inputs.into_prepared(public.plan.into(), public.plan_hash, secrets, rows);
             let intent = Intent::of_simulation(request.simulate);
             // If the plan asks for a restore after a failure, prepare what that needs.

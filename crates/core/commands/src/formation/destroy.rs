@@ -7,6 +7,7 @@ use super::environment::claim;
 use super::plan::PlannedFormation;
 use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
 use crate::operations::name_failures;
+use crate::planning::{plan_deletion, request_from_rows};
 use formwork_core_model::{
     Catalog as _, DeletionPolicy, Desired, Diagnostics, Json, Matching, NativeId, OperationId, OperationKind,
     Ownership, Path, Row, StackDesired, StackId, StackKey, TypeName, WireCode,
@@ -18,12 +19,12 @@ use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_engine::progress::{self, Phase};
 use formwork_identity::Principal;
-use formwork_planner::{PlanRequest, plan};
 use formwork_plugin::{CallContext, ResourcePlugin as _};
 use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
 use formwork_services::records::ids;
 use futures_util::future::BoxFuture;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The timeout of the check for delete blockers.
@@ -119,23 +120,13 @@ impl Formations {
     ) -> Result<PreparedPlan, ControlError> {
         claim(&existing.doc, options)?;
         let _phase = progress::enter(Phase::Planning);
-        let rows = progress::during(Phase::LoadingState, self.reader.rows(&existing.id)).await?;
         let desired = nothing_desired(existing);
-        let planning = plan(&PlanRequest {
-            kind: OperationKind::Delete,
-            desired: &desired,
-            rows: &rows,
-            known: &BTreeMap::new(),
-            going: &BTreeSet::new(),
-            moves: &formwork_planner::MoveFacts::default(),
-            observations: &BTreeMap::new(),
-            imports: &BTreeMap::new(),
-            catalog: &*self.catalog,
-            hints: self.catalog.hints(),
-            key: &self.key,
-            incomplete: false,
-        });
+        let loading = Stage::for_desired("load", &desired);
+        let rows = progress::during(Phase::LoadingState, self.reader.rows(&existing.id)).await?;
+        drop(loading);
+        let planning = plan_deletion(&request_from_rows(&desired, &rows, &self.catalog, &self.key));
         let output = planning.map_err(|found| unplannable_deletion(existing, &rows, &found))?;
+        let _stage = Stage::for_desired("prepare", &desired);
         self.pipeline.preparer.prepare(output, rows).await
     }
 

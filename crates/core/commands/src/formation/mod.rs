@@ -17,6 +17,7 @@ mod kept_properties;
 mod masked;
 pub mod notes;
 mod older_objects;
+mod phases;
 mod plan;
 mod prepare;
 mod project_defaults;
@@ -63,6 +64,7 @@ use formwork_services::services::Services;
 use formwork_services::services::blocking::BlockingPool;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{Reader, Store};
+use phases::TemplatePlanner;
 use std::sync::Arc;
 
 /// Reads the records of formations and their stored templates.
@@ -136,6 +138,7 @@ pub struct Formations {
     authoriser: Arc<Authoriser>,
     formation_records: Arc<FormationRecords>,
     templates: Arc<Templates>,
+    planner: TemplatePlanner,
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
     pipeline: Arc<Pipeline>,
@@ -160,6 +163,7 @@ impl Formations {
             authoriser: authoriser.clone(),
             formation_records: formation_records.clone(),
             templates: templates.clone(),
+            planner: TemplatePlanner::new(services, templates, pipeline),
             store: services.store.clone(),
             reader: services.reader.clone(),
             pipeline: pipeline.clone(),

@@ -1,8 +1,10 @@
 //! A template's targets: checks their configuration, finds those that it replaces, and checks that their resources can
 //! follow.
 
+use super::Templates;
+use super::phases::TemplatePlanner;
 use super::plan::{FormationPlanInput, ObservePolicy};
-use super::{Formations, Templates};
+use crate::planning::ObjectReader;
 use formwork_core_model::target::{TargetView, config_path};
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostics, Observation, Plan, ResourceDesired, Row, RowId,
@@ -36,7 +38,7 @@ impl Templates {
     }
 }
 
-impl Formations {
+impl TemplatePlanner {
     /// Rejects a target whose configuration does not match its plugin's schema, unless the plugin has already created
     /// objects with exactly that configuration: a plugin may accept more than its schema describes.
     pub(super) fn check_target_configs(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
@@ -87,20 +89,20 @@ impl Formations {
         rows: &[Row],
         consultation: &mut formwork_deploy::consult::Consultation,
     ) -> Result<(Relocations, BTreeMap<RowId, Observation>), ControlError> {
-        let principal = plan_input.principal;
+        let clearance = plan_input.clearance;
         let mut observed = BTreeMap::new();
-        self.pipeline.host.check_host_access(principal, desired, rows, &[], principal.may_connect()).await?;
+        self.pipeline.host.check_host_access(clearance, desired, rows, &[], clearance.may_connect()).await?;
         if plan_input.existing.is_none() || plan_input.observe != ObservePolicy::Live {
             return Ok((Relocations::default(), observed));
         }
-        let may_connect = principal.may_connect();
+        let may_connect = clearance.may_connect();
         let mut relocations =
             Relocations { may_connect, take_over: plan_input.options.take_over, ..Relocations::default() };
         let fresh = &consultation.fresh;
         self.pipeline
             .observer
             .relocate(
-                principal,
+                clearance,
                 desired,
                 rows,
                 &KnownStacks::new(),
@@ -109,14 +111,9 @@ impl Formations {
             )
             .await?;
         let unseen = rows.iter().filter(|row| !observed.contains_key(&row.id)).collect();
-        let unseen =
-            self.pipeline.consultant.defer_reads(unseen, rows, &relocations.places, consultation).await?;
-        observed.extend(
-            self.pipeline
-                .observer
-                .observe_as_declared(principal, desired, &relocations, unseen, rows, &consultation.fresh)
-                .await?,
-        );
+        let reader =
+            ObjectReader { pipeline: &self.pipeline, clearance, desired, rows, relocations: &relocations };
+        observed.extend(reader.read_or_defer(unseen, consultation).await?);
         Ok((relocations, observed))
     }
 

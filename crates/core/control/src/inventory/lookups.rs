@@ -3,7 +3,9 @@
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
-use formwork_commands::forma::lookups::{LookUp, WantedOutputs, failed, too_early};
+use formwork_commands::forma::lookups::{
+    DataLookups, LookUp, OutputLookups, WantedOutputs, failed, too_early,
+};
 use formwork_commands::forma::{FormaPlanner, FormaStacks};
 use formwork_commands::formation::{FormationStatus, FormationViews};
 use formwork_core_model::ProjectId;
@@ -13,6 +15,7 @@ use formwork_forma_model::{Lookup, LookupKind};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -21,12 +24,14 @@ pub struct Lookups {
     projects: Arc<ProjectRecords>,
     formations: Arc<FormationViews>,
     stacks: Arc<FormaStacks>,
-    planner: Arc<FormaPlanner>,
+    data: DataLookups,
+    outputs: OutputLookups,
     pipeline: Arc<Pipeline>,
 }
 
 impl Lookups {
     pub(crate) fn new(
+        services: &Services,
         projects: &Arc<ProjectRecords>,
         formations: &Arc<FormationViews>,
         stacks: &Arc<FormaStacks>,
@@ -37,7 +42,8 @@ impl Lookups {
             projects: projects.clone(),
             formations: formations.clone(),
             stacks: stacks.clone(),
-            planner: planner.clone(),
+            data: DataLookups::new(services, stacks, planner, pipeline),
+            outputs: OutputLookups::new(services, stacks),
             pipeline: pipeline.clone(),
         }
     }
@@ -58,10 +64,10 @@ impl Lookups {
             self.projects.check_project_exists(&project).await?;
             match request.kind {
                 LookupKind::Data if Lookup::serves_sources(&request.name) => {
-                    self.planner.read_capabilities(clearance, &project, request).await
+                    self.data.read_capabilities(clearance, &project, request).await
                 }
-                LookupKind::Data => self.planner.read_data(clearance, &project, request).await,
-                LookupKind::Stack => self.stacks.read_outputs(clearance, &project, request).await,
+                LookupKind::Data => self.data.read_data(clearance, &project, request).await,
+                LookupKind::Stack => self.outputs.read_outputs(clearance, &project, request).await,
                 LookupKind::Formation => self.read_formation(clearance, &project, request).await,
             }
         })
@@ -82,7 +88,7 @@ impl Lookups {
             let clearance =
                 &self.pipeline.authoriser.authorise_lookup(principal, &project, Purpose::Destroy).await?;
             let question = match request.kind {
-                LookupKind::Data => self.planner.data_question(&project, request)?.asked,
+                LookupKind::Data => self.data.data_question(&project, request)?.asked,
                 LookupKind::Stack | LookupKind::Formation => WantedOutputs::of(request)?.asked,
             };
             match request.kind {
@@ -124,6 +130,6 @@ impl Lookups {
             let why = "its last deploy has not succeeded, so they may be incomplete";
             return Err(failed(&wanted.asked, why, "wait for the deploy, or repeat it"));
         }
-        self.stacks.formation_outputs(wanted, formation.outputs.unwrap_or_else(|| serde_json::json!({})))
+        self.outputs.formation_outputs(wanted, formation.outputs.unwrap_or_else(|| serde_json::json!({})))
     }
 }

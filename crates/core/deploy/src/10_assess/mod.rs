@@ -40,7 +40,7 @@ use crate::shared::restore::ReportDoc;
 use crate::shared::versions::VersionKeeper;
 use async_trait::async_trait;
 use formwork_core_model::{
-    Diagnostic, ErrorCode, Failure, InstanceKey, OperationId, Plan, PlanHash, WireCode,
+    Diagnostic, ErrorCode, Failure, InstanceKey, OperationId, Plan, PlanHash, RowId, WireCode,
 };
 use formwork_engine::{Clock, Engine, Registry};
 use formwork_identity::Principal;
@@ -61,9 +61,32 @@ pub struct AssessRequest<'a> {
     pub intent: Intent,
 }
 
+/// The command that has made a plan, for the guards that apply only to some.
+pub enum PlannedCommand {
+    /// The apply of a forma.
+    Apply,
+    Restore {
+        /// The rows whose drift it must not overwrite.
+        keeps_drift: BTreeSet<RowId>,
+    },
+    Rotate {
+        /// The generator, as the request names it.
+        generator: String,
+    },
+    /// An auto-reconcile policy, or the reaping of a target.
+    Policy,
+    /// A rollback, a destroy, a state edit, a template or a saved plan.
+    Other,
+}
+
 /// The checks that need a front end's source or records, which the pipeline does not know. Guards call them.
 #[async_trait]
 pub trait FrontEndChecks: Sync {
+    /// The command that has made the plan.
+    fn command(&self) -> &PlannedCommand {
+        &PlannedCommand::Other
+    }
+
     /// Adds the warnings of planning, and runs the command's own checks.
     async fn check_request(&self, _: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
         Ok(())

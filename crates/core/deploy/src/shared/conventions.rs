@@ -4,9 +4,10 @@
 //! targets of its own.
 
 use async_trait::async_trait;
-use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId};
+use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId, Step};
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
+use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::Reader;
 use std::collections::BTreeMap;
 
@@ -46,6 +47,13 @@ pub trait StackConventions: Sync {
         reader: &dyn Reader,
         project: &ProjectId,
     ) -> Result<BTreeMap<StackId, String>, ControlError>;
+
+    /// The label of a forma's stack; `None` for any other.
+    async fn stack_label(&self, reader: &dyn Reader, stack: &StackId)
+    -> Result<Option<String>, ControlError>;
+
+    /// The names of the objects that a step replaces or deletes in its group, unless they hold only a secret.
+    fn lost_objects(&self, plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Vec<String>;
 
     /// The id of the stack that a reference from another stack names.
     fn stack_id(&self, project: &ProjectId, name: &str) -> StackId;

@@ -3,9 +3,9 @@
 //! That means one of three things. The stack's last resource was removed, and is deleted like any other. Or the file
 //! holds only the stack's policies. Or it declares a stack for each environment, and fills one of them at a time.
 
-use crate::forma::plan::left_behind::destroy_command;
+use crate::forma::ApplyForma;
+use crate::forma::plan::left_behind::{LeftoverFinder, destroy_command};
 use crate::forma::stacks::{NamedStack, StackDoc};
-use crate::forma::{ApplyForma, FormaStacks};
 use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, Matching, Mode, OperationRecord, Ownership, ProjectId, StackDesired,
     StackId, StackKey, is_target_stack,
@@ -27,7 +27,7 @@ enum EmptyStackMeaning {
     Doubtful,
 }
 
-impl FormaStacks {
+impl LeftoverFinder {
     /// Adds the stacks that a reconcile certainly empties to its desired state. Returns those that it may be meant to
     /// empty, which is an [error](in_doubt) unless the plan moves their resources out.
     pub(in crate::forma) async fn add_emptied(
@@ -94,7 +94,7 @@ impl FormaStacks {
         // The stacks of different environments are never filled at the same time.
         let is_together = filled.is_empty() || self.planned_together(&operations, id, filled).await?;
         // Other input variables suggest another environment, not a removal.
-        let has_same_inputs = doc.source_inputs == self.inputs_digest(&request.forma);
+        let has_same_inputs = doc.source_inputs == self.stacks.inputs_digest(&request.forma);
         Ok(match (is_together, has_same_inputs) {
             (true, true) if had_resources && origin.has_applied(doc) => EmptyStackMeaning::Emptied,
             (false, false) => EmptyStackMeaning::Untouched,

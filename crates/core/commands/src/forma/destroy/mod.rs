@@ -7,12 +7,14 @@ pub mod saved_destroy;
 
 use super::effects::PolicyEdits;
 use super::plan::left_behind::FormaRun;
+use super::plan::notes::notes;
 use super::plan::stack_labels;
 use super::stacks::origin::Origin;
 use super::stacks::{NamedStack, RecordChanges, StackRecord, all_stacks};
 use super::start::show_or_start;
-use super::{FormaPlanner, FormaStacks, Formae};
+use super::{FormaPlanner, Formae};
 use crate::forma::AppliedForma;
+use crate::planning::{plan_deletion, request_from_rows};
 use async_trait::async_trait;
 use formwork_access::actors::EXPIRER;
 use formwork_access::projects::check_project_known;
@@ -34,8 +36,9 @@ use formwork_deploy::start::retry_if_outdated;
 use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_identity::{EnvironmentSelection, Principal};
-use formwork_planner::{KnownStacks, PlanRequest, plan};
+use formwork_planner::{KnownStacks, PlanRequest};
 use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
 use formwork_services::query::{DESTROYABLE, Query, SearchableRow};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -298,8 +301,10 @@ impl Formae {
             let project =
                 self.authoriser.project_to_write(principal, request.project_id.as_ref(), DESTROY).await?;
             let origin = &Origin::of(&request.options);
+            let loading = Stage::for_names("load", || request.what.named());
             let mut all = self.stacks.stack_rows(&project).await?;
             let stacks = all_stacks(&*self.reader, &project).await?;
+            drop(loading);
             super::plan::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
             let DestroySet { to_delete, selected, dependents } = DestroySet::of(request, &stacks, &all)?;
             if to_delete.is_empty() {
@@ -316,7 +321,7 @@ impl Formae {
             clearance.authorise(target_deletions(&all, going)).await?;
             let mut warnings = self.check_origin(&project, request, &all, &selected, &to_delete).await?;
             if let DestroySelector::Declared(forma) = &request.what {
-                warnings.extend(self.planner.check_destroyed_targets(forma, origin, &all, &selected)?);
+                warnings.extend(self.targets.check_destroyed_targets(forma, origin, &all, &selected)?);
             }
             if !dependents.is_empty() && !request.options.cascade {
                 if !may_cascade {
@@ -364,8 +369,8 @@ impl Formae {
             warnings.extend(self.stacks.lookup_readers(clearance, &prepared.plan).await?);
             if let DestroySelector::Declared(forma) = &request.what {
                 let run = FormaRun { forma, origin, project_id: request.project_id.as_ref(), destroys: true };
-                warnings.extend(self.stacks.left_by_destroy(clearance, run, &all, &prepared.plan).await?);
-                prepared.notes = self.planner.notes(forma, &prepared.plan);
+                warnings.extend(self.leftovers.left_by_destroy(clearance, run, &all, &prepared.plan).await?);
+                prepared.notes = notes(&self.catalog, forma, &prepared.plan);
             }
             // The deleted policies are part of the plan, and so of its hash.
             if !settings.is_empty() {
@@ -467,23 +472,6 @@ impl Formae {
     }
 }
 
-impl FormaStacks {
-    /// The rows of all of a project's stacks, by label.
-    pub(super) async fn stack_rows(
-        &self,
-        project: &ProjectId,
-    ) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
-        let _phase = progress::enter(Phase::LoadingState);
-        let mut all = Vec::new();
-        // Dependents of a destroyed resource may be in any stack.
-        for stack in self.stack_records(project, &Query::default(), "stack").await? {
-            all.push((stack.doc.label, self.reader.rows(&stack.id).await?));
-        }
-        all.push((TARGET_STACK.to_owned(), self.reader.rows(&target_stack(project)).await?));
-        Ok(all)
-    }
-}
-
 impl FormaPlanner {
     /// Plans the deletion of the `to_delete` rows.
     pub(super) async fn plan_destroy(
@@ -521,21 +509,10 @@ impl FormaPlanner {
         }
         rows.extend(of_targets);
         let desired = Desired { project: project.clone(), stacks, source_map: Arc::default() };
-        let planning = plan(&PlanRequest {
-            kind: OperationKind::Delete,
-            desired: &desired,
-            rows: &rows,
-            known: &known,
-            going: to_delete,
-            moves: &formwork_planner::MoveFacts::default(),
-            observations: &BTreeMap::new(),
-            imports: &BTreeMap::new(),
-            catalog: &*self.catalog,
-            hints: self.catalog.hints(),
-            key: &self.key,
-            incomplete: false,
-        });
+        let from_rows = request_from_rows(&desired, &rows, &self.catalog, &self.key);
+        let planning = plan_deletion(&PlanRequest { known: &known, going: to_delete, ..from_rows });
         let output = planning.map_err(|found| super::plan::safeguards::unplannable(&found))?;
+        let _stage = Stage::for_desired("prepare", &desired);
         self.pipeline.preparer.prepare(output, rows).await
     }
 }

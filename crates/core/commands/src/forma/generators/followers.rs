@@ -2,8 +2,7 @@
 //!
 //! They are the generator's *followers*. One is *behind* if it has an older value.
 
-use super::{key_of_resource, key_of_row, referent};
-use crate::forma::FormaPlanner;
+use super::{RotationFinder, key_of_resource, key_of_row, referent};
 use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::{Desired, OnFailure, Plan, Planned, ProjectId, Row, RowId, same};
@@ -12,38 +11,39 @@ use formwork_deploy::shared::secrets::users::with_users;
 use formwork_deploy::shared::steps::ResourceKey;
 use formwork_planner::{Opinions, plan_with};
 use formwork_services::error::ControlError;
+use formwork_store_core::Reader;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-impl FormaPlanner {
-    /// The rows that must get a new value, and that are not yet in the plan or its cascade.
-    ///
-    /// # Errors
-    /// `VALIDATION_FAILED` if `--exclude` names one of them.
-    pub(in crate::forma) async fn new_followers(
-        &self,
-        input: &mut FormaPlanInput,
-        plan: &Plan,
-    ) -> Result<Vec<Row>, ControlError> {
-        let mut sources = input.rotations.behind.clone();
-        let drawing = plan.steps.iter().filter(|step| draws_again(step));
-        sources.extend(drawing.filter_map(|step| step.row.existing().cloned()));
-        if sources.is_empty() {
-            return Ok(Vec::new());
-        }
-        let mut followers = with_users(&*self.reader, &plan.project, sources).await?;
-        if let Some(row) = input.exclusion.rows().find(|row| followers.contains_key(&row.id)) {
-            return Err(ControlError::validation(format!(
-                "Cannot exclude `{}`: it uses a generated value that the plan changes. Exclude the generator too, or neither.",
-                row.label
-            )));
-        }
-        let planned: BTreeSet<&RowId> = plan.steps.iter().filter_map(|step| step.row.existing()).collect();
-        followers.retain(|id, _| !planned.contains(id) && !input.cascade.has(id));
-        input.rotations.followers.extend(followers.keys().cloned());
-        Ok(followers.into_values().collect())
+/// The rows that must get a new value, and that are not yet in the plan or its cascade.
+///
+/// # Errors
+/// `VALIDATION_FAILED` if `--exclude` names one of them.
+pub(in crate::forma) async fn new_followers(
+    reader: &dyn Reader,
+    input: &mut FormaPlanInput,
+    plan: &Plan,
+) -> Result<Vec<Row>, ControlError> {
+    let mut sources = input.rotations.behind.clone();
+    let drawing = plan.steps.iter().filter(|step| draws_again(step));
+    sources.extend(drawing.filter_map(|step| step.row.existing().cloned()));
+    if sources.is_empty() {
+        return Ok(Vec::new());
     }
+    let mut followers = with_users(reader, &plan.project, sources).await?;
+    if let Some(row) = input.exclusion.rows().find(|row| followers.contains_key(&row.id)) {
+        return Err(ControlError::validation(format!(
+            "Cannot exclude `{}`: it uses a generated value that the plan changes. Exclude the generator too, or neither.",
+            row.label
+        )));
+    }
+    let planned: BTreeSet<&RowId> = plan.steps.iter().filter_map(|step| step.row.existing()).collect();
+    followers.retain(|id, _| !planned.contains(id) && !input.cascade.has(id));
+    input.rotations.followers.extend(followers.keys().cloned());
+    Ok(followers.into_values().collect())
+}
 
+impl RotationFinder {
     /// The rows that use a generator but still hold an older value of it. They are found by planning from the state alone.
     pub(super) async fn rows_behind(
         &self,
@@ -60,14 +60,15 @@ impl FormaPlanner {
         // Plan the users as they are stored, without reading or asking any provider.
         let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
         let mut input = FormaPlanInput::new(nothing);
-        self.add_following(clearance, &mut input, users.values().cloned().collect(), OnFailure::Continue)
+        self.planner
+            .add_following(clearance, &mut input, users.values().cloned().collect(), OnFailure::Continue)
             .await?;
-        let (rows, known) = self.stored_rows(&input).await?;
+        let (rows, known) = self.planner.stored_rows(&input).await?;
         input.rows = rows;
         input.known = known;
-        self.prepare_generated(&mut input).await?;
+        self.planner.prepare_generated(&mut input).await?;
         let opinions = Opinions { trusted: users.keys().cloned().collect(), ..Opinions::default() };
-        let round = plan_with(&input.request(self), &opinions);
+        let round = plan_with(&input.request(&self.planner), &opinions);
 
         // A provider that plans is asked exactly if its declaration differs from what it was sent.
         let mut planned: BTreeMap<&RowId, &Planned> = BTreeMap::new();

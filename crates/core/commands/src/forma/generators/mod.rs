@@ -2,6 +2,7 @@
 //!
 //! A *rotation* is a draw together with the updates of all resources that use the value.
 
+mod due;
 mod followers;
 mod holders;
 mod keepers;
@@ -17,26 +18,28 @@ mod stand_ins;
 mod texts;
 mod versions;
 
+pub(super) use due::RotationFinder;
+pub(super) use followers::new_followers;
 pub(super) use holders::{is_holder, is_inner_holder};
 pub use list::{GeneratorUser, ListedGenerator};
 pub(super) use pending::RotationChoice;
-pub(super) use replacements::lost_objects;
+pub(crate) use replacements::lost_objects;
+pub(super) use texts::TextReader;
 
 use super::FormaPlanner;
 use super::plan::FormaPlanInput;
 use formwork_core_model::generator::{self, GENERATION, ROTATION, is_generator};
 use formwork_core_model::{
     Certainty, Desired, Expr, Json, Observation, Path, Ref, RefTarget, ResourceDesired, Row, RowId,
-    SecretSlots, SourceRange, StackId, Stored, Timestamp,
+    SecretSlots, SourceRange, StackId, Stored,
 };
-use formwork_deploy::authorise::{Clearance, each_ref};
-use formwork_deploy::shared::secrets::users::with_users;
+use formwork_deploy::authorise::each_ref;
 use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::stack_id;
 use formwork_planner::{PlanOutput, matched_rows};
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
-use formwork_services::types::generator_type::{Settings, due_at, in_words};
+use formwork_services::types::generator_type::Settings;
 use pending::{PendingRotation, PendingWork};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -85,84 +88,6 @@ pub(super) fn check(
 }
 
 impl FormaPlanner {
-    /// Finishes the earlier rotations of the desired generators, and begins those that are due.
-    pub(crate) async fn add_due_rotations(
-        &self,
-        clearance: &Clearance,
-        input: &mut FormaPlanInput,
-        now: Timestamp,
-    ) -> Result<(), ControlError> {
-        for rotation in self.pending_rotations(clearance, input, now).await? {
-            input.rotations.add(rotation);
-        }
-        Ok(())
-    }
-
-    /// Like [`add_due_rotations`](Self::add_due_rotations), for the accepted generators only. Notes the others in `choice`.
-    pub(super) async fn add_chosen_rotations(
-        &self,
-        clearance: &Clearance,
-        input: &mut FormaPlanInput,
-        choice: &mut RotationChoice,
-    ) -> Result<(), ControlError> {
-        for rotation in self.pending_rotations(clearance, input, self.stacks.clock.now()).await? {
-            if choice.accepted.contains(&rotation.generator)
-                || self.is_planned_anyway(input, &rotation).await?
-            {
-                input.rotations.add(rotation);
-            } else {
-                choice.left_out.push(rotation);
-            }
-        }
-        Ok(())
-    }
-
-    /// Whether a rotation only updates resources that are declared.
-    async fn is_planned_anyway(
-        &self,
-        input: &FormaPlanInput,
-        rotation: &PendingRotation,
-    ) -> Result<bool, ControlError> {
-        let PendingWork::Finish(behind) = &rotation.work else { return Ok(false) };
-        let mut updated = with_users(&*self.reader, &input.desired.project, behind.clone()).await?;
-        for position in matched_rows(&input.request(self)).into_iter().flatten() {
-            updated.remove(&input.rows[position].id);
-        }
-        Ok(updated.is_empty())
-    }
-
-    /// The unfinished and the due rotations of the desired generators. Never both for one generator: a resource that keeps
-    /// failing would cause endless draws.
-    async fn pending_rotations(
-        &self,
-        clearance: &Clearance,
-        input: &FormaPlanInput,
-        now: Timestamp,
-    ) -> Result<Vec<PendingRotation>, ControlError> {
-        let mut pending = Vec::new();
-        if !resources(&input.desired).any(|resource| is_generator(&resource.type_name)) {
-            return Ok(pending);
-        }
-        let mut matched = matched_rows(&input.request(self)).into_iter();
-        for stack in &input.desired.stacks {
-            for (resource, position) in stack.resources.iter().zip(matched.by_ref()) {
-                let Some(row) = position.map(|position| &input.rows[position]) else { continue };
-                let Some(object) = row.current.as_ref().filter(|_| is_generator(&resource.type_name)) else {
-                    continue;
-                };
-                let behind = Box::pin(self.rows_behind(clearance, &input.desired.project, row)).await?;
-                let work = match due_at(&resource.properties, object) {
-                    _ if !behind.is_empty() => PendingWork::Finish(behind),
-                    Some(due) if due <= now => PendingWork::Draw(in_words(due)),
-                    _ => continue,
-                };
-                let address = format!("{}/{}", stack.key.name, resource.label);
-                pending.push(PendingRotation { generator: row.id.clone(), address, work });
-            }
-        }
-        Ok(pending)
-    }
-
     /// Gives each desired generator its generation and stand-in, and each desired resource its texts.
     pub(super) async fn prepare_generated(&self, input: &mut FormaPlanInput) -> Result<(), ControlError> {
         let has_texts = |row: &Row| row.declared_metadata().texts_slot().is_some();
@@ -175,7 +100,7 @@ impl FormaPlanner {
         }
         let mut matched = matched_rows(&input.request(self));
         set_generations(input, &matched);
-        if self.restore_texts(input, &matched).await? {
+        if self.texts.restore_texts(input, &matched).await? {
             // The texts may refer to stacks that nothing else does.
             let (rows, known) = self.stored_rows(input).await?;
             input.rows = rows;

@@ -4,9 +4,10 @@
 //! request, so that a plan and its run agree.
 
 use super::obstacles::Obstacle;
+use crate::forma::ApplyForma;
 use crate::forma::plan::checks::CommandChecks;
+use crate::forma::plan::phases::ApplyPlanner;
 use crate::forma::plan::stack_labels;
-use crate::forma::{ApplyForma, Formae};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, ProjectId, RowId};
 use formwork_deploy::assess::AssessRequest;
 use formwork_deploy::authorise::{Clearance, Purpose};
@@ -49,7 +50,7 @@ impl RotationChoice {
     }
 }
 
-impl Formae {
+impl ApplyPlanner {
     /// Plans a forma with those of its pending rotations that can run.
     pub(in crate::forma) async fn prepare_with_rotations<'a>(
         &'a self,
@@ -58,8 +59,7 @@ impl Formae {
         request: &'a ApplyForma,
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         let mut choice = RotationChoice::default();
-        let mut planned =
-            Box::pin(self.planner.prepare_forma(clearance, project, request, &mut choice)).await?;
+        let mut planned = Box::pin(self.prepare_forma(clearance, project, request, &mut choice)).await?;
         let mut accepted = BTreeSet::new();
         let mut warnings = Vec::new();
         for rotation in choice.left_out {
@@ -78,7 +78,7 @@ impl Formae {
         }
         if !accepted.is_empty() {
             let mut choice = RotationChoice::of(accepted);
-            planned = Box::pin(self.planner.prepare_forma(clearance, project, request, &mut choice)).await?;
+            planned = Box::pin(self.prepare_forma(clearance, project, request, &mut choice)).await?;
         }
         let (mut prepared, checks) = planned;
         prepared.warnings.extend(warnings);
@@ -98,9 +98,7 @@ impl Formae {
         // The request's own clearance must not gain the effects of a rotation that is postponed.
         let clearance = &self.planner.authorise(principal, project, Purpose::Plan, &request.forma).await?;
         let mut choice = RotationChoice::of(generators.clone());
-        let preview = match Box::pin(self.planner.prepare_forma(clearance, project, &request, &mut choice))
-            .await
-        {
+        let preview = match Box::pin(self.prepare_forma(clearance, project, &request, &mut choice)).await {
             Ok((prepared, checks)) => {
                 let request = AssessRequest { clearance, options: &request.options, intent: Intent::Preview };
                 self.pipeline.assessor.assess(prepared, request, &checks).await

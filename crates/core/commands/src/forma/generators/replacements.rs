@@ -59,7 +59,7 @@ pub(super) fn check_no_replacement(
 }
 
 /// The names of the objects other than holders that a step replaces, or deletes in its group, for whatever reason.
-pub(in crate::forma) fn lost_objects(plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Vec<String> {
+pub(crate) fn lost_objects(plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Vec<String> {
     if step.may_replace() && !is_holder(&step.type_name, &step.metadata, catalog) {
         return vec![step.label.to_string()];
     }

@@ -5,7 +5,7 @@
 //! declarations in a slot of their own, encrypted, since their other parts may be secret too.
 
 use super::{key_of_resource, key_of_row, references, referent};
-use crate::forma::FormaPlanner;
+use crate::forma::FormaStacks;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::state::from_rows::{expression, names, relabel};
 use formwork_core_model::generator::is_generator;
@@ -20,8 +20,11 @@ use formwork_forma_model::extract::from_stored;
 use formwork_forma_model::wire;
 use formwork_planner::is_placeholder;
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_store_core::Reader;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// One string of a resource.
 #[derive(Serialize, Deserialize)]
@@ -146,7 +149,18 @@ impl SecretCarriers {
     }
 }
 
-impl FormaPlanner {
+/// Reads the texts that rows store.
+pub(in crate::forma) struct TextReader {
+    stacks: Arc<FormaStacks>,
+    reader: Arc<dyn Reader>,
+    key: InstanceKey,
+}
+
+impl TextReader {
+    pub(in crate::forma) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
+        Self { stacks: stacks.clone(), reader: services.reader.clone(), key: services.key.clone() }
+    }
+
     /// Puts a row's texts back wherever its declaration only keeps their values: it was rebuilt from the row, or has
     /// `keepStored`. Returns whether there were any.
     ///

@@ -2,22 +2,29 @@
 //! and secrets are resolved exactly as those of a declared one.
 
 use super::{LookUp, failed, too_early, values};
-use crate::forma::FormaPlanner;
 use crate::forma::plan::FormaPlanInput;
+use crate::forma::plan::targets::TargetComparer;
+use crate::forma::plan::validate::FormaValidator;
 use crate::forma::stacks::outputs::references;
+use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
-    Catalog as _, Desired, Expr, ExprLeaf, Json, Mode, OnFailure, Path, ProjectId, Ref, RefTarget, Row,
-    Stored, StoredLeaf, Visibility, is_target_stack, target_stack,
+    Catalog as _, Desired, Expr, ExprLeaf, InstanceKey, Json, Mode, OnFailure, Path, ProjectId, Ref,
+    RefTarget, Row, Stored, StoredLeaf, Visibility, is_target_stack, target_stack,
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::observe::lookups::LookupPlace;
+use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::targets::replacement::changed_keys;
 use formwork_forma_model::{DesireRequest, Forma, Lookup, LookupKind, desired, stack_id, wire};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_services::types::catalog::TypeCatalog;
+use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use serde_json::json;
+use std::sync::Arc;
 
 /// A lookup of a data source, expressed as a forma with that one resource.
 pub struct DataQuestion {
@@ -31,7 +38,37 @@ pub struct DataQuestion {
     is_masked: bool,
 }
 
-impl FormaPlanner {
+/// Answers the lookups of data sources.
+pub struct DataLookups {
+    stacks: Arc<FormaStacks>,
+    planner: Arc<FormaPlanner>,
+    pipeline: Arc<Pipeline>,
+    validator: FormaValidator,
+    targets: TargetComparer,
+    reader: Arc<dyn Reader>,
+    catalog: Arc<TypeCatalog>,
+    key: InstanceKey,
+}
+
+impl DataLookups {
+    pub fn new(
+        services: &Services,
+        stacks: &Arc<FormaStacks>,
+        planner: &Arc<FormaPlanner>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
+        Self {
+            stacks: stacks.clone(),
+            planner: planner.clone(),
+            pipeline: pipeline.clone(),
+            validator: FormaValidator::new(services),
+            targets: TargetComparer::new(services),
+            reader: services.reader.clone(),
+            catalog: services.catalog.clone(),
+            key: services.key.clone(),
+        }
+    }
+
     /// Parses a request. No state is loaded.
     pub fn data_question(&self, project: &ProjectId, request: &LookUp) -> Result<DataQuestion, ControlError> {
         let declared = request.target.expose();
@@ -124,7 +161,7 @@ impl FormaPlanner {
                 return Err(too_early(&asked, &format!("the target `{target}` is not stored"), hint));
             }
             let mut input = FormaPlanInput::new(desired);
-            (input.rows, input.known) = self.stored_rows(&input).await?;
+            (input.rows, input.known) = self.planner.stored_rows(&input).await?;
             let own = stack_id(project, LOOKUP_STACK);
             input.rows.retain(|row| row.stack != own);
             // Authorise again, since the loaded rows show what the references lead to.
@@ -139,10 +176,10 @@ impl FormaPlanner {
                 return Err(clearance.refusal_to_look_up(&target).await?);
             }
             check_references_exist(&asked, &input)?;
-            self.check_valid(&forma, &input.desired, &targets)?;
+            self.validator.check_valid(&forma, &input.desired, &targets)?;
             // Tell the check below whether the target is allowed to lead to another location than the recorded
             // one.
-            let place = match (self.replacements(&forma, &targets)?.is_empty(), request.take_over) {
+            let place = match (self.targets.replacements(&forma, &targets)?.is_empty(), request.take_over) {
                 (false, _) => LookupPlace::Replaced,
                 (true, true) => LookupPlace::TakenOver,
                 (true, false) => LookupPlace::Recorded,
@@ -171,7 +208,7 @@ impl FormaPlanner {
         asked: &Lookup,
         mut input: FormaPlanInput,
     ) -> Result<Stored, ControlError> {
-        let planned = self.consulted_plan(clearance, &mut input).await;
+        let planned = self.planner.consulted_plan(clearance, &mut input).await;
         let opinion = input.consultation.opinions.answers.into_values().next().unwrap_or_default();
         let problem = |(path, text): &(Path, String)| {
             if path.is_root() { text.clone() } else { format!("`{path}`: {text}") }

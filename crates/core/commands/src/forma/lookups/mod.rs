@@ -22,7 +22,9 @@ mod saved_reads;
 mod values;
 
 pub(super) use capabilities::{check_no_loss_by_guess, check_no_loss_by_sight, keep_capabilities};
-pub use outputs::WantedOutputs;
+pub use data::DataLookups;
+pub(super) use outdated::SavedLookups;
+pub use outputs::{OutputLookups, WantedOutputs};
 pub(super) use records::{check_undisturbed, cover, kept};
 pub(super) use saved_reads::SavedRead;
 

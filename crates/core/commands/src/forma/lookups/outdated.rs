@@ -1,13 +1,41 @@
 //! Rejects a saved plan that would change an existing object if outputs that it looked up have changed since.
 
-use super::WantedOutputs;
-use crate::forma::Formae;
+use super::{DataLookups, OutputLookups, WantedOutputs};
+use crate::conventions::FormationNames;
+use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::{Action, Json, Plan, ProjectId, WireCode};
+use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::{Lookup, LookupKind};
 use formwork_services::error::ControlError;
-use formwork_store_core::HistoryKey;
+use formwork_services::services::Services;
+use formwork_store_core::{HistoryKey, Reader};
+use std::sync::Arc;
 
-impl Formae {
+/// Repeats the lookups of a saved plan, to find out whether it is outdated.
+pub(in crate::forma) struct SavedLookups {
+    pub(super) data: DataLookups,
+    outputs: OutputLookups,
+    formation_names: FormationNames,
+    pub(super) pipeline: Arc<Pipeline>,
+    reader: Arc<dyn Reader>,
+}
+
+impl SavedLookups {
+    pub(in crate::forma) fn new(
+        services: &Services,
+        stacks: &Arc<FormaStacks>,
+        planner: &Arc<FormaPlanner>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
+        Self {
+            data: DataLookups::new(services, stacks, planner, pipeline),
+            outputs: OutputLookups::new(services, stacks),
+            formation_names: FormationNames::new(services),
+            pipeline: pipeline.clone(),
+            reader: services.reader.clone(),
+        }
+    }
+
     /// Compares the outputs that a saved plan has looked up with the present ones. The caller learns only whether they
     /// differ, and so needs no permission to read them.
     ///
@@ -58,12 +86,12 @@ impl Formae {
     ) -> Result<Option<Json>, ControlError> {
         let wanted = WantedOutputs::new(lookup.kind, &lookup.name, &lookup.arguments)?;
         let answer = if lookup.kind == LookupKind::Stack {
-            self.stacks.stack_outputs(None, project, wanted).await
+            self.outputs.stack_outputs(None, project, wanted).await
         } else {
             let Some(outputs) = self.formation_names.active_outputs(project, &lookup.name).await? else {
                 return Ok(None);
             };
-            self.stacks.formation_outputs(wanted, outputs)
+            self.outputs.formation_outputs(wanted, outputs)
         };
         match answer {
             Ok(answer) => Ok(Some(answer.values)),

@@ -8,13 +8,18 @@ use super::{LookUp, failed, too_early, values};
 use crate::forma::FormaStacks;
 use crate::forma::secrets::secret_outputs::is_sealed;
 use crate::forma::stacks::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
-use formwork_core_model::{Expr, ExprLeaf, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of};
+use formwork_core_model::{
+    Expr, ExprLeaf, InstanceKey, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of,
+};
 use formwork_deploy::authorise::{Clearance, Effect, Effects};
 use formwork_forma_model::{Lookup, LookupKind, stack_id, wire};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_store_core::Reader;
 use indexmap::IndexMap;
 use serde::Deserialize as _;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// A formation stores this in place of a secret output. A forma must not take it for the value.
 const MASK: &str = "***";
@@ -58,7 +63,18 @@ impl WantedOutputs {
     }
 }
 
-impl FormaStacks {
+/// Answers the lookups of outputs, without their secrets.
+pub struct OutputLookups {
+    stacks: Arc<FormaStacks>,
+    reader: Arc<dyn Reader>,
+    key: InstanceKey,
+}
+
+impl OutputLookups {
+    pub fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
+        Self { stacks: stacks.clone(), reader: services.reader.clone(), key: services.key.clone() }
+    }
+
     /// Takes the place of a secret output in an answer.
     fn withheld_output(&self) -> Stored {
         Stored::Leaf(StoredLeaf::Digest(digest_of(&self.key, &Json::Null)))
@@ -98,7 +114,7 @@ impl FormaStacks {
         wanted: WantedOutputs,
     ) -> Result<Lookup, ControlError> {
         let label = &wanted.asked.name;
-        let Some(record) = self.known_stack(project, label).await?.record else {
+        let Some(record) = self.stacks.known_stack(project, label).await?.record else {
             let hint =
                 "apply that stack first, from a forma of its own. Within one forma, use references (`.res`)";
             return Err(too_early(&wanted.asked, "the stack was never applied, or was destroyed", hint));

@@ -3,11 +3,11 @@
 //! They are its forma's lookups, and the declared data sources whose values can reach a replacement. Which attributes of a
 //! lookup the forma has used is not known, so nearly all count.
 
-use super::LookUp;
 use super::answers::has_changed;
+use super::{LookUp, SavedLookups};
+use crate::forma::ApplyForma;
 use crate::forma::plan::losses::{ValueSources, destroying_steps};
 use crate::forma::stacks::outputs::references;
-use crate::forma::{ApplyForma, Formae};
 use formwork_core_model::{Json, Plan, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, Step, WireCode};
 use formwork_deploy::authorise::Purpose;
 use formwork_deploy::describe::changes::PlanChange;
@@ -57,7 +57,7 @@ impl SavedRead {
     }
 }
 
-impl Formae {
+impl SavedLookups {
     /// The reads that a plan must repeat; none unless it can lose data.
     ///
     /// Each is made once here, with the permissions of the caller. Whoever applies the plan may have more, and must not be
@@ -167,7 +167,7 @@ impl Formae {
             arguments: Secret::new(read.arguments.clone()),
             take_over: read.take_over,
         };
-        let answer = Box::pin(self.planner.read_data(&clearance, project, &request)).await?;
+        let answer = Box::pin(self.data.read_data(&clearance, project, &request)).await?;
         Ok(read.counted(answer.values))
     }
 }

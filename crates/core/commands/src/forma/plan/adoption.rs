@@ -1,24 +1,60 @@
-//! Imports in a forma: an apply that only adopts the objects of a Terraform state, and each `importId` whose object has
-//! already been imported.
+//! Imports in a forma: an apply that only adopts the objects of a Terraform state, the objects that `importId` names,
+//! and each `importId` whose object has already been imported.
 
 use super::FormaPlanInput;
-use crate::forma::FormaPlanner;
+use super::patch::PatchCompleter;
+use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::{
-    Action, Catalog as _, Certainty, Desired, Json, Label, Mode, NativeId, Object, Observation, Path, Plan,
-    ProjectId, ResourceDesired, Row, RowId, Secret, StackId, TypeName, is_target_stack,
+    Action, Catalog as _, Certainty, Desired, ExprLeaf, InstanceKey, Json, Label, Mode, NativeId, Object,
+    Observation, Path, Plan, ProjectId, ResourceDesired, Row, RowId, Secret, StackId, Stored, TypeName,
+    is_target_stack,
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::import::import_calls::{Instance, Instances};
-use formwork_deploy::shared::stand_ins::stand_in;
+use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::shared::stand_ins::{stand_in, target_stand_in};
 use formwork_deploy::shared::steps::ResourceKey;
+use formwork_engine::Registry;
 use formwork_forma_model::extract::TerraformInstance;
 use formwork_forma_model::{Forma, stack_id};
-use formwork_planner::Move;
+use formwork_planner::{Import, Imports, Move};
 use formwork_plugin::ImportSource;
+use formwork_secret::Redactor;
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-impl FormaPlanner {
+/// Finds and reads the existing objects that an apply imports.
+pub(in crate::forma) struct Adopter {
+    pub(super) stacks: Arc<FormaStacks>,
+    pub(super) planner: Arc<FormaPlanner>,
+    pub(super) pipeline: Arc<Pipeline>,
+    pub(super) patches: PatchCompleter,
+    registry: Arc<Registry>,
+    catalog: Arc<TypeCatalog>,
+    key: InstanceKey,
+}
+
+impl Adopter {
+    pub(in crate::forma) fn new(
+        services: &Services,
+        stacks: &Arc<FormaStacks>,
+        planner: &Arc<FormaPlanner>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
+        Self {
+            stacks: stacks.clone(),
+            planner: planner.clone(),
+            pipeline: pipeline.clone(),
+            patches: PatchCompleter::new(services, stacks, planner, pipeline),
+            registry: services.registry.clone(),
+            catalog: services.catalog.clone(),
+            key: services.key.clone(),
+        }
+    }
+
     /// Drops an `importId` if its resource already manages that object, or manages another and that object is gone.
     /// The id can therefore stay in the source, as `extract` writes it, when the object is replaced or created again.
     ///
@@ -86,7 +122,7 @@ impl FormaPlanner {
             }
         }
         // Without its `importId`, a resource may be a move to another target, which loading checks.
-        if may_move { self.load(clearance, input).await } else { Ok(()) }
+        if may_move { self.planner.load(clearance, input).await } else { Ok(()) }
     }
 
     /// Whether two ids both name the declared object, as those of a Kubernetes object in two API versions do.
@@ -98,6 +134,93 @@ impl FormaPlanner {
         };
         let rules = self.catalog.get(&resource.type_name);
         rules.is_some_and(|rules| ids.iter().all(|id| rules.declares_id(id, &text_at)))
+    }
+
+    /// Reads the objects that `importId` names. Returns whether there are any.
+    pub(in crate::forma) async fn read_imports(
+        &self,
+        clearance: &Clearance,
+        input: &mut FormaPlanInput,
+        instances: &Instances,
+    ) -> Result<bool, ControlError> {
+        if input
+            .desired
+            .stacks
+            .iter()
+            .flat_map(|stack| &stack.resources)
+            .all(|resource| resource.import.is_none())
+        {
+            return Ok(false);
+        }
+        let mut rows = input.rows.clone();
+        // A resource whose object is gone may import another.
+        for row in &mut rows {
+            if instances.is_empty() && matches!(input.observed.get(&row.id), Some(Observation::Gone { .. })) {
+                row.current = None;
+            }
+        }
+        let (new_targets, redactor) = self.new_targets(&input.desired, &input.rows);
+        rows.extend(new_targets);
+        let imports = self
+            .pipeline
+            .importer
+            .imports(
+                clearance,
+                &mut input.desired,
+                &rows,
+                instances,
+                Imports::new(),
+                &input.consultation.fresh,
+            )
+            .await;
+        input.imports = imports?;
+        // Neither the values that were read nor the error messages may reveal a secret.
+        crate::forma::secrets::import_secrets::conceal(&mut input.imports, &input.desired, &self.key);
+        for import in input.imports.values_mut() {
+            if let Import::Refused(why) = import {
+                *why = redactor.redact(why).into_owned();
+            }
+        }
+        Ok(!input.imports.is_empty())
+    }
+
+    /// Stand-ins for the rows of targets that the plan creates, so that a first apply can import. They hold their
+    /// secrets in the clear and must not outlive the reads; the redactor knows those secrets. A target that refers to
+    /// a resource has none.
+    fn new_targets(&self, desired: &Desired, rows: &[Row]) -> (Vec<Row>, Redactor) {
+        let mut stand_ins = Vec::new();
+        let mut redactor = Redactor::new();
+        let Some(stack) = desired.stacks.iter().find(|stack| is_target_stack(&stack.id)) else {
+            return (stand_ins, redactor);
+        };
+        for target in &stack.resources {
+            if rows
+                .iter()
+                .any(|row| row.stack == stack.id && row.label == target.label && row.current.is_some())
+            {
+                continue;
+            }
+            let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
+            let there = resources.filter(|resource| {
+                resource.import.is_some()
+                    && resource.target.as_ref().is_some_and(|at| at.as_str() == target.label.as_str())
+            });
+            let plugins: Vec<_> =
+                there.filter_map(|resource| self.registry.plugin(&resource.type_name)).collect();
+            let sent = target.properties.try_map(&mut |_, leaf| match leaf {
+                ExprLeaf::Secret(secret) => {
+                    redactor.add_json(secret.expose());
+                    for plugin in &plugins {
+                        plugin.conceal(secret);
+                    }
+                    Ok(Some(Stored::Plain(secret.expose().clone())))
+                }
+                _ => Err(()),
+            });
+            let Ok(Some(sent)) = sent else { continue };
+            stand_ins.push(target_stand_in(&stack.id, &target.label, sent));
+        }
+        (stand_ins, redactor)
     }
 }
 

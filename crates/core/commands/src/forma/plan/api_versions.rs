@@ -1,6 +1,6 @@
 //! Checks that the types and properties of a forma exist in the API version of their target.
 
-use crate::forma::FormaPlanner;
+use super::validate::FormaValidator;
 use formwork_core_model::{Expr, Row, TargetName};
 use formwork_forma_model::Forma;
 use formwork_forma_model::versions::check;
@@ -8,7 +8,7 @@ use formwork_services::error::ControlError;
 use formwork_services::services::blocking;
 use std::sync::Arc;
 
-impl FormaPlanner {
+impl FormaValidator {
     /// Rejects types and properties that their target's API version does not have.
     ///
     /// # Errors

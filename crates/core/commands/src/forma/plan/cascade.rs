@@ -4,9 +4,10 @@
 use super::FormaPlanInput;
 use super::inner_replacements::InnerReplacements;
 use super::targets::TargetReplacements;
+use crate::forma::FormaPlanner;
+use crate::forma::generators::new_followers;
 use crate::forma::stacks::StackDoc;
 use crate::forma::state::from_rows::Rows;
-use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, GainedSafeguard, Matching, Mode, OnFailure,
     Ownership, Path, Plan, Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK,
@@ -17,7 +18,7 @@ use formwork_deploy::shared::targets::replacement::{cannot_move, last_key, leavi
 use formwork_forma_model::Forma;
 use formwork_planner::KnownStacks;
 use formwork_services::error::ControlError;
-use formwork_store_core::{Record as _, UnreadableRecord};
+use formwork_store_core::Record as _;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,7 +61,7 @@ impl FormaPlanner {
         on_failure: OnFailure,
     ) -> Result<bool, ControlError> {
         let mut reached = self.new_dependents(plan, input).await?;
-        for row in Box::pin(self.new_followers(input, plan)).await? {
+        for row in Box::pin(new_followers(&*self.reader, input, plan)).await? {
             if reached.iter().all(|dependent| dependent.row.id != row.id) {
                 reached.push(Dependent { row, is_deleted: false });
             }
@@ -97,7 +98,7 @@ impl FormaPlanner {
         sources.add(reached.iter().map(|dependent| &dependent.row));
         let mut found = Diagnostics::default();
         for Dependent { row, is_deleted } in reached {
-            let Some(key) = self.stacks.key_of_stack(desired, &row.stack).await? else {
+            let Some(key) = self.key_of_stack(desired, &row.stack).await? else {
                 found.push(if clearance.sees_row(row).await? {
                     formation_dependent_error(row)
                 } else {
@@ -130,7 +131,7 @@ impl FormaPlanner {
             // The rebuilt declaration may refer to stacks that are not loaded yet.
             for reference in row.references.iter().filter(|id| rows.iter().all(|row| row.id != **id)) {
                 let Some(referred) = self.reader.row(reference).await? else { continue };
-                if let Some(key) = self.stacks.key_of_stack(desired, &referred.stack).await? {
+                if let Some(key) = self.key_of_stack(desired, &referred.stack).await? {
                     cascade.known.insert(key, referred.stack);
                 }
             }
@@ -299,9 +300,7 @@ impl FormaPlanner {
         }
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
-}
 
-impl FormaStacks {
     /// The name of a stack of the desired project; `None` for a formation, which only its own template changes.
     async fn key_of_stack(
         &self,
@@ -317,17 +316,6 @@ impl FormaStacks {
         }
         let record = StackDoc::load(&*self.reader, stack.as_str()).await?;
         Ok(record.map(|record| StackKey::new(desired.project.clone(), record.doc.label)))
-    }
-
-    /// The label of a stack or the name of a formation; the id if it has no record.
-    pub(in crate::forma) async fn name_of_stack(&self, stack: &StackId) -> Result<String, ControlError> {
-        if is_target_stack(stack) {
-            return Ok(TARGET_STACK.to_owned());
-        }
-        let Some(record) = self.reader.object(stack.as_str()).await? else { return Ok(stack.to_string()) };
-        let member = if record.type_name == crate::forma::STACK { "label" } else { "name" };
-        let name = record.names().stack().ok_or_else(|| UnreadableRecord::at(&record, member))?;
-        Ok(name.to_owned())
     }
 }
 

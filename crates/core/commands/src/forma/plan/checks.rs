@@ -2,15 +2,16 @@
 
 use super::command::{Apply, Command};
 use super::drift::{drift_error, rollback_drift_error, rotation_drift_error};
-use super::whole_numbers::WholeNumber;
-use super::{new_roots, partly_applied, stack_labels};
+use super::shared_targets::shared_targets;
+use super::stack_labels;
+use super::whole_numbers::{NumberCheck, WholeNumber};
 use crate::forma::stacks::NamedStack;
 use crate::forma::{FormaPlanner, Origin};
 use async_trait::async_trait;
 use formwork_core_model::{Action, Diagnostic, Mode, Plan, is_target_stack};
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_deploy::assess::overwrite::Overwrite;
-use formwork_deploy::assess::{FrontEndChecks, GuardContext};
+use formwork_deploy::assess::{FrontEndChecks, GuardContext, PlannedCommand};
 use formwork_deploy::shared::steps::stack_name;
 use formwork_forma_model::Forma;
 use formwork_services::error::ControlError;
@@ -22,32 +23,23 @@ const ROTATE_ELSEWHERE: &str = "pass `--take-over` to rotate there too; no stack
 pub struct CommandChecks<'a> {
     pub(super) planner: &'a FormaPlanner,
     pub(super) command: Command<'a>,
+    pub(super) for_guards: PlannedCommand,
     /// The warnings of planning.
     pub(super) warnings: Vec<Diagnostic>,
 }
 
 #[async_trait]
 impl FrontEndChecks for CommandChecks<'_> {
+    fn command(&self) -> &PlannedCommand {
+        &self.for_guards
+    }
+
     async fn check_request(
         &self,
-        context: &GuardContext<'_>,
+        _: &GuardContext<'_>,
         assessment: &mut Assessment,
     ) -> Result<(), ControlError> {
         assessment.warn(self.warnings.iter().cloned());
-        match &self.command {
-            Command::Apply(_) => {
-                new_roots::check(context, assessment);
-                partly_applied::check_restore(context, assessment);
-                assessment.warn(self.planner.managed_elsewhere(context.clearance, context.plan).await?);
-            }
-            Command::Restore(survey) => survey.check_nothing_lost(context, assessment).await?,
-            Command::Rotate(request) => {
-                partly_applied::check(context, assessment);
-                request.refuse_replacements(context.plan, &self.planner.catalog, assessment);
-            }
-            Command::Policy => partly_applied::check(context, assessment),
-            Command::RollBack(_) => {}
-        }
         Ok(())
     }
 
@@ -71,7 +63,9 @@ impl FrontEndChecks for CommandChecks<'_> {
             origin.check(Mode::Patch, &NamedStack::docs(&changed), None)?;
             Ok(warnings)
         });
-        let shared = stacks.shared_targets(context.clearance, &origin, plan).await?;
+        let shared =
+            shared_targets(&*self.planner.reader, &self.planner.catalog, context.clearance, &origin, plan)
+                .await?;
         for result in [of_stacks, origin.check_shared(shared)] {
             match result {
                 Ok(warnings) => assessment.warn(warnings),
@@ -111,10 +105,10 @@ impl FrontEndChecks for CommandChecks<'_> {
         if numbers.is_empty() {
             return Ok(());
         }
-        let stacks = &self.planner.stacks;
-        let losses =
-            stacks.losses_by_numbers(&numbers, &request.forma, context.prepared, &assessment.changes).await?;
-        let relabelled = stacks.stacks_relabelled_by_numbers(&numbers, request, context.plan).await?;
+        let check =
+            NumberCheck { numbers: &numbers, stacks: &self.planner.stacks, reader: &*self.planner.reader };
+        let losses = check.losses(&request.forma, context.prepared, &assessment.changes).await?;
+        let relabelled = check.relabelled_stacks(request, context.plan).await?;
         for error in losses.into_iter().chain(relabelled) {
             assessment.refuse(RefusalKind::Rejected, error);
         }

@@ -1,8 +1,8 @@
 //! The commands that plan a desired state, and the choices in which they differ.
 
-use super::targets::TargetReplacements;
 use crate::forma::restore::Survey;
 use crate::forma::{ApplyForma, RollBack, Rotate};
+use formwork_deploy::assess::PlannedCommand;
 use formwork_forma_model::Forma;
 use std::sync::Arc;
 
@@ -23,7 +23,6 @@ pub struct Apply<'a> {
     pub(super) request: &'a ApplyForma,
     /// The part of the forma that `--only` selects, or all of it.
     pub(super) selected: Arc<Forma>,
-    pub(super) replacements: TargetReplacements,
 }
 
 /// The stages and guards that only some commands have. All others apply to every command.
@@ -64,6 +63,17 @@ pub(super) enum Dependents {
 }
 
 impl Command<'_> {
+    /// The facts about it that the guards need.
+    pub(super) fn for_guards(&self) -> PlannedCommand {
+        match self {
+            Self::Apply(_) => PlannedCommand::Apply,
+            Self::RollBack(_) => PlannedCommand::Other,
+            Self::Restore(survey) => PlannedCommand::Restore { keeps_drift: survey.rows_keeping_drift() },
+            Self::Rotate(request) => PlannedCommand::Rotate { generator: request.generator.clone() },
+            Self::Policy => PlannedCommand::Policy,
+        }
+    }
+
     pub(super) fn choices(&self) -> PlanChoices {
         let of_user = PlanChoices {
             dependents: Dependents::NeedFlag,

@@ -3,33 +3,29 @@
 
 use super::FormaPlanInput;
 use super::adoption::{by_name, possible_keys};
-use crate::forma::FormaPlanner;
 use formwork_core_model::{Catalog as _, Expr, Path, Segment, Stored};
+use formwork_services::types::catalog::TypeCatalog;
 
-impl FormaPlanner {
-    /// Drops its type's [create option](formwork_core_model::TypeRules::create_option) from each declaration whose object
-    /// was created without it.
-    pub(in crate::forma) fn drop_spent_create_options(&self, input: &mut FormaPlanInput) {
-        let project = &input.desired.project;
-        let mut managed = None;
-        for stack in &mut input.desired.stacks {
-            for resource in &mut stack.resources {
-                let Some(path) =
-                    self.catalog.get(&resource.type_name).and_then(|rules| rules.create_option())
-                else {
-                    continue;
-                };
-                if resource.properties.at(&path).is_none() {
-                    continue;
-                }
-                let managed =
-                    managed.get_or_insert_with(|| by_name(project, &input.rows, &input.relocations.moves));
-                let keys = possible_keys(project, &stack.id, resource);
-                if let Some((_, object)) = keys.iter().find_map(|key| managed.get(key))
-                    && object.sent.at(&path).is_none()
-                {
-                    resource.properties = without(&resource.properties, path.segments(), Some(&object.sent));
-                }
+/// Drops its type's [create option](formwork_core_model::TypeRules::create_option) from each declaration whose object
+/// was created without it.
+pub(in crate::forma) fn drop_spent(catalog: &TypeCatalog, input: &mut FormaPlanInput) {
+    let project = &input.desired.project;
+    let mut managed = None;
+    for stack in &mut input.desired.stacks {
+        for resource in &mut stack.resources {
+            let Some(path) = catalog.get(&resource.type_name).and_then(|rules| rules.create_option()) else {
+                continue;
+            };
+            if resource.properties.at(&path).is_none() {
+                continue;
+            }
+            let managed =
+                managed.get_or_insert_with(|| by_name(project, &input.rows, &input.relocations.moves));
+            let keys = possible_keys(project, &stack.id, resource);
+            if let Some((_, object)) = keys.iter().find_map(|key| managed.get(key))
+                && object.sent.at(&path).is_none()
+            {
+                resource.properties = without(&resource.properties, path.segments(), Some(&object.sent));
             }
         }
     }

@@ -2,21 +2,28 @@
 //!
 //! A command builds and loads a [`FormaPlanInput`], and calls [`plan_desired`](FormaPlanner::plan_desired). It may then
 //! add its records to the result, which [`prepare`](FormaPlanner::prepare) gives the inputs of the guards.
+//!
+//! A command that changes its declarations in view of the first plan makes that plan itself, between
+//! [`begin_plan`](FormaPlanner::begin_plan) and [`finish_plan`](FormaPlanner::finish_plan).
 
 use super::checks::CommandChecks;
 use super::command::{Apply, Command, Dependents};
 use super::kept_drift::KeptDrift;
-use super::{FormaPlanInput, forced};
+use super::{FormaPlanInput, forced, safeguards};
 use crate::forma::{FormaPlanner, generators};
-use formwork_core_model::{Diagnostic, OnFailure};
+use formwork_core_model::{Action, Desired, Diagnostic, OnFailure, Plan, ResourceDesired, Step};
 use formwork_deploy::authorise::Clearance;
+use formwork_deploy::consult::Consulted;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::prepare::consent::OverwriteConsent;
 use formwork_deploy::prepare::kept_parts::has_kept_parts;
 use formwork_deploy::shared::kept_safeguards::keep_safeguards;
-use formwork_planner::{PlanOutput, matched_rows};
+use formwork_identity::Principal;
+use formwork_planner::{PlanOutput, matched_rows, plan};
 use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
 use futures_util::future::BoxFuture;
+use std::collections::BTreeSet;
 
 /// The complete plan of a desired state, whose hash is not fixed yet.
 pub struct PlannedState<'a> {
@@ -24,6 +31,14 @@ pub struct PlannedState<'a> {
     pub(in crate::forma) output: PlanOutput,
     pub(super) consent: OverwriteConsent,
     command: Command<'a>,
+}
+
+/// An input that is ready for its first plan.
+pub(in crate::forma) struct OpenPlan<'a> {
+    pub(in crate::forma) input: FormaPlanInput,
+    command: Command<'a>,
+    kept: KeptDrift,
+    stage: Stage,
 }
 
 impl FormaPlanner {
@@ -34,42 +49,68 @@ impl FormaPlanner {
     pub fn plan_desired<'s, 'a: 's>(
         &'s self,
         clearance: &'s Clearance,
-        mut input: FormaPlanInput,
+        input: FormaPlanInput,
         command: Command<'a>,
     ) -> BoxFuture<'s, Result<PlannedState<'a>, ControlError>> {
         Box::pin(async move {
-            let choices = command.choices();
-            if choices.keeps_safeguards {
-                let matched = matched_rows(&input.request(self));
-                keep_safeguards(&mut input.desired, &input.rows, matched, &self.catalog, |_, _| false);
-            }
-            if has_kept_parts(&input.desired) {
-                let matched = matched_rows(&input.request(self));
-                let used =
-                    self.pipeline.preparer.fill_kept_parts(&mut input.desired, &input.rows, matched).await?;
-                input.sources.add(used);
-            }
-            let kept = match &command {
-                Command::Apply(Apply { request, .. })
-                    if request.forma.selection.keep_drift && !request.options.force =>
-                {
-                    Box::pin(self.keep_drift(clearance, &request.forma, &mut input)).await?
-                }
-                _ => KeptDrift::default(),
+            let mut open = self.begin_plan(clearance, input, command).await?;
+            let first = if open.command.choices().is_unattended {
+                Box::pin(self.plan_restorable(clearance, &mut open.input)).await?
+            } else {
+                self.consulted_plan(clearance, &mut open.input).await?
             };
-            let mut output = self.first_plan(clearance, &mut input, &command).await?;
-            if choices.dependents != Dependents::Stay {
-                let on_failure = match &command {
-                    Command::Apply(apply) => apply.request.on_failure,
-                    _ => OnFailure::Continue,
-                };
-                output = self.with_cascade(clearance, &mut input, output, on_failure).await?;
-            }
-            output.warnings.extend(kept.into_warnings(&output.plan)?);
-            self.check_accepted(clearance, &input.desired, &output.plan).await?;
-            let consent = forced::consent(&command, &output.plan)?;
-            Ok(PlannedState { input, output, consent, command })
+            self.finish_plan(clearance, open, first).await
         })
+    }
+
+    /// Gives a loaded input the safeguards, the parts of secrets and the drift that its command keeps.
+    pub(in crate::forma) async fn begin_plan<'a>(
+        &self,
+        clearance: &Clearance,
+        mut input: FormaPlanInput,
+        command: Command<'a>,
+    ) -> Result<OpenPlan<'a>, ControlError> {
+        let stage = Stage::for_desired("plan", &input.desired);
+        if command.choices().keeps_safeguards {
+            let matched = matched_rows(&input.request(self));
+            keep_safeguards(&mut input.desired, &input.rows, matched, &self.catalog, |_, _| false);
+        }
+        if has_kept_parts(&input.desired) {
+            let matched = matched_rows(&input.request(self));
+            let used =
+                self.pipeline.preparer.fill_kept_parts(&mut input.desired, &input.rows, matched).await?;
+            input.sources.add(used);
+        }
+        let kept = match &command {
+            Command::Apply(Apply { request, .. })
+                if request.forma.selection.keep_drift && !request.options.force =>
+            {
+                Box::pin(self.keep_drift(clearance, &request.forma, &mut input)).await?
+            }
+            _ => KeptDrift::default(),
+        };
+        Ok(OpenPlan { input, command, kept, stage })
+    }
+
+    /// Adds the dependents to the first plan of an input, and has plugins validate the declarations that it sends.
+    pub(in crate::forma) async fn finish_plan<'a>(
+        &self,
+        clearance: &Clearance,
+        open: OpenPlan<'a>,
+        mut output: PlanOutput,
+    ) -> Result<PlannedState<'a>, ControlError> {
+        let OpenPlan { mut input, command, kept, stage: _stage } = open;
+        if command.choices().dependents != Dependents::Stay {
+            let on_failure = match &command {
+                Command::Apply(apply) => apply.request.on_failure,
+                _ => OnFailure::Continue,
+            };
+            output = self.with_cascade(clearance, &mut input, output, on_failure).await?;
+        }
+        output.warnings.extend(kept.into_warnings(&output.plan)?);
+        self.check_accepted(clearance, &input.desired, &output.plan).await?;
+        let consent = forced::consent(&command, &output.plan)?;
+        Ok(PlannedState { input, output, consent, command })
     }
 
     /// Fixes a plan's hash, and returns it with the checks that its guards call. `warnings` are those of planning.
@@ -83,6 +124,7 @@ impl FormaPlanner {
         warnings: Vec<Diagnostic>,
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         let PlannedState { mut input, output, consent, command } = planned;
+        let _stage = Stage::for_desired("prepare", &input.desired);
         let choices = command.choices();
         // The guards must see the excluded rows too.
         input.rows.extend(input.exclusion.into_rows());
@@ -112,22 +154,7 @@ impl FormaPlanner {
         prepared.observed = input.observed;
         prepared.known_places = input.relocations.places;
         prepared.is_unattended = choices.is_unattended;
-        Ok((prepared, CommandChecks { planner: self, command, warnings }))
-    }
-
-    /// Plans the declarations without their dependents. A command may change them in view of the result.
-    async fn first_plan(
-        &self,
-        clearance: &Clearance,
-        input: &mut FormaPlanInput,
-        command: &Command<'_>,
-    ) -> Result<PlanOutput, ControlError> {
-        match command {
-            Command::Apply(apply) => Box::pin(self.plan_declared(clearance, input, apply)).await,
-            Command::RollBack(_) => Box::pin(self.plan_around_excluded(clearance, input)).await,
-            Command::Policy => Box::pin(self.plan_restorable(clearance, input)).await,
-            Command::Restore(_) | Command::Rotate(_) => self.consulted_plan(clearance, input).await,
-        }
+        Ok((prepared, CommandChecks { planner: self, for_guards: command.for_guards(), command, warnings }))
     }
 
     /// Plans again until the plan includes every cascaded update and deletion, and checks its generated values.
@@ -148,5 +175,65 @@ impl FormaPlanner {
         output.warnings.extend(unrepaired);
         generators::check(input, &mut output, &self.catalog)?;
         Ok(output)
+    }
+
+    /// Plans with the opinions of providers. Their responses are cached for the next plan of the same input.
+    pub(in crate::forma) async fn consulted_plan(
+        &self,
+        clearance: &Clearance,
+        input: &mut FormaPlanInput,
+    ) -> Result<PlanOutput, ControlError> {
+        Box::pin(self.prepare_generated(input)).await?;
+        // Planning may find that it needs objects whose reads were deferred. Read those, and plan again.
+        let planned = loop {
+            let mut consultation = std::mem::take(&mut input.consultation);
+            let consulted =
+                self.pipeline.consultant.consult(clearance, &input.request(self), &mut consultation).await;
+            input.consultation = consultation;
+            match consulted? {
+                Consulted::Done(planned) => break *planned,
+                Consulted::NeedsReads(wanted) => {
+                    Box::pin(self.read_deferred(clearance, input, &wanted)).await?;
+                }
+            }
+        };
+        let error = match planned {
+            Ok(mut planning) => {
+                planning.secrets.append(&mut input.rotations.texts);
+                return Ok(planning);
+            }
+            Err(found) => safeguards::unplannable(&found),
+        };
+        Err(self.with_stack_hints(clearance, input, error).await)
+    }
+
+    /// Plans without consulting providers. The result shows the order of steps and must not be applied.
+    pub fn forma_plan(&self, input: &FormaPlanInput) -> Result<PlanOutput, ControlError> {
+        plan(&input.request(self)).map_err(|found| safeguards::unplannable(&found))
+    }
+
+    /// Asks the plugins that support validation whether they accept the resources that a plan sends them.
+    ///
+    /// # Errors
+    /// Every rejection, with its source location; or a plugin's failure to validate.
+    async fn check_accepted(
+        &self,
+        principal: &Principal,
+        desired: &Desired,
+        plan: &Plan,
+    ) -> Result<(), ControlError> {
+        let sends = |step: &&Step| matches!(step.action, Action::Create | Action::Update | Action::Replace);
+        let sent: BTreeSet<_> = (plan.steps.iter().filter(sends))
+            .map(|step| (&step.stack, &step.type_name, &step.label))
+            .collect();
+        let asked = desired.stacks.iter().flat_map(|stack| {
+            let is_sent = |resource: &&ResourceDesired| {
+                sent.contains(&(&stack.id, &resource.type_name, &resource.label))
+            };
+            stack.resources.iter().filter(|resource| resource.handling.follows.is_none()).filter(is_sent)
+        });
+        let asked: Vec<&ResourceDesired> = asked.collect();
+        let found = self.pipeline.consultant.ask_handlers_of(principal, desired, asked.into_iter()).await?;
+        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
 }

@@ -4,8 +4,8 @@
 //! usual, with its moves and deletions. The safety check sees the rows again.
 
 use super::FormaPlanInput;
+use super::phases::ApplyPlanner;
 use super::selection::{as_references, partial_plan, referred_by};
-use crate::forma::FormaPlanner;
 use crate::forma::state::address::{Address, find};
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, Mode, Path, Plan, ResourceDesired, Row, RowId, RowRef,
@@ -76,7 +76,7 @@ impl Exclusion {
     }
 }
 
-impl FormaPlanner {
+impl ApplyPlanner {
     /// Takes the excluded resources out of `input`, before any object is read. Returns a warning that lists them.
     ///
     /// # Errors
@@ -92,10 +92,10 @@ impl FormaPlanner {
         if !selection.only.is_empty() {
             return Err(ControlError::validation("`--only` and `--exclude` cannot be used together."));
         }
-        (input.rows, input.known) = self.stored_rows(input).await?;
-        let moves = possible_moves(&input.request(self));
+        (input.rows, input.known) = self.planner.stored_rows(input).await?;
+        let moves = possible_moves(&input.request(&self.planner));
         // Users decide a new label, so decide while the excluded ones are still in view.
-        let decisions = decide_new_labels(&input.request(self));
+        let decisions = decide_new_labels(&input.request(&self.planner));
         let rows = std::mem::take(&mut input.rows);
         let desired = &mut input.desired;
         let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);

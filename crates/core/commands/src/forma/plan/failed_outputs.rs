@@ -1,6 +1,6 @@
 //! Rejects a plan with an output whose operation fails on values that the plan does not change.
 
-use crate::forma::FormaStacks;
+use super::phases::ApplyPlanner;
 use crate::forma::stacks::outputs::{StackRows, is_secret, shown};
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Formula, FormulaError, Operand, Part,
@@ -26,7 +26,7 @@ fn may_change(plan: &Plan, reference: &Ref) -> bool {
     plan.steps.iter().any(|step| step.label == *label && step.stack == stack && step.action != Action::NoOp)
 }
 
-impl FormaStacks {
+impl ApplyPlanner {
     /// Evaluates the documents and operations in a forma's outputs, as far as their operands are known.
     ///
     /// # Errors
@@ -49,7 +49,7 @@ impl FormaStacks {
             if all.is_empty() {
                 continue;
             }
-            self.load_referred(principal, &plan.project, value, &mut rows).await?;
+            self.stacks.load_referred(principal, &plan.project, value, &mut rows).await?;
             for (formula, parts) in all {
                 let operand = |part: &Part| match part {
                     Part::Ref(reference) if !may_change(plan, reference) => shown(&rows, reference),

@@ -10,9 +10,22 @@ use formwork_deploy::shared::history::interrupted_renames::find_aliases;
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_store_core::Reader;
+use std::sync::Arc;
 
-impl FormaPlanner {
-    /// Like [`load`](Self::load), and gives declarations the aliases of such rows. `forma` is the whole one.
+/// Searches the history for the rows that declarations mean.
+pub(in crate::forma) struct FormerRowFinder {
+    pub(super) planner: Arc<FormaPlanner>,
+    pub(super) reader: Arc<dyn Reader>,
+}
+
+impl FormerRowFinder {
+    pub(in crate::forma) fn new(services: &Services, planner: &Arc<FormaPlanner>) -> Self {
+        Self { planner: planner.clone(), reader: services.reader.clone() }
+    }
+
+    /// Like [`load`](FormaPlanner::load), and gives declarations the aliases of such rows. `forma` is the whole one.
     pub(in crate::forma) async fn load_with_former_rows(
         &self,
         clearance: &Clearance,
@@ -20,18 +33,19 @@ impl FormaPlanner {
         stacks: &[NamedStack],
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
-        self.load(clearance, input).await?;
+        self.planner.load(clearance, input).await?;
         let project = &input.desired.project;
         let is_declared = |row: &Row| declares(forma, project, row);
         let docs = stacks.iter().filter_map(|stack| stack.doc().or(stack.inherited.as_ref()));
         let recorded: Vec<_> = docs.map(|doc| &doc.interrupted_renames).collect();
-        let aliases = find_aliases(&*self.reader, &input.request(self), &recorded, &is_declared).await?;
+        let aliases =
+            find_aliases(&*self.reader, &input.request(&self.planner), &recorded, &is_declared).await?;
         // An alias may move a row to another target, which loading checks.
         if aliases.add_to(&mut input.desired) {
-            self.load(clearance, input).await?;
+            self.planner.load(clearance, input).await?;
         }
         if self.add_rolled_back_labels(forma, input).await? {
-            self.load(clearance, input).await?;
+            self.planner.load(clearance, input).await?;
         }
         self.check_none_moved_away(clearance, forma, input).await
     }

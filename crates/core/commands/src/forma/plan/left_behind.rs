@@ -13,7 +13,10 @@ use formwork_forma_model::{Forma, Stack};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
+use formwork_services::services::Services;
+use formwork_store_core::Reader;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The most resources that a warning names.
 const MAX_NAMED: usize = 20;
@@ -28,7 +31,17 @@ pub(in crate::forma) struct FormaRun<'a> {
     pub(in crate::forma) destroys: bool,
 }
 
-impl FormaStacks {
+/// Finds the stacks that have resources although a forma declares none in them.
+pub(in crate::forma) struct LeftoverFinder {
+    pub(in crate::forma) stacks: Arc<FormaStacks>,
+    pub(in crate::forma) reader: Arc<dyn Reader>,
+}
+
+impl LeftoverFinder {
+    pub(in crate::forma) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
+        Self { stacks: stacks.clone(), reader: services.reader.clone() }
+    }
+
     /// A warning for each stack that a forma declares without resources and that keeps some.
     ///
     /// # Errors
@@ -133,7 +146,7 @@ impl FormaStacks {
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let forma = run.forma;
         let Some(inputs) = &forma.inputs else { return Ok(Vec::new()) };
-        let records = self.stack_records(&plan.project, &Query::default(), "stack").await?;
+        let records = self.stacks.stack_records(&plan.project, &Query::default(), "stack").await?;
         let is_new = |stack: &&Stack| {
             records.iter().all(|record| record.doc.label != *stack.label)
                 && forma.resources.iter().any(|resource| resource.stack == stack.label)
@@ -141,7 +154,7 @@ impl FormaStacks {
         let new: Vec<&Stack> = forma.stacks.iter().filter(is_new).collect();
         let mut named = stack_labels(forma);
         named.extend(forma.known_stacks.iter().map(|stack| stack.label.to_string()));
-        let digest = self.inputs_digest(forma);
+        let digest = self.stacks.inputs_digest(forma);
         let mut warnings = Vec::new();
         for record in records.iter().filter(|record| run.origin.has_applied(&record.doc)) {
             let label = record.doc.label.as_str();

@@ -22,24 +22,25 @@ fn is_about(diagnostic: &Diagnostic, stack: &str) -> bool {
     matches!(&diagnostic.detail, Some(DiagnosticDetail::MissingInStack { stack: named }) if &**named == stack)
 }
 
-impl FormaStacks {
+impl StackLabels {
     /// Adds the nearest stack as a hint to each diagnostic about an unknown one. The hints depend only on the request
     /// and on the stacks that the caller may list, so they reveal no other.
-    pub(in crate::forma) async fn suggest_stacks(
-        &self,
+    pub(in crate::forma) async fn suggest(
+        self,
+        stacks: &FormaStacks,
         principal: &Principal,
         project: &ProjectId,
-        labels: StackLabels,
+
         found: &mut [Diagnostic],
     ) -> Result<(), ControlError> {
-        let StackLabels { declared: mut known, mut referred } = labels;
+        let Self { declared: mut known, mut referred } = self;
         referred.retain(|label| {
             !known.contains(label) && found.iter().any(|diagnostic| is_about(diagnostic, label))
         });
         if referred.is_empty() {
             return Ok(());
         }
-        let visible = self.visible_stacks(principal, project, &Query::default(), "stack").await?;
+        let visible = stacks.visible_stacks(principal, project, &Query::default(), "stack").await?;
         known.extend(visible.into_iter().map(|stack| stack.doc.label));
         let mut suggest = Suggest::default();
         for label in referred.difference(&known) {
@@ -70,10 +71,7 @@ impl FormaPlanner {
             .collect();
         let labels = StackLabels { declared, referred };
         // A hint only advises, so the plan's error is reported even if the stacks cannot be read.
-        _ = self
-            .stacks
-            .suggest_stacks(principal, &input.desired.project, labels, &mut error.diagnostics)
-            .await;
+        _ = labels.suggest(&self.stacks, principal, &input.desired.project, &mut error.diagnostics).await;
         error
     }
 }

@@ -4,8 +4,7 @@
 //! cannot be taken back on a guess, since another forma may declare it.
 
 use super::FormaPlanInput;
-use super::former_rows::declares;
-use crate::forma::FormaPlanner;
+use super::former_rows::{FormerRowFinder, declares};
 use crate::forma::stacks::StackDoc;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, OperationRecord, Row, StackDesired, StackId,
@@ -32,7 +31,7 @@ struct MovedRow {
     row: Row,
 }
 
-impl FormaPlanner {
+impl FormerRowFinder {
     /// Checks that no new declaration has the former label of a moved object. `forma` must not be narrowed by `--only`.
     ///
     /// # Errors
@@ -67,7 +66,7 @@ impl FormaPlanner {
         }
         // An alias or an `importId` says which object is meant, so only declarations without either are
         // rejected.
-        let mut matched = matched_rows(&input.request(self)).into_iter();
+        let mut matched = matched_rows(&input.request(&self.planner)).into_iter();
         let mut found = Diagnostics::default();
         for stack in &desired.stacks {
             for (resource, own) in stack.resources.iter().zip(matched.by_ref()) {

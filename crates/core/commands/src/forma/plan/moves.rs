@@ -1,21 +1,16 @@
-//! The stacks that a forma's resources may move out of, and warnings for moves that lack an alias.
+//! The stacks that a forma's resources may move out of.
 
 use super::FormaPlanInput;
-use crate::forma::stacks::{NamedStack, StackDoc};
-use crate::forma::{ApplyForma, FormaPlanner};
-use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Json, LookupRule, Mode, NativeId, Path, Plan, Planned, StackKey, Step,
-};
+use super::phases::ApplyPlanner;
+use crate::forma::ApplyForma;
+use crate::forma::stacks::NamedStack;
+use formwork_core_model::{Mode, StackKey};
 use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::stack_id;
 use formwork_services::error::ControlError;
-use formwork_store_core::Record as _;
 use std::collections::BTreeSet;
 
-/// The most creates per plan that are checked for an object that another stack manages. Each costs a query.
-const MAX_CHECKED: usize = 100;
-
-impl FormaPlanner {
+impl ApplyPlanner {
     /// Records the allowed moves in `input`. A row may leave a stack that has no resources in the forma only if the
     /// forma declares that stack, or an alias names it.
     ///
@@ -62,43 +57,6 @@ impl FormaPlanner {
         }
         Ok(())
     }
-
-    /// Warns of creates whose object a stack outside the plan manages: most likely the resource was moved from there.
-    pub(in crate::forma) async fn managed_elsewhere(
-        &self,
-        clearance: &Clearance,
-        plan: &Plan,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let creates = plan.steps.iter().filter(|step| step.action == Action::Create);
-        let named: Vec<_> =
-            creates.filter_map(|step| Some((step, chosen_id(plan, step)?))).take(MAX_CHECKED).collect();
-        let mut warnings = Vec::new();
-        for (step, native_id) in named {
-            for owner in self.pipeline.locator.owners(&step.type_name, &native_id).await? {
-                let is_planned = plan.stacks.iter().any(|stack| stack.id == owner.stack);
-                if is_planned || owner.target() != Some(&step.target.name) {
-                    continue;
-                }
-                let Some(record) = StackDoc::load(&*self.reader, owner.stack.as_str()).await? else {
-                    continue;
-                };
-                let stack = record.doc.label;
-                if stack_id(&plan.project, &stack) != owner.stack || !clearance.sees_stack(&stack) {
-                    continue;
-                }
-                let message = format!(
-                    "`{}` cannot be created: stack `{stack}` manages `{native_id}` as `{}`",
-                    step.label, owner.label
-                );
-                let path = Path::of(["resources"]).key(step.label.as_str());
-                let warning = Diagnostic::warning(DiagnosticCode::LooksRenamed, path, message).at_step(step);
-                warnings.push(
-                    warning.hint(format!("to move it here, add `alias = \"{stack}/{}\"`", owner.label)),
-                );
-            }
-        }
-        Ok(warnings)
-    }
 }
 
 /// Tells the planner of the resources that `--only` leaves out, so that it knows which rows have left the forma.
@@ -110,16 +68,5 @@ pub(super) fn add_whole_source(whole: &ApplyForma, input: &mut FormaPlanInput) {
         let stack = stack_id(&input.desired.project, &resource.stack);
         let declared = input.relocations.facts.whole_source.entry(stack).or_default();
         declared.insert((resource.type_name.clone(), resource.label.clone()));
-    }
-}
-
-/// The id that a create will give its object, where the declaration chooses it.
-fn chosen_id(plan: &Plan, step: &Step) -> Option<NativeId> {
-    let LookupRule::ByNativeId(path) = &plan.types.get(&step.type_name)?.capabilities.lookup else {
-        return None;
-    };
-    match step.after.as_ref()?.at(path)? {
-        Planned::Plain(Json::String(id)) => Some(id.into()),
-        _ => None,
     }
 }

@@ -2,21 +2,46 @@
 //! therefore filled in from the live state, so that nothing is removed.
 
 use super::FormaPlanInput;
-use crate::forma::FormaPlanner;
 use crate::forma::state::from_rows::{Rows, expression};
+use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::{
     Catalog as _, Diagnostic, DiagnosticCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
     Ownership, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,
 };
 use formwork_deploy::authorise::Clearance;
+use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::{Annotations, stack_id};
 use formwork_planner::{IgnoredChanges, Import, ImportKey, appeared, matched_rows};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_services::types::catalog::TypeCatalog;
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-impl FormaPlanner {
+/// Fills in the properties that a patch omits.
+pub(in crate::forma) struct PatchCompleter {
+    stacks: Arc<FormaStacks>,
+    planner: Arc<FormaPlanner>,
+    pipeline: Arc<Pipeline>,
+    catalog: Arc<TypeCatalog>,
+}
+
+impl PatchCompleter {
+    pub(in crate::forma) fn new(
+        services: &Services,
+        stacks: &Arc<FormaStacks>,
+        planner: &Arc<FormaPlanner>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
+        Self {
+            stacks: stacks.clone(),
+            planner: planner.clone(),
+            pipeline: pipeline.clone(),
+            catalog: services.catalog.clone(),
+        }
+    }
+
     /// Makes the deferred reads of the resources that omit a property, since they are completed before they are planned.
     pub(in crate::forma) async fn read_partly_declared(
         &self,
@@ -28,14 +53,14 @@ impl FormaPlanner {
         }
         let mut wanted = BTreeSet::new();
         let resources = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
-        for (resource, at) in resources.zip(matched_rows(&input.request(self))) {
+        for (resource, at) in resources.zip(matched_rows(&input.request(&self.planner))) {
             let Some(row) = at.map(|at| &input.rows[at]) else { continue };
             let sent = row.current.as_ref().and_then(|object| object.sent.members()).unwrap_or_default();
             if sent.into_iter().any(|(name, _)| resource.properties.child(&Segment::Key(name)).is_none()) {
                 wanted.insert(row.id.clone());
             }
         }
-        Box::pin(self.read_deferred(clearance, input, &wanted)).await
+        Box::pin(self.planner.read_deferred(clearance, input, &wanted)).await
     }
 
     /// Fills in the omitted properties of patched resources that have an object or, once imports have been read, of

@@ -1,20 +1,14 @@
-//! Protection, retention and imports of a forma's resources. The planner enforces them, as it does for templates.
+//! Protection and retention of a forma's resources. The planner enforces them, as it does for templates.
 //!
 //! A stack's flags are *unconfirmed* until an apply has given them to all of its resources.
 
 use super::FormaPlanInput;
+use crate::forma::ApplyForma;
 use crate::forma::stacks::{NamedStack, StackDoc, StackRecord};
-use crate::forma::{ApplyForma, FormaPlanner};
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, ExprLeaf, Mode,
-    Observation, Path, Row, Stored, is_target_stack, stricter,
+    Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, Mode, Path, Row, stricter,
 };
-use formwork_deploy::authorise::Clearance;
-use formwork_deploy::import::import_calls::Instances;
-use formwork_deploy::shared::stand_ins::target_stand_in;
 use formwork_forma_model::{Forma, Safeguards};
-use formwork_planner::{Import, Imports};
-use formwork_secret::Redactor;
 use formwork_services::error::ControlError;
 use std::collections::HashMap;
 
@@ -193,93 +187,4 @@ pub(in crate::forma) fn unplannable(found: &Diagnostics) -> ControlError {
     let mut error = ControlError::invalid_template(found);
     error.diagnostics = error.diagnostics.iter().map(reworded).collect();
     error
-}
-
-impl FormaPlanner {
-    /// Reads the objects that `importId` names. Returns whether there are any.
-    pub(in crate::forma) async fn read_imports(
-        &self,
-        clearance: &Clearance,
-        input: &mut FormaPlanInput,
-        instances: &Instances,
-    ) -> Result<bool, ControlError> {
-        if input
-            .desired
-            .stacks
-            .iter()
-            .flat_map(|stack| &stack.resources)
-            .all(|resource| resource.import.is_none())
-        {
-            return Ok(false);
-        }
-        let mut rows = input.rows.clone();
-        // A resource whose object is gone may import another.
-        for row in &mut rows {
-            if instances.is_empty() && matches!(input.observed.get(&row.id), Some(Observation::Gone { .. })) {
-                row.current = None;
-            }
-        }
-        let (new_targets, redactor) = self.new_targets(&input.desired, &input.rows);
-        rows.extend(new_targets);
-        let imports = self
-            .pipeline
-            .importer
-            .imports(
-                clearance,
-                &mut input.desired,
-                &rows,
-                instances,
-                Imports::new(),
-                &input.consultation.fresh,
-            )
-            .await;
-        input.imports = imports?;
-        // Neither the values that were read nor the error messages may reveal a secret.
-        crate::forma::secrets::import_secrets::conceal(&mut input.imports, &input.desired, &self.key);
-        for import in input.imports.values_mut() {
-            if let Import::Refused(why) = import {
-                *why = redactor.redact(why).into_owned();
-            }
-        }
-        Ok(!input.imports.is_empty())
-    }
-
-    /// Stand-ins for the rows of targets that the plan creates, so that a first apply can import. They hold their
-    /// secrets in the clear and must not outlive the reads; the redactor knows those secrets. A target that refers to
-    /// a resource has none.
-    fn new_targets(&self, desired: &Desired, rows: &[Row]) -> (Vec<Row>, Redactor) {
-        let mut stand_ins = Vec::new();
-        let mut redactor = Redactor::new();
-        let Some(stack) = desired.stacks.iter().find(|stack| is_target_stack(&stack.id)) else {
-            return (stand_ins, redactor);
-        };
-        for target in &stack.resources {
-            if rows
-                .iter()
-                .any(|row| row.stack == stack.id && row.label == target.label && row.current.is_some())
-            {
-                continue;
-            }
-            let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-            let there = resources.filter(|resource| {
-                resource.import.is_some()
-                    && resource.target.as_ref().is_some_and(|at| at.as_str() == target.label.as_str())
-            });
-            let plugins: Vec<_> =
-                there.filter_map(|resource| self.registry.plugin(&resource.type_name)).collect();
-            let sent = target.properties.try_map(&mut |_, leaf| match leaf {
-                ExprLeaf::Secret(secret) => {
-                    redactor.add_json(secret.expose());
-                    for plugin in &plugins {
-                        plugin.conceal(secret);
-                    }
-                    Ok(Some(Stored::Plain(secret.expose().clone())))
-                }
-                _ => Err(()),
-            });
-            let Ok(Some(sent)) = sent else { continue };
-            stand_ins.push(target_stand_in(&stack.id, &target.label, sent));
-        }
-        (stand_ins, redactor)
-    }
 }

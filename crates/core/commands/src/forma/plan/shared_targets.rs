@@ -3,8 +3,8 @@
 //! Stacks share targets by label. If dev gave its own directory or user to a target of that label, prod's next destroy
 //! would use those.
 
+use crate::forma::Origin;
 use crate::forma::stacks::{StackRecord, all_stacks};
-use crate::forma::{FormaStacks, Origin};
 use formwork_core_model::target::TargetEffect;
 use formwork_core_model::{
     Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Plan, REAPED, ResourceKind, Row, Step,
@@ -12,45 +12,46 @@ use formwork_core_model::{
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_services::error::ControlError;
+use formwork_services::types::catalog::TypeCatalog;
+use formwork_store_core::Reader;
 
-impl FormaStacks {
-    /// A finding for each target that a plan changes although another environment has resources there.
-    pub(in crate::forma) async fn shared_targets(
-        &self,
-        clearance: &Clearance,
-        origin: &Origin,
-        plan: &Plan,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let mut changed: Vec<&Step> = plan.steps.iter().filter(|step| affects_users(step)).collect();
-        changed.dedup_by_key(|step| &step.label);
-        if changed.is_empty() {
-            return Ok(Vec::new());
-        }
-        let mut stacks = all_stacks(&*self.reader, &plan.project).await?;
-        stacks.retain(|stack| origin.is_of_other_environment(&stack.doc));
-        // A message names a stack that the caller may see, if there is one.
-        stacks.sort_by_cached_key(|stack| (!clearance.sees_stack(&stack.doc.label), stack.doc.label.clone()));
-        let has_object = |row: &Row| self.catalog.kind_of(&row.type_name) != ResourceKind::DataSource;
-        let mut found = Vec::new();
-        for stack in &stacks {
-            let rows = self.reader.rows(&stack.id).await?;
-            // Report each target once, with the first stack that uses it.
-            changed.retain(|step| {
-                let is_there =
-                    |row: &&Row| row.target().is_some_and(|target| target.as_str() == step.label.as_str());
-                let is_used = rows.iter().filter(is_there).any(has_object);
-                if is_used {
-                    found.push(finding(clearance, origin, step, stack));
-                }
-                !is_used
-            });
-        }
-        Ok(found)
+/// A finding for each target that a plan changes although another environment has resources there.
+pub(in crate::forma) async fn shared_targets(
+    reader: &dyn Reader,
+    catalog: &TypeCatalog,
+    clearance: &Clearance,
+    origin: &Origin,
+    plan: &Plan,
+) -> Result<Vec<Diagnostic>, ControlError> {
+    let mut changed: Vec<&Step> = plan.steps.iter().filter(|step| affects_users(step)).collect();
+    changed.dedup_by_key(|step| &step.label);
+    if changed.is_empty() {
+        return Ok(Vec::new());
     }
+    let mut stacks = all_stacks(reader, &plan.project).await?;
+    stacks.retain(|stack| origin.is_of_other_environment(&stack.doc));
+    // A message names a stack that the caller may see, if there is one.
+    stacks.sort_by_cached_key(|stack| (!clearance.sees_stack(&stack.doc.label), stack.doc.label.clone()));
+    let has_object = |row: &Row| catalog.kind_of(&row.type_name) != ResourceKind::DataSource;
+    let mut found = Vec::new();
+    for stack in &stacks {
+        let rows = reader.rows(&stack.id).await?;
+        // Report each target once, with the first stack that uses it.
+        changed.retain(|step| {
+            let is_there =
+                |row: &&Row| row.target().is_some_and(|target| target.as_str() == step.label.as_str());
+            let is_used = rows.iter().filter(is_there).any(has_object);
+            if is_used {
+                found.push(finding(clearance, origin, step, stack));
+            }
+            !is_used
+        });
+    }
+    Ok(found)
 }
 
 impl Origin {
-    /// Returns the findings about [shared targets](FormaStacks::shared_targets), which are warnings with `--take-over`.
+    /// Returns the findings about [shared targets](shared_targets), which are warnings with `--take-over`.
     ///
     /// # Errors
     /// `VALIDATION_FAILED` without that flag.

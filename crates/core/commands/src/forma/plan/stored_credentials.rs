@@ -3,7 +3,7 @@
 //! A target keeps the secrets that it leaves out, unless it gets another address or another kind of login. It is then
 //! taken as it is written.
 
-use crate::forma::FormaPlanner;
+use super::targets::TargetComparer;
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{Catalog as _, Expr, ExprLeaf, Json, Path, ProjectId, Row, Stored, StoredLeaf};
 use formwork_deploy::approval::Requirements;
@@ -13,7 +13,7 @@ use formwork_forma_model::{Forma, stack_id};
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
-impl FormaPlanner {
+impl TargetComparer {
     /// The forma with placeholders for the secrets that it leaves out; `None` if there are none. `targets` has the
     /// stored ones.
     pub(super) async fn with_stored_credentials(

@@ -1,21 +1,35 @@
 //! Finds the shared targets that a forma replaces.
 
-use crate::forma::FormaPlanner;
 use crate::forma::stacks::origin::Origin;
 use formwork_core_model::target::{TargetView, config_path};
 use formwork_core_model::{
-    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Row, RowId,
+    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, InstanceKey, Path, Row, RowId,
     TARGET_STACK, is_target_stack,
 };
 use formwork_deploy::shared::targets::replacement::changed_keys;
 use formwork_forma_model::{Forma, Target};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_services::types::catalog::TypeCatalog;
+use formwork_store_core::Reader;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The targets to replace, by label, each with the properties that force the replacement.
 pub(crate) type TargetReplacements = BTreeMap<String, Vec<Path>>;
 
-impl FormaPlanner {
+/// Compares the targets that a forma declares with the stored ones.
+pub(in crate::forma) struct TargetComparer {
+    pub(super) reader: Arc<dyn Reader>,
+    pub(super) catalog: Arc<TypeCatalog>,
+    pub(super) key: InstanceKey,
+}
+
+impl TargetComparer {
+    pub(in crate::forma) fn new(services: &Services) -> Self {
+        Self { reader: services.reader.clone(), catalog: services.catalog.clone(), key: services.key.clone() }
+    }
+
     /// The declared targets that must be replaced, because a create-only key of their configuration changes.
     ///
     /// # Errors

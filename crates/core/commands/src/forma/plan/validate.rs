@@ -1,18 +1,19 @@
 //! Checks a forma before anything is changed: against plugins' target schemas, against the id rules of types,
 //! and by asking the plugins.
 
-use crate::forma::{FormaPlanner, Formae};
+use crate::forma::Formae;
 use formwork_access::authorise;
 use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
-    Action, Catalog, CheckContext, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json,
-    LookupRule, Mode, OnFailure, Plan, ProjectId, ResourceDesired, Row, Step, TypeRules, is_target_stack,
-    target_stack,
+    Catalog, CheckContext, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json,
+    LookupRule, Mode, OnFailure, ProjectId, ResourceDesired, Row, TypeRules, is_target_stack, target_stack,
 };
 use formwork_deploy::authorise::Purpose;
-use formwork_forma_model::{DesireRequest, Forma, desired};
+use formwork_forma_model::{DesireRequest, Forma, Schemas, desired};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_services::types::catalog::TypeCatalog;
 use formwork_services::types::target_config::{TargetConfig, misconfigured};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,8 +45,8 @@ impl Formae {
             };
             let desired = desired(forma, &request);
             clearance.authorise_declared(&desired, &targets).await?;
-            self.planner.check_api_versions(forma, &targets).await?;
-            self.planner.check_valid(forma, &desired, &targets)?;
+            self.validator.check_api_versions(forma, &targets).await?;
+            self.validator.check_valid(forma, &desired, &targets)?;
             if !with_providers {
                 return Ok(());
             }
@@ -55,7 +56,17 @@ impl Formae {
     }
 }
 
-impl FormaPlanner {
+/// Checks a forma against schemas. It reads no state and no object.
+pub(in crate::forma) struct FormaValidator {
+    catalog: Arc<TypeCatalog>,
+    pub(super) schemas: Option<Arc<dyn Schemas>>,
+}
+
+impl FormaValidator {
+    pub(in crate::forma) fn new(services: &Services) -> Self {
+        Self { catalog: services.catalog.clone(), schemas: services.schemas.clone() }
+    }
+
     /// Checks that a forma's targets match their plugins' schemas, that its resources follow the rules of their types,
     /// and that no two declare the same object. `targets` are the rows of the project's targets.
     ///
@@ -85,31 +96,6 @@ impl FormaPlanner {
         // Report the values that are a secret's mask instead of the secret.
         found.extend(forma.masks());
         found.extend(declared_twice(desired, &*self.catalog));
-        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
-    }
-
-    /// Asks the plugins that support validation whether they accept the resources that a plan sends them.
-    ///
-    /// # Errors
-    /// Every rejection, with its source location; or a plugin's failure to validate.
-    pub(in crate::forma) async fn check_accepted(
-        &self,
-        principal: &Principal,
-        desired: &Desired,
-        plan: &Plan,
-    ) -> Result<(), ControlError> {
-        let sends = |step: &&Step| matches!(step.action, Action::Create | Action::Update | Action::Replace);
-        let sent: BTreeSet<_> = (plan.steps.iter().filter(sends))
-            .map(|step| (&step.stack, &step.type_name, &step.label))
-            .collect();
-        let asked = desired.stacks.iter().flat_map(|stack| {
-            let is_sent = |resource: &&ResourceDesired| {
-                sent.contains(&(&stack.id, &resource.type_name, &resource.label))
-            };
-            stack.resources.iter().filter(|resource| resource.handling.follows.is_none()).filter(is_sent)
-        });
-        let asked: Vec<&ResourceDesired> = asked.collect();
-        let found = self.pipeline.consultant.ask_handlers_of(principal, desired, asked.into_iter()).await?;
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
 }

@@ -17,7 +17,7 @@ use formwork_forma_model::{Forma, VariableView, stack_id};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
-use formwork_store_core::HistoryKey;
+use formwork_store_core::{HistoryKey, Reader};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many of a stack's latest operations are searched for one with variables.
@@ -68,11 +68,18 @@ impl<'f> WholeNumber<'f> {
     }
 }
 
-impl FormaStacks {
+/// Searches a plan for the effects of a forma's whole numbers.
+pub(super) struct NumberCheck<'a> {
+    pub(super) numbers: &'a [WholeNumber<'a>],
+    pub(super) stacks: &'a FormaStacks,
+    pub(super) reader: &'a dyn Reader,
+}
+
+impl NumberCheck<'_> {
     /// The error for the deletes and replacements that may be caused by one of these variables. `--replace` allows one.
-    pub(in crate::forma) async fn losses_by_numbers(
+    pub(in crate::forma) async fn losses(
         &self,
-        numbers: &[WholeNumber<'_>],
+
         forma: &Forma,
         prepared: &PreparedPlan,
         changes: &[PlanChange],
@@ -112,7 +119,7 @@ impl FormaStacks {
             let is_suspect = |number: &&WholeNumber<'_>| {
                 texts.iter().any(|(old, new)| number.may_explain(old, new, variables.get(number.flag)))
             };
-            let suspects: Vec<_> = numbers.iter().filter(is_suspect).collect();
+            let suspects: Vec<_> = self.numbers.iter().filter(is_suspect).collect();
             if !suspects.is_empty() && reported.insert(&step.row) {
                 errors.push(loss_error(plan, step, &suspects));
             }
@@ -122,23 +129,26 @@ impl FormaStacks {
 
     /// The error for a new stack whose label is that of one from the same file, apart from such a point. Its resources
     /// would be created again, empty.
-    pub(in crate::forma) async fn stacks_relabelled_by_numbers(
+    pub(in crate::forma) async fn relabelled_stacks(
         &self,
-        numbers: &[WholeNumber<'_>],
+
         request: &ApplyForma,
         plan: &Plan,
     ) -> Result<Option<ControlError>, ControlError> {
         let mut errors = Vec::new();
         for stack in request.forma.stacks.iter().filter(|stack| stack.alias.is_none()) {
             if !has_digit(&stack.label)
-                || self.known_stack(&plan.project, &stack.label).await?.record.is_some()
+                || self.stacks.known_stack(&plan.project, &stack.label).await?.record.is_some()
             {
                 continue;
             }
-            for record in self.stack_records(&plan.project, &Query::default(), "stack").await? {
+            for record in self.stacks.stack_records(&plan.project, &Query::default(), "stack").await? {
                 let old = &record.doc.label;
-                let suspects: Vec<_> =
-                    numbers.iter().filter(|number| number.may_explain(old, &stack.label, None)).collect();
+                let suspects: Vec<_> = self
+                    .numbers
+                    .iter()
+                    .filter(|number| number.may_explain(old, &stack.label, None))
+                    .collect();
                 if suspects.is_empty() || !request.origin().has_applied(&record.doc) {
                     continue;
                 }

@@ -3,57 +3,33 @@
 
 use super::arming::RestoreInputs;
 use super::change::RestoreAction;
-use super::refusals::{refuse, refuse_as};
 use super::survey::{Survey, UNCONFIRMED};
 use super::{RestoreDeletes, limits};
 use crate::forma::generators::is_inner_holder;
 use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES, destroyed_objects};
 use formwork_core_model::{
-    Action, DiagnosticCode, ErrorCode, Observation, Patch, PatchOp, Path, Plan, Planned, Row, RowId, Step,
-    Subject,
+    Action, DiagnosticCode, Observation, Patch, PatchOp, Path, Plan, Planned, Row, RowId, Step,
 };
-use formwork_deploy::assess::GuardContext;
-use formwork_deploy::assess::assessment::Assessment;
-use formwork_deploy::shared::request::Intent;
-use formwork_deploy::shared::steps::key_of;
+use formwork_deploy::assess::guards::restore_losses::{refuse, refuse_as};
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeSet;
 
 impl Survey {
-    /// Refuses the resources whose drift the restore would overwrite, and deletes of objects with unmanaged contents.
-    pub(in crate::forma) async fn check_nothing_lost(
-        &self,
-        context: &GuardContext<'_>,
-        assessment: &Assessment,
-    ) -> Result<(), ControlError> {
-        let overwrites = context.overwrites().await?;
-        let mut reasons = Vec::new();
-        for step in &context.plan.steps {
-            let Some(change) = step.row.existing().and_then(|row| self.changes.get(row)) else { continue };
+    /// The rows whose drift the restore must not overwrite.
+    pub(in crate::forma) fn rows_keeping_drift(&self) -> BTreeSet<RowId> {
+        let mut rows = BTreeSet::new();
+        for change in self.changes.values() {
             let row = &change.now;
             // A failed write may have left its values behind, which look like drift. The drift check recognises them
             // only for an object that never became ready.
             let may_be_own = change.has_failed && !row.is_unready() && change.reinstatement().is_none();
-            if !may_be_own
-                && !change.is_overwritten
-                && overwrites.iter().any(|overwrite| overwrite.resource == key_of(step))
-            {
-                reasons.push((row.id.clone(), "it was changed outside Formwork meanwhile".to_owned()));
+            if !may_be_own && !change.is_overwritten {
+                rows.insert(row.id.clone());
             }
         }
-        let deletes = context.plan.steps.iter().filter(|step| step.deletes_object());
-        let deleted: BTreeSet<&RowId> = deletes.filter_map(|step| step.row.existing()).collect();
-        for warning in assessment.warnings(Intent::Run) {
-            if warning.precise_code == Some(ErrorCode::UnmanagedContents)
-                && let Some(Subject::Row(row)) = warning.subject.as_deref()
-                && deleted.contains(row)
-            {
-                reasons.push((row.clone(), warning.message.clone()));
-            }
-        }
-        refuse(reasons)
+        rows
     }
 
     /// Refuses the resources that could not be read. If their target is to be returned, that stays first: the apply may have

@@ -29,6 +29,7 @@ pub(super) use view::RowView;
 
 use super::{FormaPlanner, FormaStacks};
 use crate::forma::AppliedForma;
+use crate::forma::generators::TextReader;
 use formwork_core_model::restore::{RestoreRole, restore_id, restored_apply};
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
@@ -89,6 +90,7 @@ pub struct Restorer {
     reader: Arc<dyn Reader>,
     stacks: Arc<FormaStacks>,
     planner: Arc<FormaPlanner>,
+    texts: TextReader,
     pipeline: Arc<Pipeline>,
     catalog: Arc<TypeCatalog>,
     authenticator: Arc<Authenticator>,
@@ -110,6 +112,7 @@ impl Restorer {
             reader: services.reader.clone(),
             stacks: stacks.clone(),
             planner: planner.clone(),
+            texts: TextReader::new(services, stacks),
             pipeline: pipeline.clone(),
             catalog: services.catalog.clone(),
             authenticator: services.authenticator.clone(),

@@ -5,7 +5,6 @@
 use super::arming::RestoreInputs;
 use super::change::{ChangedResource, RestoreAction};
 use super::outcomes::intended_report;
-use super::refusals::refuse;
 use super::secrets::{drifted_secret, is_unchanged, kept_paths, own_secrets};
 use super::survey::Survey;
 use super::values::EarlierValues;
@@ -17,7 +16,7 @@ use crate::forma::plan::command::Command;
 use crate::forma::rollback::{PresentSecrets, Undone, lost_secret};
 use crate::forma::start::record_conflict;
 use crate::forma::state::from_rows::{by_id, without_former_references};
-use crate::forma::undo::{Adjustment, Adjustments, Pinning, record_unadjusted, source_row};
+use crate::forma::undo::{Adjustment, Adjustments, Pinning, pin_references, record_unadjusted, source_row};
 use formwork_core_model::restore::{RestoreRole, restore_id};
 use formwork_core_model::{
     Action, Catalog as _, Cause, Condition, Desired, Digest, Expr, ExprLeaf, Guard, Label, Matching, Mode,
@@ -25,6 +24,7 @@ use formwork_core_model::{
     StackDesired, StackId, StackKey, Step, StepId, is_target_stack, with_value,
 };
 use formwork_deploy::assess::AssessRequest;
+use formwork_deploy::assess::guards::restore_losses::refuse;
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
@@ -264,7 +264,7 @@ impl Restorer {
         let matched = matched_rows(&input.request(&self.planner));
         check_rows_matched(&input, declarations, &matched)?;
         let mut adjustments = self.keep_later_changes(survey, inputs, declarations, &mut input);
-        Box::pin(self.planner.pin_references(clearance, &mut input, &mut adjustments, Pinning::All)).await;
+        Box::pin(pin_references(&self.planner, clearance, &mut input, &mut adjustments, Pinning::All)).await;
         let mut planned = self.planner.plan_desired(clearance, input, Command::Restore(survey)).await?;
         let plan = &mut planned.output.plan;
         let view = planned.input.view.take().unwrap_or_default();

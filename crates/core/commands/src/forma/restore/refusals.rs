@@ -9,21 +9,6 @@ use formwork_core_model::{
 use formwork_engine_core::names;
 use formwork_services::error::ControlError;
 
-/// The error by which a restore refuses to change some rows, each for a reason. `Ok` if there are none.
-pub(super) fn refuse(reasons: Vec<(RowId, String)>) -> Result<(), ControlError> {
-    refuse_as(DiagnosticCode::InvalidValue, reasons)
-}
-
-/// [`refuse`], with this code.
-pub(super) fn refuse_as(code: DiagnosticCode, reasons: Vec<(RowId, String)>) -> Result<(), ControlError> {
-    if reasons.is_empty() {
-        return Ok(());
-    }
-    let errors =
-        reasons.into_iter().map(|(row, reason)| Diagnostic::error(code, Subject::rebuilt_path(&row), reason));
-    Err(ControlError::validation("Some resources cannot be restored.").with_diagnostics(errors))
-}
-
 /// Whether an error says that objects could not be reached, which may pass or be the fault of one command's settings.
 pub(super) fn is_about_access(error: &ControlError) -> bool {
     error.diagnostics.iter().any(|diagnostic| {

@@ -64,7 +64,7 @@ impl Restorer {
                 secrets.add_all(self.read_secrets(clearance, &plan.project, row, drifted).await);
             }
             if row.declared_metadata().texts_slot().is_some() {
-                let with_texts = self.planner.with_texts(&plan.project, row, &resource.properties).await?;
+                let with_texts = self.texts.with_texts(&plan.project, row, &resource.properties).await?;
                 for (path, digest) in &replaced {
                     if let Some(text @ Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..))) =
                         with_texts.at(path)

@@ -1,7 +1,6 @@
 //! Resets the provider's defaults that later operations have overridden.
 
 use super::past::Undone;
-use crate::forma::Formae;
 use crate::forma::undo::added::{added, sendable};
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Label, OperationId, Patch, Path, Plan, Row,
@@ -11,6 +10,8 @@ use formwork_deploy::shared::omitted::ignores_all_of;
 use formwork_deploy::shared::secrets::kept_secrecy::{is_secret_at, sent};
 use formwork_platform::Platform;
 use formwork_services::error::ControlError;
+use formwork_services::types::catalog::TypeCatalog;
+use formwork_store_core::Reader;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -24,66 +25,64 @@ pub(super) struct Overridden {
     pub(super) earlier: Result<Stored, &'static str>,
 }
 
-impl Formae {
-    /// Finds them for the resources that exist both then and now. A property counts even if it is no longer declared, since it
-    /// has kept its value.
-    pub(super) async fn overridden_defaults(
-        &self,
-        undone: &[Undone],
-        to: &OperationId,
-    ) -> Result<Vec<Overridden>, ControlError> {
-        let mut plans: BTreeMap<&OperationId, Option<Arc<Plan>>> = BTreeMap::new();
-        let mut all = Vec::new();
-        for resource in undone {
-            let (Some(then), Some(now)) = (&resource.then, &resource.now) else { continue };
-            for (path, operation) in self.first_declarations(resource) {
-                for id in [operation, to] {
-                    if !plans.contains_key(id) {
-                        plans.insert(id, self.reader.plan(id).await?);
-                    }
+/// Finds them for the resources that exist both then and now. A property counts even if it is no longer declared, since it
+/// has kept its value.
+pub(super) async fn overridden_defaults(
+    reader: &dyn Reader,
+    catalog: &TypeCatalog,
+    undone: &[Undone],
+    to: &OperationId,
+) -> Result<Vec<Overridden>, ControlError> {
+    let mut plans: BTreeMap<&OperationId, Option<Arc<Plan>>> = BTreeMap::new();
+    let mut all = Vec::new();
+    for resource in undone {
+        let (Some(then), Some(now)) = (&resource.then, &resource.now) else { continue };
+        for (path, operation) in first_declarations(catalog, resource) {
+            for id in [operation, to] {
+                if !plans.contains_key(id) {
+                    plans.insert(id, reader.plan(id).await?);
                 }
-                let steps = plans[operation].iter().flat_map(|plan| &plan.steps);
-                let declaring: Vec<&Step> =
-                    steps.filter(|step| step.row.existing() == Some(&then.id)).collect();
-                let earlier = if is_restriction(now, &path) {
-                    Err("it limits what the object may do")
-                } else {
-                    earlier_value(then, &path, plans[to].as_deref(), &declaring)
-                };
-                all.push(Overridden { row: then.id.clone(), label: then.label.clone(), path, earlier });
             }
+            let steps = plans[operation].iter().flat_map(|plan| &plan.steps);
+            let declaring: Vec<&Step> = steps.filter(|step| step.row.existing() == Some(&then.id)).collect();
+            let earlier = if is_restriction(now, &path) {
+                Err("it limits what the object may do")
+            } else {
+                earlier_value(then, &path, plans[to].as_deref(), &declaring)
+            };
+            all.push(Overridden { row: then.id.clone(), label: then.label.clone(), path, earlier });
         }
-        Ok(all)
     }
+    Ok(all)
+}
 
-    /// The first operation that has declared each such property of a resource, unless that is ignored or secret by now.
-    fn first_declarations<'a>(&self, resource: &'a Undone) -> BTreeMap<Path, &'a OperationId> {
-        let mut first = BTreeMap::new();
-        let now = resource.row();
-        let (Some(earlier), Some(present), Some(rules)) =
-            (resource.then.as_ref().and_then(sent), sent(now), self.catalog.get(&now.type_name))
-        else {
-            return first;
-        };
-        if rules.abilities().data_source
-            || resource.then.as_ref().is_some_and(|then| then.type_name != now.type_name)
-        {
-            return first;
-        }
-        let earlier = earlier.masked();
-        let mut left = present;
-        for (operation, found) in &resource.versions {
-            let defaults =
-                added(rules.schema(), &earlier, &left.masked()).into_iter().filter(|added| added.has_default);
-            first.extend(defaults.map(|added| (added.path, operation)));
-            left = found;
-        }
-        first.retain(|path, _| {
-            !ignores_all_of(now.declared_metadata().lifecycle(), property_of(path))
-                && !is_secret_at(present, path)
-        });
-        first
+/// The first operation that has declared each such property of a resource, unless that is ignored or secret by now.
+fn first_declarations<'a>(catalog: &TypeCatalog, resource: &'a Undone) -> BTreeMap<Path, &'a OperationId> {
+    let mut first = BTreeMap::new();
+    let now = resource.row();
+    let (Some(earlier), Some(present), Some(rules)) =
+        (resource.then.as_ref().and_then(sent), sent(now), catalog.get(&now.type_name))
+    else {
+        return first;
+    };
+    if rules.abilities().data_source
+        || resource.then.as_ref().is_some_and(|then| then.type_name != now.type_name)
+    {
+        return first;
     }
+    let earlier = earlier.masked();
+    let mut left = present;
+    for (operation, found) in &resource.versions {
+        let defaults =
+            added(rules.schema(), &earlier, &left.masked()).into_iter().filter(|added| added.has_default);
+        first.extend(defaults.map(|added| (added.path, operation)));
+        left = found;
+    }
+    first.retain(|path, _| {
+        !ignores_all_of(now.declared_metadata().lifecycle(), property_of(path))
+            && !is_secret_at(present, path)
+    });
+    first
 }
 
 impl Overridden {

@@ -3,7 +3,6 @@
 //! The declarations are rebuilt from rows, so a rollback also undoes patches, partial applies and destroys.
 
 mod defaults;
-mod former_labels;
 mod group_defaults;
 mod past;
 mod references;
@@ -19,8 +18,8 @@ use super::stacks::{NamedStack, StackDoc};
 use super::start::show_or_start;
 use super::state::address::{Address, find};
 use super::state::from_rows::by_id;
-use super::undo::{Adjustment, Adjustments, Pinning, record_unadjusted, source_row};
-use super::{FormaPlanner, Formae, Origin};
+use super::undo::{Adjustment, Adjustments, Pinning, pin_references, record_unadjusted, source_row};
+use super::{Formae, Origin};
 use crate::forma::AppliedForma;
 use defaults::Overridden;
 use formwork_access::stacks::APPLY;
@@ -124,7 +123,8 @@ impl Formae {
         let Selected { undone, excluded } = without_excluded(undone, &now, &taken_over, request)?;
         let stack_policy = stack.doc().map(|doc| doc.safeguards.policy()).unwrap_or_default();
         let mut resources = self.earlier_declarations(project, &now, &undone, stack_policy).await?;
-        let overridden = self.overridden_defaults(&undone, &request.to).await?;
+        let overridden =
+            defaults::overridden_defaults(&*self.reader, &self.catalog, &undone, &request.to).await?;
         let mut adjustments = adjust(&mut resources, &now, &undone, &overridden);
         warnings.extend(secrets.keep(&mut resources, &self.catalog, &self.key));
         let targets: Vec<_> = resources.iter().filter_map(|resource| resource.target.clone()).collect();
@@ -156,12 +156,20 @@ impl Formae {
         input.sources.add_whole_stack(&stack.id, &now);
         self.planner.load(clearance, &mut input).await?;
         references::check_references(&input)?;
-        let changed =
-            Box::pin(self.planner.pin_references(clearance, &mut input, &mut adjustments, Pinning::Outside))
-                .await;
+        let changed = Box::pin(pin_references(
+            &self.planner,
+            clearance,
+            &mut input,
+            &mut adjustments,
+            Pinning::Outside,
+        ))
+        .await;
         warnings.extend(changed.pinned.iter().map(|(label, path)| reference_differs(label, path)));
         warnings.extend(changed.followed.iter().map(|(label, path)| reference_followed(label, path)));
-        let mut planned = self.planner.plan_desired(clearance, input, Command::RollBack(request)).await?;
+        let mut open =
+            Box::pin(self.planner.begin_plan(clearance, input, Command::RollBack(request))).await?;
+        let first = Box::pin(self.plan_around_excluded(clearance, &mut open.input)).await?;
+        let mut planned = Box::pin(self.planner.finish_plan(clearance, open, first)).await?;
         record_unadjusted(&mut planned.output.plan, &planned.input.desired, &adjustments);
         warnings.extend(overridden.iter().filter_map(|default| default.remainder(&planned.output.plan)));
         let groups = undone.iter().filter(|resource| self.catalog.is_group(&resource.row().type_name));
@@ -220,19 +228,17 @@ impl Formae {
             .sort_by(|a, b| (&a.type_name, &a.label, &a.target).cmp(&(&b.type_name, &b.label, &b.target)));
         Ok(resources)
     }
-}
 
-impl FormaPlanner {
     /// Plans without reading the excluded resources. One that must follow a changed reference is read after all, so that
     /// its drift is not overwritten unseen.
-    pub(in crate::forma) async fn plan_around_excluded(
+    async fn plan_around_excluded(
         &self,
         clearance: &Clearance,
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
         let excluded = input.exclusion.unread.clone();
         loop {
-            let planning = self.consulted_plan(clearance, input).await?;
+            let planning = self.planner.consulted_plan(clearance, input).await?;
             check_not_replaced(&planning.plan, &excluded)?;
             let mut must_read = false;
             for step in planning.plan.steps.iter().filter(|step| step.action == Action::Update) {
@@ -241,7 +247,7 @@ impl FormaPlanner {
             if !must_read {
                 return Ok(planning);
             }
-            self.load(clearance, input).await?;
+            self.planner.load(clearance, input).await?;
         }
     }
 }

@@ -1,6 +1,5 @@
 //! Plans a generator's new value, and the updates of the resources that use it, from the state alone.
 
-use crate::forma::generators::lost_objects;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::plan::checks::CommandChecks;
 use crate::forma::plan::command::Command;
@@ -9,8 +8,7 @@ use crate::forma::state::address::{Address, find};
 use crate::forma::{AppliedForma, Formae};
 use formwork_access::stacks::APPLY;
 use formwork_core_model::generator::is_generator;
-use formwork_core_model::{Desired, OnFailure, OperationKind, Plan, ProjectId, Row};
-use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
+use formwork_core_model::{Desired, OnFailure, OperationKind, ProjectId, Row};
 use formwork_deploy::assess::{AssessRequest, AssessedPlan};
 use formwork_deploy::authorise::{Clearance, Effect, Purpose};
 use formwork_deploy::prepare::PreparedPlan;
@@ -20,9 +18,7 @@ use formwork_deploy::start::retry_if_outdated;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
-use formwork_services::types::catalog::TypeCatalog;
 use futures_util::future::BoxFuture;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A request to rotate a generated secret.
@@ -109,7 +105,7 @@ impl Formae {
             let clearance =
                 &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effect.into()).await?;
             let mut input = self.input_of(clearance, project, generator).await?;
-            self.planner.add_due_rotations(clearance, &mut input, self.clock.now()).await?;
+            self.rotations.add_due_rotations(clearance, &mut input).await?;
             Ok(!input.rotations.draws.is_empty() || !input.rotations.behind.is_empty())
         })
     }
@@ -177,36 +173,11 @@ impl Formae {
         input.consultation = self.pipeline.consultant.consultation(clearance, request.options.plan_hash);
         self.planner.load(clearance, &mut input).await?;
         if request.is_scheduled {
-            self.planner.add_due_rotations(clearance, &mut input, self.clock.now()).await?;
+            self.rotations.add_due_rotations(clearance, &mut input).await?;
         } else {
             input.rotations.draws.insert(id, "is rotated on request".to_owned());
         }
         let planned = self.planner.plan_desired(clearance, input, Command::Rotate(request)).await?;
         self.planner.prepare(clearance, planned, warnings).await
-    }
-}
-
-impl Rotate {
-    /// Rejects the plan of a rotation if it loses an object that holds more than the secret, even for another reason.
-    pub(in crate::forma) fn refuse_replacements(
-        &self,
-        plan: &Plan,
-        catalog: &TypeCatalog,
-        assessment: &mut Assessment,
-    ) {
-        // A replacement may have a second step, as its fallback.
-        let mut reported = BTreeSet::new();
-        for step in &plan.steps {
-            let lost = lost_objects(plan, step, catalog);
-            if lost.is_empty() || !reported.insert(&step.row) {
-                continue;
-            }
-            let message = format!(
-                "Cannot rotate `{}`: that would replace `{}`. Apply the forma that declares it, then try again.",
-                self.generator,
-                lost.join("`, `")
-            );
-            assessment.refuse(RefusalKind::Invalid, ControlError::validation(message).about(step));
-        }
     }
 }

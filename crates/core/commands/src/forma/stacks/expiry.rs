@@ -3,7 +3,7 @@
 use super::NamedStack;
 use super::policies::effective;
 use super::settings::SettingChange;
-use crate::forma::FormaStacks;
+use crate::forma::plan::phases::ApplyPlanner;
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Json, Path, ProjectId, Timestamp};
 use formwork_forma_model::{Forma, Lifetime, PolicyView};
 use formwork_services::error::ControlError;
@@ -39,7 +39,7 @@ fn parse_expiry_time(text: &str) -> Option<Timestamp> {
     (millis >= EARLIEST).then_some(Timestamp(millis))
 }
 
-impl FormaStacks {
+impl ApplyPlanner {
     /// A warning for each stack that gets a TTL which has already run out.
     pub(in crate::forma) async fn overdue_stacks(
         &self,
@@ -52,7 +52,7 @@ impl FormaStacks {
         if changes.is_empty() {
             return Ok(Vec::new());
         }
-        let mut shared = self.named_policies(project).await?;
+        let mut shared = self.stacks.named_policies(project).await?;
         shared.extend(forma.policies.iter().map(|policy| (policy.label.to_string(), policy.config.clone())));
         let now = self.clock.now();
         let overdue = changes.into_iter().filter_map(|change| {

@@ -23,11 +23,12 @@ use crate::selection::{Owner, covers_stack};
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_core_model::{
-    Action, Desired, Digest, Json, Mode, Plan, ProjectId, Row, RowRef, StackId, Timestamp, digest_of,
-    is_target_stack,
+    Action, Desired, Digest, Json, Mode, Plan, ProjectId, Row, RowRef, StackId, TARGET_STACK, Timestamp,
+    digest_of, is_target_stack, target_stack,
 };
 use formwork_deploy::shared::history::interrupted_renames::InterruptedRenames;
-use formwork_engine::Ending;
+use formwork_engine::progress::Phase;
+use formwork_engine::{Ending, progress};
 use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
 use formwork_identity::Principal;
 use formwork_planner::ReferenceNames;
@@ -448,6 +449,32 @@ impl FormaStacks {
             }
         }
         Ok(visible)
+    }
+
+    /// The label of a stack or the name of a formation; the id if it has no record.
+    pub(in crate::forma) async fn name_of_stack(&self, stack: &StackId) -> Result<String, ControlError> {
+        if is_target_stack(stack) {
+            return Ok(TARGET_STACK.to_owned());
+        }
+        let Some(record) = self.reader.object(stack.as_str()).await? else { return Ok(stack.to_string()) };
+        let member = if record.type_name == STACK { "label" } else { "name" };
+        let name = record.names().stack().ok_or_else(|| UnreadableRecord::at(&record, member))?;
+        Ok(name.to_owned())
+    }
+
+    /// The rows of all of a project's stacks, by label.
+    pub(super) async fn stack_rows(
+        &self,
+        project: &ProjectId,
+    ) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
+        let _phase = progress::enter(Phase::LoadingState);
+        let mut all = Vec::new();
+        // Dependents of a destroyed resource may be in any stack.
+        for stack in self.stack_records(project, &Query::default(), "stack").await? {
+            all.push((stack.doc.label, self.reader.rows(&stack.id).await?));
+        }
+        all.push((TARGET_STACK.to_owned(), self.reader.rows(&target_stack(project)).await?));
+        Ok(all)
     }
 }
 

@@ -4,7 +4,8 @@
 
 use super::StackDoc;
 use super::policies::rewrite;
-use crate::forma::{ApplyForma, Formae};
+use crate::forma::ApplyForma;
+use crate::forma::plan::phases::ApplyPlanner;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, ProjectId, WireCode,
 };
@@ -282,7 +283,7 @@ impl Owners {
     }
 }
 
-impl Formae {
+impl ApplyPlanner {
     /// The changes that record the file of a reconcile on the stacks that were last applied from another one.
     pub(in crate::forma) async fn file_changes(
         &self,

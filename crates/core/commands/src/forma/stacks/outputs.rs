@@ -319,7 +319,7 @@ impl FormaStacks {
                 Err(error) => &mut error.diagnostics,
             };
             let labels = StackLabels { declared: stack_labels(forma), referred };
-            self.suggest_stacks(principal, project, labels, reported).await?;
+            labels.suggest(self, principal, project, reported).await?;
         }
         outcome
     }

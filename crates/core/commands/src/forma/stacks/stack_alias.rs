@@ -14,8 +14,10 @@ use formwork_core_model::{
 use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::{Forma, Stack};
 use formwork_services::error::ControlError;
-use formwork_store_core::{ObjectWrite, Record as _};
+use formwork_services::services::Services;
+use formwork_store_core::{ObjectWrite, Reader, Record as _};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// A rename that has not happened yet, or that an earlier apply did not finish.
 pub(in crate::forma) struct StackRename {
@@ -30,7 +32,17 @@ impl StackRename {
     }
 }
 
-impl FormaStacks {
+/// Adds the renames of stacks to an apply.
+pub(in crate::forma) struct StackRenamer {
+    stacks: Arc<FormaStacks>,
+    reader: Arc<dyn Reader>,
+}
+
+impl StackRenamer {
+    pub(in crate::forma) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
+        Self { stacks: stacks.clone(), reader: services.reader.clone() }
+    }
+
     /// The renames that a forma asks for. An alias that names no existing stack is ignored.
     ///
     /// # Errors
@@ -49,9 +61,9 @@ impl FormaStacks {
             if !forma.resources.iter().any(|resource| resource.stack == stack.label) {
                 continue;
             }
-            let Some(old) = self.known_stack(project, alias).await?.record else { continue };
+            let Some(old) = self.stacks.known_stack(project, alias).await?.record else { continue };
             let rename = StackRename { from: old, to: stack.label.to_string() };
-            let new = self.known_stack(project, &stack.label).await?.record;
+            let new = self.stacks.known_stack(project, &stack.label).await?.record;
             // The new stack may exist only as the result of this same, unfinished rename.
             let would_merge = match new.map(|record| record.doc.renamed_from) {
                 None => false,
@@ -151,7 +163,7 @@ impl FormaStacks {
             {
                 continue;
             }
-            if self.follow_outputs(&plan.project, &id, &mut doc.outputs, &moves) {
+            if self.stacks.follow_outputs(&plan.project, &id, &mut doc.outputs, &moves) {
                 if clearance.sees_stack(&label) {
                     warnings.push(outputs_follow(&label));
                 }

@@ -1,17 +1,13 @@
-//! The records of unmanaged objects that discovery found, and importing them when a forma declares one.
+//! The records of unmanaged objects that discovery found.
 
-use crate::forma::plan::FormaPlanInput;
-use crate::forma::{FormaPlanner, FormaStacks};
+use crate::forma::FormaStacks;
 use formwork_core_model::{
-    Action, ContentHint, Label, NativeId, Plan, PluginHints, ProjectId, ResourceDesired, Row, RowRef,
-    StackId, Stored, TargetName, TypeName, sha256_hex, target_stack,
+    ContentHint, NativeId, PluginHints, ProjectId, ResourceDesired, Row, Stored, TargetName, TypeName,
+    sha256_hex, target_stack,
 };
-use formwork_deploy::authorise::Clearance;
-use formwork_deploy::import::import_calls::Instances;
 use formwork_deploy::locate::scopes::{Location, Scopes};
 use formwork_engine::Discovered;
 use formwork_forma_model::extract::UNMANAGED;
-use formwork_planner::{Import, ImportKey, PlanOutput};
 use formwork_services::error::ControlError;
 use formwork_services::query::{Searchable, truth};
 use formwork_store_core::{
@@ -36,70 +32,6 @@ pub struct UnmanagedDoc {
     pub properties: Stored,
 }
 
-impl FormaPlanner {
-    /// Plans, and adopts discovered objects instead of creating them. A failed plan is retried too, since some
-    /// declarations, such as one that keeps a secret, are valid only for an existing object.
-    ///
-    /// # Errors
-    /// The errors of the last plan, and store errors.
-    pub(in crate::forma) async fn plan_adopting_found(
-        &self,
-        clearance: &Clearance,
-        input: &mut FormaPlanInput,
-    ) -> Result<PlanOutput, ControlError> {
-        let first = self.consulted_plan(clearance, input).await;
-        let created = first.as_ref().map_or_else(|_| without_rows(input), |planning| created(&planning.plan));
-        if !self.adopt_discovered(clearance, input, &created).await? {
-            return first;
-        }
-        self.complete_patch(input).await?;
-        self.consulted_plan(clearance, input).await
-    }
-
-    /// Turns creates into imports where discovery found an object of that type on that target, under the
-    /// declared label or id. Returns whether there are any.
-    ///
-    /// # Errors
-    /// Store errors.
-    async fn adopt_discovered(
-        &self,
-        clearance: &Clearance,
-        input: &mut FormaPlanInput,
-        created: &BTreeSet<(StackId, TypeName, Label)>,
-    ) -> Result<bool, ControlError> {
-        let desired = &mut input.desired;
-        let project = desired.project.clone();
-        if created.is_empty() || !self.stacks.has_discoveries(&project).await? {
-            return Ok(false);
-        }
-        let mut scopes = Scopes::of_request(&self.pipeline.locator, clearance);
-        for stack in &mut desired.stacks {
-            for resource in &mut stack.resources {
-                if created.contains(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone())) {
-                    resource.import = self.stacks.discovered_id(&project, resource, &mut scopes).await?;
-                    resource.handling.found = resource.import.is_some();
-                }
-            }
-        }
-        let known = std::mem::take(&mut input.imports);
-        input.imports = self
-            .pipeline
-            .importer
-            .imports(clearance, desired, &input.rows, &Instances::new(), known, &input.consultation.fresh)
-            .await?;
-        // An object that was deleted since discovery cannot be adopted, so it is created.
-        for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
-            let Some(key) = ImportKey::of(resource) else { continue };
-            if matches!(input.imports.get(&key), Some(Import::Gone(_))) {
-                input.imports.remove(&key);
-                resource.import = None;
-                resource.handling.found = false;
-            }
-        }
-        Ok(!input.imports.is_empty())
-    }
-}
-
 impl FormaStacks {
     /// The records of all targets that are not reaped, by target, type and id. Includes objects that were
     /// imported since.
@@ -117,13 +49,13 @@ impl FormaStacks {
     }
 
     /// Whether the project has any records.
-    async fn has_discoveries(&self, project: &ProjectId) -> Result<bool, ControlError> {
+    pub(in crate::forma) async fn has_discoveries(&self, project: &ProjectId) -> Result<bool, ControlError> {
         let query = ListQuery { limit: 1, ..records(project, None) };
         Ok(self.reader.objects(&query).await?.total > 0)
     }
 
     /// The id of the unmanaged object that a declaration names, if discovery found one.
-    async fn discovered_id(
+    pub(in crate::forma) async fn discovered_id(
         &self,
         project: &ProjectId,
         resource: &ResourceDesired,
@@ -245,37 +177,6 @@ fn at_target(name: &str) -> Link {
 /// The unique key that finds a record by its label or native id, within one target and type.
 fn key_at(key: &str, target: &TargetName, type_name: &TypeName, value: &str) -> UniqueKey {
     UniqueKey { key: key.to_owned(), value: serde_json::json!([target, type_name, value]).to_string() }
-}
-
-/// The resources that a plan creates, by stack, type and label.
-fn created(plan: &Plan) -> BTreeSet<(StackId, TypeName, Label)> {
-    let creations = plan.steps.iter().filter(|step| {
-        let is_new = match &step.row {
-            RowRef::New(_) => true,
-            RowRef::Existing(_) => step.before.is_none(),
-        };
-        step.action == Action::Create && is_new && !step.is_target()
-    });
-    creations.map(|step| (step.stack.clone(), step.type_name.clone(), step.label.clone())).collect()
-}
-
-/// An estimate of [`created`] for when planning failed: the resources that import nothing, and whose label or alias no
-/// row of their type has.
-fn without_rows(input: &FormaPlanInput) -> BTreeSet<(StackId, TypeName, Label)> {
-    let taken: BTreeSet<_> =
-        input.rows.iter().filter(|row| row.is_live()).map(|row| (&row.type_name, &row.label)).collect();
-    let is_new = |resource: &&ResourceDesired| {
-        let mut names = std::iter::once(&resource.label).chain(&resource.alias);
-        resource.import.is_none() && !names.any(|name| taken.contains(&(&resource.type_name, name)))
-    };
-    let new = input.desired.stacks.iter().flat_map(|stack| {
-        stack
-            .resources
-            .iter()
-            .filter(is_new)
-            .map(|resource| (stack.id.clone(), resource.type_name.clone(), resource.label.clone()))
-    });
-    new.collect()
 }
 
 impl Searchable for UnmanagedDoc {

@@ -8,7 +8,7 @@ pub(super) mod added;
 pub(super) mod drift;
 mod references;
 
-pub(super) use references::Pinning;
+pub(super) use references::{Pinning, pin_references};
 
 use formwork_core_model::{
     Desired, Expr, Lifecycle, Object, Path, Plan, RecordedValues, RefTarget, ResourceDesired, RowId, StackId,

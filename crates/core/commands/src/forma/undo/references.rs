@@ -31,25 +31,23 @@ pub(in crate::forma) struct ChangedReferences {
     pub(in crate::forma) followed: Vec<(Label, Path)>,
 }
 
-impl FormaPlanner {
-    /// Pins the references of a loaded input. A trial plan shows their present values.
-    pub(in crate::forma) async fn pin_references(
-        &self,
-        clearance: &Clearance,
-        input: &mut FormaPlanInput,
-        adjustments: &mut Adjustments,
-        pinning: Pinning,
-    ) -> ChangedReferences {
-        let resources = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
-        if resources.into_iter().all(|resource| referred_in(&resource.properties).is_empty()) {
-            return ChangedReferences::default();
-        }
-        let declared = input.desired.clone();
-        let trial = self.consulted_plan(clearance, input).await;
-        input.desired = declared;
-        // The real plan reports the error.
-        trial.map(|trial| pin(&trial.plan, input, adjustments, pinning)).unwrap_or_default()
+/// Pins the references of a loaded input. A trial plan shows their present values.
+pub(in crate::forma) async fn pin_references(
+    planner: &FormaPlanner,
+    clearance: &Clearance,
+    input: &mut FormaPlanInput,
+    adjustments: &mut Adjustments,
+    pinning: Pinning,
+) -> ChangedReferences {
+    let resources = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
+    if resources.into_iter().all(|resource| referred_in(&resource.properties).is_empty()) {
+        return ChangedReferences::default();
     }
+    let declared = input.desired.clone();
+    let trial = planner.consulted_plan(clearance, input).await;
+    input.desired = declared;
+    // The real plan reports the error.
+    trial.map(|trial| pin(&trial.plan, input, adjustments, pinning)).unwrap_or_default()
 }
 
 fn pin(

@@ -29,19 +29,24 @@ mod in_use;
 mod lockout;
 mod locks;
 mod lost_secrets;
+mod managed_elsewhere;
 pub mod modules;
 mod namesakes;
+mod new_roots;
 mod one_owner;
 mod outdated;
 mod owed_restore;
 mod own_checks;
+mod partly_applied;
 mod place;
 mod plugin_reviews;
 mod provider_versions;
 mod refresh;
 mod rehearsed;
 mod replaced_history;
+pub mod restore_losses;
 pub mod reviewed_objects;
+mod rotation_losses;
 pub(crate) mod rules;
 mod sent_code;
 mod step_permissions;
@@ -108,6 +113,12 @@ static GUARDS: &[Guard] = &[
     guard!(deleted_history),
     guard!(lost_secrets),
     guard!(own_checks),
+    guard!(new_roots),
+    guard!(partly_applied),
+    guard!(managed_elsewhere),
+    guard!(rotation_losses),
+    // It reads the warnings of `contents`.
+    guard!(restore_losses),
     guard!(environments),
     // Dependents and drift explain why a plan is not the approved one, so they come before the hash.
     guard!(cascades),

@@ -1,4 +1,4 @@
-//! Adds the warnings of planning, and runs the checks that only one command has.
+//! Adds the warnings of planning, and runs the checks that need a command's source.
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;

@@ -1,14 +1,26 @@
 //! `--only ADDRESS` stores a call's whole declaration. Policies, rotations and restores must not apply the rest, which no plan showed.
 
+use crate::assess::assessment::{Assessment, RefusalKind};
+use crate::assess::{GuardContext, PlannedCommand};
 use formwork_core_model::group::{CallView, GroupChanges, is_module_call};
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{Action, Row};
-use formwork_deploy::assess::GuardContext;
-use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_services::error::ControlError;
 
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    match context.front_end.command() {
+        PlannedCommand::Apply => check_restore(context, assessment),
+        PlannedCommand::Rotate { .. } | PlannedCommand::Policy => check_steps(context, assessment),
+        PlannedCommand::Restore { .. } | PlannedCommand::Other => {}
+    }
+    Ok(())
+}
+
 /// Refuses each step that changes objects of a partly applied call.
-pub(super) fn check(context: &GuardContext<'_>, assessment: &mut Assessment) {
+fn check_steps(context: &GuardContext<'_>, assessment: &mut Assessment) {
     for row in context.prepared.rows.iter().filter(|row| is_partly_applied(row)) {
         for step in context.plan.steps.iter().filter(|step| step.row.existing() == Some(&row.id)) {
             if matches!(step.action, Action::Update | Action::Replace)
@@ -25,7 +37,7 @@ pub(super) fn check(context: &GuardContext<'_>, assessment: &mut Assessment) {
 }
 
 /// Refuses an apply whose restore would run the whole stored declaration of a partly applied call.
-pub(super) fn check_restore(context: &GuardContext<'_>, assessment: &mut Assessment) {
+fn check_restore(context: &GuardContext<'_>, assessment: &mut Assessment) {
     if context.plan.restore != Some(RestoreRole::Apply) {
         return;
     }

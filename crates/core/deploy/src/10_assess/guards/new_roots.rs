@@ -1,12 +1,18 @@
 //! A root module with a state elsewhere must be imported, or else its objects would be created a second time.
 
+use crate::assess::assessment::{Assessment, RefusalKind};
+use crate::assess::{GuardContext, PlannedCommand};
 use formwork_core_model::{Action, FindingCode};
-use formwork_deploy::assess::GuardContext;
-use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_services::error::ControlError;
 
 /// Refuses to create such a root. A preview has only the warning.
-pub(super) fn check(context: &GuardContext<'_>, assessment: &mut Assessment) {
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    if !matches!(context.front_end.command(), PlannedCommand::Apply) {
+        return Ok(());
+    }
     let code = FindingCode::StateElsewhere;
     for step in &context.plan.steps {
         if step.action == Action::Create && context.prepared.findings.has(step, code) {
@@ -19,4 +25,5 @@ pub(super) fn check(context: &GuardContext<'_>, assessment: &mut Assessment) {
             assessment.refuse(RefusalKind::NeedsFlag, ControlError::validation(message).about(step));
         }
     }
+    Ok(())
 }

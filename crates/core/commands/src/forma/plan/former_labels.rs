@@ -3,7 +3,7 @@
 //! The source still has the later label. If the rollback restored the object's name too, or the provider chose its id,
 //! nothing else pairs the two, and the next apply would delete the object.
 
-use crate::forma::FormaPlanner;
+use super::former_rows::FormerRowFinder;
 use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::{Action, Label, ProjectId, Row, RowId, StackDesired, TypeName, is_target_stack};
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
@@ -16,7 +16,7 @@ use std::collections::{HashMap, HashSet};
 /// The number of a stack's latest operations that are searched for rollbacks.
 const MAX_OPERATIONS: usize = 100;
 
-impl FormaPlanner {
+impl FormerRowFinder {
     /// Gives each resource without a row the undeclared row that had its label before a rollback, as an alias. Returns
     /// whether there was any. `forma` is the whole one.
     pub(in crate::forma) async fn add_rolled_back_labels(
@@ -34,7 +34,7 @@ impl FormaPlanner {
         if former.values().all(HashMap::is_empty) {
             return Ok(false);
         }
-        let matched = matched_rows(&input.request(self));
+        let matched = matched_rows(&input.request(&self.planner));
         // The live rows that no declaration is paired with.
         let mut free: HashMap<&RowId, &Row> =
             input.rows.iter().filter(|row| row.is_live()).map(|row| (&row.id, row)).collect();

@@ -1,0 +1,106 @@
+//! Finds the rotations that are due or unfinished, and adds them to the input of a plan.
+
+use super::pending::{PendingRotation, PendingWork, RotationChoice};
+use super::resources;
+use crate::forma::FormaPlanner;
+use crate::forma::plan::FormaPlanInput;
+use formwork_core_model::generator::is_generator;
+use formwork_deploy::authorise::Clearance;
+use formwork_deploy::shared::secrets::users::with_users;
+use formwork_engine::Clock;
+use formwork_planner::matched_rows;
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_services::types::generator_type::{due_at, in_words};
+use formwork_store_core::Reader;
+use std::sync::Arc;
+
+/// Finds the work that the schedules of generators ask for.
+pub(in crate::forma) struct RotationFinder {
+    pub(super) planner: Arc<FormaPlanner>,
+    pub(super) reader: Arc<dyn Reader>,
+    clock: Arc<dyn Clock>,
+}
+
+impl RotationFinder {
+    pub(in crate::forma) fn new(services: &Services, planner: &Arc<FormaPlanner>) -> Self {
+        Self { planner: planner.clone(), reader: services.reader.clone(), clock: services.clock.clone() }
+    }
+
+    /// Finishes the earlier rotations of the desired generators, and begins those that are due.
+    pub(in crate::forma) async fn add_due_rotations(
+        &self,
+        clearance: &Clearance,
+        input: &mut FormaPlanInput,
+    ) -> Result<(), ControlError> {
+        for rotation in self.pending_rotations(clearance, input).await? {
+            input.rotations.add(rotation);
+        }
+        Ok(())
+    }
+
+    /// Like [`add_due_rotations`](Self::add_due_rotations), for the accepted generators only. Notes the others in `choice`.
+    pub(in crate::forma) async fn add_chosen_rotations(
+        &self,
+        clearance: &Clearance,
+        input: &mut FormaPlanInput,
+        choice: &mut RotationChoice,
+    ) -> Result<(), ControlError> {
+        for rotation in self.pending_rotations(clearance, input).await? {
+            if choice.accepted.contains(&rotation.generator)
+                || self.is_planned_anyway(input, &rotation).await?
+            {
+                input.rotations.add(rotation);
+            } else {
+                choice.left_out.push(rotation);
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a rotation only updates resources that are declared.
+    async fn is_planned_anyway(
+        &self,
+        input: &FormaPlanInput,
+        rotation: &PendingRotation,
+    ) -> Result<bool, ControlError> {
+        let PendingWork::Finish(behind) = &rotation.work else { return Ok(false) };
+        let mut updated = with_users(&*self.reader, &input.desired.project, behind.clone()).await?;
+        for position in matched_rows(&input.request(&self.planner)).into_iter().flatten() {
+            updated.remove(&input.rows[position].id);
+        }
+        Ok(updated.is_empty())
+    }
+
+    /// The unfinished and the due rotations of the desired generators. Never both for one generator: a resource that keeps
+    /// failing would cause endless draws.
+    async fn pending_rotations(
+        &self,
+        clearance: &Clearance,
+        input: &FormaPlanInput,
+    ) -> Result<Vec<PendingRotation>, ControlError> {
+        let now = self.clock.now();
+        let mut pending = Vec::new();
+        if !resources(&input.desired).any(|resource| is_generator(&resource.type_name)) {
+            return Ok(pending);
+        }
+        let mut matched = matched_rows(&input.request(&self.planner)).into_iter();
+        for stack in &input.desired.stacks {
+            for (resource, position) in stack.resources.iter().zip(matched.by_ref()) {
+                let Some(row) = position.map(|position| &input.rows[position]) else { continue };
+                let Some(object) = row.current.as_ref().filter(|_| is_generator(&resource.type_name)) else {
+                    continue;
+                };
+                let behind = Box::pin(self.rows_behind(clearance, &input.desired.project, row)).await?;
+                let work = match due_at(&resource.properties, object) {
+                    _ if !behind.is_empty() => PendingWork::Finish(behind),
+                    Some(due) if due <= now => PendingWork::Draw(in_words(due)),
+                    _ => continue,
+                };
+                let address = format!("{}/{}", stack.key.name, resource.label);
+                pending.push(PendingRotation { generator: row.id.clone(), address, work });
+            }
+        }
+        Ok(pending)
+    }
+}

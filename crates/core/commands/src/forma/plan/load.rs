@@ -1,0 +1,122 @@
+//! Loads the rows that a plan needs, and reads their objects.
+
+use super::{FormaPlanInput, referred};
+use crate::forma::FormaPlanner;
+use crate::forma::state::reaped::ReapedTargets;
+use crate::planning::ObjectReader;
+use formwork_core_model::{Desired, Mode, Row, RowId, StackId};
+use formwork_deploy::authorise::Clearance;
+use formwork_deploy::observe::relocation::RelocationReads;
+use formwork_engine::progress;
+use formwork_engine::progress::Phase;
+use formwork_planner::KnownStacks;
+use formwork_services::error::ControlError;
+use futures_util::future::BoxFuture;
+use std::collections::BTreeSet;
+
+impl FormaPlanner {
+    /// Loads the rows of the desired stacks and of the stacks that they refer to, and reads each object that may
+    /// change, unless it was already read or its read is deferred.
+    pub fn load<'a>(
+        &'a self,
+        clearance: &'a Clearance,
+        input: &'a mut FormaPlanInput,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let (rows, known) = self.stored_rows(input).await?;
+            clearance.authorise_declared(&input.desired, &rows).await?;
+            clearance.audit_secrets().await?;
+            input.relocations.may_connect &= clearance.may_connect();
+            input.consultation.opinions.restricted = !clearance.may_connect();
+            // Find the rows that move to another stack, label or target.
+            let reads = RelocationReads { observed: &mut input.observed, fresh: &input.consultation.fresh };
+            self.pipeline
+                .observer
+                .relocate(clearance, &mut input.desired, &rows, &known, &mut input.relocations, reads)
+                .await?;
+            let desired = &input.desired;
+            let moved: BTreeSet<&RowId> =
+                input.relocations.moves.iter().map(|row_move| &row_move.row).collect();
+            // The stacks that the forma itself may change, as opposed to those that only a cascade reaches.
+            let declares: BTreeSet<&StackId> = (desired.stacks.iter())
+                .filter(|stack| {
+                    stack.mode == Mode::Reconcile
+                        || stack.resources.iter().any(|resource| resource.handling.follows.is_none())
+                })
+                .map(|stack| &stack.id)
+                .collect();
+            // Objects on a reaped (abandoned) target are not read, unless the forma declares that target again.
+            let reaped = ReapedTargets::among(
+                rows.iter().filter(|row| row.is_reaped() && !declares_target(desired, row)),
+            );
+            let to_see = |row: &&Row| {
+                let may_change =
+                    declares.contains(&row.stack) || input.cascade.has(&row.id) || moved.contains(&row.id);
+                may_change
+                    && self.pipeline.locator.can_be_read(row)
+                    && !reaped.hides(row)
+                    && !input.exclusion.unread.contains(&row.id)
+                    && !input.observed.contains_key(&row.id)
+            };
+            let candidates = rows.iter().filter(to_see).collect();
+            let reader = ObjectReader {
+                pipeline: &self.pipeline,
+                clearance,
+                desired,
+                rows: &rows,
+                relocations: &input.relocations,
+            };
+            input.observed.extend(reader.read_or_defer(candidates, &mut input.consultation).await?);
+            input.rows = rows;
+            input.known = known;
+            Ok(())
+        })
+    }
+
+    /// The rows of the desired stacks and of the stacks that they refer to, and the names of the latter.
+    ///
+    /// # Errors
+    /// `PLAN_OUTDATED` if a declaration was rebuilt from another revision of one; the store fails.
+    pub(in crate::forma) async fn stored_rows(
+        &self,
+        input: &FormaPlanInput,
+    ) -> Result<(Vec<Row>, KnownStacks), ControlError> {
+        let _phase = progress::enter(Phase::LoadingState);
+        let desired = &input.desired;
+        let is_own = |id: &StackId| desired.stacks.iter().any(|stack| stack.id == *id);
+        let mut known = referred(desired);
+        let reached = input.cascade.known.iter().filter(|(_, id)| !is_own(id));
+        known.extend(reached.map(|(key, id)| (key.clone(), id.clone())));
+        let mut rows = Vec::new();
+        for id in desired.stacks.iter().map(|stack| &stack.id).chain(known.values()).collect::<Vec<_>>() {
+            let more = self.reader.rows(id).await?;
+            // Most formae have one stack, whose rows need not be moved.
+            if rows.is_empty() { rows = more } else { rows.extend(more) }
+        }
+        input.sources.check_unchanged(&rows)?;
+        input.exclusion.set_aside(&mut rows);
+        if let Some(view) = &input.view {
+            view.adjust(&mut rows);
+        }
+        Ok((rows, known))
+    }
+
+    /// Reads the objects of some rows, if their reads were deferred.
+    pub(super) async fn read_deferred(
+        &self,
+        clearance: &Clearance,
+        input: &mut FormaPlanInput,
+        wanted: &BTreeSet<RowId>,
+    ) -> Result<(), ControlError> {
+        let FormaPlanInput { desired, rows, observed, relocations, consultation, .. } = input;
+        let reader = ObjectReader { pipeline: &self.pipeline, clearance, desired, rows, relocations };
+        observed.extend(reader.read_deferred(wanted, consultation).await?);
+        Ok(())
+    }
+}
+
+/// Whether `desired` declares this target.
+fn declares_target(desired: &Desired, target: &Row) -> bool {
+    let stacks = desired.stacks.iter().filter(|stack| stack.id == target.stack);
+    stacks.flat_map(|stack| &stack.resources).any(|declared| declared.label == target.label)
+}

@@ -1,0 +1,477 @@
+//! The phases that turn a forma into a plan which the guards can assess. Each takes the result of the one before.
+
+use super::adoption::Adopter;
+use super::checks::CommandChecks;
+use super::command::{Apply, Command};
+use super::desired_state::PlannedState;
+use super::former_rows::FormerRowFinder;
+use super::left_behind::LeftoverFinder;
+use super::misspelt_stacks::StackLabels;
+use super::patch::PatchCompleter;
+use super::targets::{TargetComparer, TargetReplacements, mark, still_replaced};
+use super::validate::FormaValidator;
+use super::{
+    FormaPlanInput, adoption, create_options, delete_first, forced, moves, safeguards, selection,
+    stack_labels, validate,
+};
+use crate::forma::effects::PolicyEdits;
+use crate::forma::generators::{RotationChoice, RotationFinder};
+use crate::forma::objects::requests;
+use crate::forma::secrets::secret_settings;
+use crate::forma::stacks::settings::{self, SettingChange};
+use crate::forma::stacks::stack_alias::{self, StackRename, StackRenamer};
+use crate::forma::stacks::{NamedStack, RecordChanges, paused};
+use crate::forma::state::reaped::ReapedTargets;
+use crate::forma::{ApplyForma, FormaPlanner, FormaStacks, lookups};
+use crate::planning::admit_declarations;
+use formwork_core_model::restore::RestoreRole;
+use formwork_core_model::{
+    Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode,
+    Mode, Plan, ProjectId, Row, StackId, is_target_stack, target_stack,
+};
+use formwork_deploy::authorise::Clearance;
+use formwork_deploy::consult::Consultation;
+use formwork_deploy::import::import_calls::Instances;
+use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::prepare::consent::RequestScope;
+use formwork_engine::progress::Phase;
+use formwork_engine::{Clock, progress};
+use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
+use formwork_identity::Principal;
+use formwork_planner::PlanOutput;
+use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
+use formwork_services::services::Services;
+use formwork_services::types::catalog::TypeCatalog;
+use formwork_store_core::{ObjectWrite, Reader};
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The part of a request that is planned.
+struct Selected<'a> {
+    project: ProjectId,
+    /// The request as it was sent.
+    whole: &'a ApplyForma,
+    /// The request with only the resources of `--only`, and with placeholders for stored credentials.
+    request: Cow<'a, ApplyForma>,
+    renames: Vec<StackRename>,
+}
+
+/// The findings about a forma that travel with its declarations from phase to phase.
+struct Findings {
+    stacks: Vec<NamedStack>,
+    /// The stacks without declared resources that the forma may or may not be meant to empty.
+    doubtful: Vec<StackId>,
+    replacements: TargetReplacements,
+    /// The instances of a Terraform state, if the request only imports.
+    instances: Instances,
+    warnings: Vec<Diagnostic>,
+}
+
+/// Declarations that are authorised and valid. No object has been read.
+struct Declared {
+    desired: Desired,
+    findings: Findings,
+}
+
+/// Declarations that are paired with their rows and objects.
+struct Loaded {
+    input: FormaPlanInput,
+    findings: Findings,
+}
+
+/// Declarations with all that they take from the state.
+struct Completed {
+    input: FormaPlanInput,
+    findings: Findings,
+}
+
+/// A plan whose steps are final.
+struct Planned<'a> {
+    state: PlannedState<'a>,
+    findings: Findings,
+}
+
+/// A plan with its changes to the records of stacks and policies.
+struct Recorded<'a> {
+    state: PlannedState<'a>,
+    records: Vec<ObjectWrite>,
+    warnings: Vec<Diagnostic>,
+}
+
+/// Plans the apply of a forma.
+pub(in crate::forma) struct ApplyPlanner {
+    pub(in crate::forma) stacks: Arc<FormaStacks>,
+    pub(in crate::forma) planner: Arc<FormaPlanner>,
+    pub(in crate::forma) pipeline: Arc<Pipeline>,
+    pub(in crate::forma) reader: Arc<dyn Reader>,
+    pub(super) catalog: Arc<TypeCatalog>,
+    pub(in crate::forma) clock: Arc<dyn Clock>,
+    validator: FormaValidator,
+    targets: TargetComparer,
+    renamer: StackRenamer,
+    former_rows: FormerRowFinder,
+    patches: PatchCompleter,
+    adopter: Adopter,
+    rotations: RotationFinder,
+    leftovers: LeftoverFinder,
+}
+
+impl ApplyPlanner {
+    pub(in crate::forma) fn new(
+        services: &Services,
+        stacks: &Arc<FormaStacks>,
+        planner: &Arc<FormaPlanner>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
+        Self {
+            stacks: stacks.clone(),
+            planner: planner.clone(),
+            pipeline: pipeline.clone(),
+            reader: services.reader.clone(),
+            catalog: services.catalog.clone(),
+            clock: services.clock.clone(),
+            validator: FormaValidator::new(services),
+            targets: TargetComparer::new(services),
+            renamer: StackRenamer::new(services, stacks),
+            former_rows: FormerRowFinder::new(services, planner),
+            patches: PatchCompleter::new(services, stacks, planner, pipeline),
+            adopter: Adopter::new(services, stacks, planner, pipeline),
+            rotations: RotationFinder::new(services, planner),
+            leftovers: LeftoverFinder::new(services, stacks),
+        }
+    }
+
+    /// Reads the live state and plans.
+    pub(in crate::forma) async fn prepare_forma<'a>(
+        &'a self,
+        clearance: &Clearance,
+        project: &ProjectId,
+        request: &'a ApplyForma,
+        rotations: &mut RotationChoice,
+    ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
+        let _phase = progress::enter(Phase::Planning);
+        let (selected, targets) = Box::pin(self.select(clearance, project, request)).await?;
+        let declared = Box::pin(self.declare(clearance, &selected, targets)).await?;
+        let loaded = Box::pin(self.load(clearance, &selected, declared)).await?;
+        let completed = Box::pin(self.complete(clearance, &selected, loaded, rotations)).await?;
+        let planned = Box::pin(self.plan(clearance, &selected, completed)).await?;
+        let recorded = Box::pin(self.record(clearance, &selected, planned)).await?;
+        Box::pin(self.prepare(clearance, request, recorded)).await
+    }
+
+    /// Narrows the request to what its flags select. Also returns the rows of the project's targets.
+    async fn select<'a>(
+        &self,
+        clearance: &Clearance,
+        project: &ProjectId,
+        whole: &'a ApplyForma,
+    ) -> Result<(Selected<'a>, Vec<Row>), ControlError> {
+        let _stage = Stage::for_names("select", || stack_labels(&whole.forma));
+        validate::check_no_repetition(&whole.forma)?;
+        let renames = self.renamer.renames(clearance, project, whole).await?;
+        let narrowed = selection::narrowed(&whole.forma, &whole.options.decisions)?;
+        let targets = self.reader.rows(&target_stack(project)).await?;
+        let selected = narrowed.as_ref().unwrap_or(&*whole.forma);
+        let completed = self.targets.with_stored_credentials(clearance, project, selected, &targets).await?;
+        let request = match completed.or(narrowed) {
+            Some(forma) => Cow::Owned(ApplyForma { forma: Arc::new(forma), ..whole.clone() }),
+            None => Cow::Borrowed(whole),
+        };
+        Ok((Selected { project: project.clone(), whole, request, renames }, targets))
+    }
+
+    /// Builds the desired state, and authorises and validates it before any object is read.
+    async fn declare(
+        &self,
+        clearance: &Clearance,
+        selected: &Selected<'_>,
+        targets: Vec<Row>,
+    ) -> Result<Declared, ControlError> {
+        let Selected { project, whole, request, .. } = selected;
+        let _stage = Stage::for_names("declare", || stack_labels(&request.forma));
+        let ApplyForma { mode, on_failure, .. } = **request;
+        let mut desired =
+            desired(&request.forma, &DesireRequest { project, mode, on_failure, catalog: &*self.catalog });
+        let mut warnings = Vec::from_iter(selection::apply(&request.forma, &mut desired)?);
+        requests::apply(&request.forma, &request.options.decisions, &mut desired)?;
+        let imports = |name: &_| self.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
+        let instances = adoption::prepare(&request.forma, &mut desired, imports)?;
+
+        admit_declarations(&self.pipeline, clearance, &desired, &targets).await?;
+        self.stacks.cover_policies(clearance, project, PolicyEdits::of(&request.forma, request.mode)).await?;
+        warnings.extend(self.stacks.check_outputs(clearance, project, &request.forma).await?);
+
+        let mut stacks = self.stacks.known_stacks(&desired, &request.forma).await?;
+        safeguards::add_stack_flags(&whole.forma, &mut stacks);
+        self.check_stacks_exist(clearance, project, request, &stacks).await?;
+        warnings.extend(request.origin().check(
+            request.mode,
+            &NamedStack::docs(&stacks),
+            Some(&request.forma),
+        )?);
+        let doubtful = self.leftovers.add_emptied(request, &stacks, &mut desired).await?;
+        let replacements = self.prepare_targets(&request.forma, &mut desired, targets).await?;
+        Ok(Declared { desired, findings: Findings { stacks, doubtful, replacements, instances, warnings } })
+    }
+
+    /// Loads the rows, pairs them with the declarations, and reads their objects.
+    async fn load(
+        &self,
+        clearance: &Clearance,
+        selected: &Selected<'_>,
+        declared: Declared,
+    ) -> Result<Loaded, ControlError> {
+        let Selected { project, whole, request, renames } = selected;
+        let Declared { desired, mut findings } = declared;
+        let Findings { stacks, warnings, .. } = &mut findings;
+        let _stage = Stage::for_desired("load", &desired);
+        // The scope is that of the whole forma, so that changes to the stacks outside `--only` are not cascades.
+        let mut scope = scope_of(&whole.forma, project);
+        scope.stacks.extend(renames.iter().map(|rename| rename.from.id.clone()));
+        let mut input = FormaPlanInput { scope, ..FormaPlanInput::new(desired) };
+        input.consultation = self.consultation(clearance, project, whole);
+
+        moves::add_whole_source(whole, &mut input);
+        self.allow_moves(clearance, request, stacks, &mut input).await?;
+        warnings.extend(stack_alias::check_origins(request, renames)?);
+        self.renamer.add_renames(renames, stacks, &mut input).await?;
+        warnings.extend(self.exclude(&request.forma.selection, &mut input).await?);
+        self.former_rows.load_with_former_rows(clearance, &whole.forma, stacks, &mut input).await?;
+        delete_first::apply(&request.forma.selection.delete_first, &input.rows, &mut input.desired)?;
+        findings.replacements = still_replaced(findings.replacements, &input.desired);
+        Ok(Loaded { input, findings })
+    }
+
+    /// Adds `protect` and `retain`, the properties that a patch omits, the objects to import, and pending rotations.
+    async fn complete(
+        &self,
+        clearance: &Clearance,
+        selected: &Selected<'_>,
+        loaded: Loaded,
+        rotations: &mut RotationChoice,
+    ) -> Result<Completed, ControlError> {
+        let Selected { whole, request, .. } = selected;
+        let Loaded { mut input, mut findings } = loaded;
+        let Findings { stacks, instances, warnings, .. } = &mut findings;
+        let _stage = Stage::for_desired("complete", &input.desired);
+        safeguards::extend_gained(request, stacks, &mut input)?;
+        warnings.extend(safeguards::inherit(request, stacks, &mut input));
+        if request.mode == Mode::Patch {
+            self.patches.read_partly_declared(clearance, &mut input).await?;
+            warnings.extend(self.patches.complete_patch(&mut input).await?);
+            self.planner.load(clearance, &mut input).await?;
+        }
+        create_options::drop_spent(&self.catalog, &mut input);
+        if instances.is_empty() {
+            self.adopter.drop_spent_imports(clearance, &mut input).await?;
+        }
+        // A patch that adopts an object takes its omitted properties from that object.
+        if self.adopter.read_imports(clearance, &mut input, instances).await? {
+            self.patches.complete_patch(&mut input).await?;
+        }
+        // A partial apply or an import starts no rotation of generated secrets.
+        let is_whole = whole.forma.selection.only.is_empty() && whole.forma.selection.exclude.is_empty();
+        if is_whole && instances.is_empty() {
+            Box::pin(self.rotations.add_chosen_rotations(clearance, &mut input, rotations)).await?;
+        }
+        Ok(Completed { input, findings })
+    }
+
+    /// Plans the steps, and rejects a plan that contradicts the forma's imports, lookups or outputs.
+    async fn plan<'a>(
+        &self,
+        clearance: &Clearance,
+        selected: &Selected<'a>,
+        completed: Completed,
+    ) -> Result<Planned<'a>, ControlError> {
+        let Selected { whole, request, .. } = selected;
+        let Completed { input, findings } = completed;
+        let apply = Apply { request: whole, selected: Arc::clone(&request.forma) };
+        let mut open = self.planner.begin_plan(clearance, input, Command::Apply(apply)).await?;
+        let first =
+            Box::pin(self.plan_declared(clearance, &mut open.input, &request.forma, &findings.replacements))
+                .await?;
+        let mut state = self.planner.finish_plan(clearance, open, first).await?;
+
+        let input = &state.input;
+        let plan = &mut state.output.plan;
+        if !findings.instances.is_empty() {
+            adoption::check_no_writes(plan)?;
+        }
+        lookups::check_undisturbed(&request.forma, plan)?;
+        lookups::check_no_loss_by_guess(&request.forma, plan, &input.rows)?;
+        lookups::check_no_loss_by_sight(&request.forma, plan, &input.rows)?;
+        self.check_computable_outputs(clearance, &whole.forma, plan).await?;
+        requests::hand_over(&input.desired, plan, &mut state.output.handover)?;
+        Ok(Planned { state, findings })
+    }
+
+    /// Adds the changes to the records of stacks and policies, which have no steps, and the warnings about stacks.
+    async fn record<'a>(
+        &self,
+        clearance: &Clearance,
+        selected: &Selected<'_>,
+        planned: Planned<'a>,
+    ) -> Result<Recorded<'a>, ControlError> {
+        let Selected { project, whole, request, renames } = selected;
+        let Planned { mut state, findings } = planned;
+        let Findings { stacks, doubtful, mut warnings, .. } = findings;
+        let input = &state.input;
+        let plan = &mut state.output.plan;
+        let _stage = Stage::for_desired("record", &input.desired);
+        let mut changes = self.stacks.records_for(project, request, &stacks, plan).await?;
+        warnings.extend(self.renamer.follow_renames(clearance, renames, &stacks, plan, &mut changes).await?);
+        let RecordChanges { writes: records, mut settings } = changes;
+        warnings.extend(self.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
+        warnings.extend(self.stacks.earlier_versions(project, &stacks).await?);
+        warnings.extend(paused::warnings(&request.forma, &stacks));
+        // A takeover has no step, and a review needs a change.
+        if self.pipeline.approvals.guards_takeover(plan, &input.relocations.places).await? {
+            settings.extend(SettingChange::of_takeovers(plan, &input.relocations.places));
+        }
+        settings::attach(plan, settings);
+        warnings.extend(self.leftovers.emptied_stacks(request, &stacks, &doubtful, plan).await?);
+        warnings.extend(self.leftovers.left_by_apply(clearance, whole, plan).await?);
+        plan.restore = request.options.restores.then_some(RestoreRole::Apply);
+        Ok(Recorded { state, records, warnings })
+    }
+
+    /// Fixes the plan's hash, and gives it the inputs of the guards.
+    async fn prepare<'a>(
+        &'a self,
+        clearance: &Clearance,
+        whole: &ApplyForma,
+        recorded: Recorded<'a>,
+    ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
+        let Recorded { state, records, warnings } = recorded;
+        let adopt_unchanged = forced::adopt_unchanged(&whole.forma, &state.consent, &state.input.desired);
+        let (prepared, checks) = self.planner.prepare(clearance, state, warnings).await?;
+        let target_consent = target_consent(whole);
+        Ok((PreparedPlan { records, adopt_unchanged, target_consent, ..prepared }, checks))
+    }
+
+    /// Rejects a forma that refers to, or patches, a stack that does not exist.
+    async fn check_stacks_exist(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        request: &ApplyForma,
+        stacks: &[NamedStack],
+    ) -> Result<(), ControlError> {
+        let mut found = Diagnostics::default();
+        let source = &request.forma.source_map;
+        for named in &request.forma.known_stacks {
+            let exists = stacks.iter().any(|stack| stack.label == *named.label && stack.record.is_some());
+            if !exists && stacks.iter().any(|stack| stack.label == *named.label) {
+                let message = format!("The stack `{}` does not exist", named.label);
+                let place = source.place(&named.path);
+                let path = named.path.clone();
+                let diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message);
+                let detail = DiagnosticDetail::MissingInStack { stack: named.label.to_string().into() };
+                found.push(diagnostic.refined(ErrorCode::UnknownStack).detail(detail).at(place));
+            }
+        }
+        if request.mode == Mode::Patch {
+            for stack in stacks.iter().filter(|stack| stack.record.is_none()) {
+                let declared = request.forma.stacks.iter().find(|declared| *declared.label == *stack.label);
+                let path = declared.map(|stack| stack.path.clone()).unwrap_or_default();
+                let place = source.place(&path);
+                let message = format!("The stack `{}` does not exist, so it can't be patched", stack.label);
+                let diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message)
+                    .refined(ErrorCode::UnknownStack)
+                    .detail(DiagnosticDetail::MissingInStack { stack: stack.label.as_str().into() });
+                found.push(diagnostic.at(place).hint("apply it with `--mode reconcile` first"));
+            }
+        }
+        if !found.has_errors() {
+            return Ok(());
+        }
+        let mut error = ControlError::invalid_template(&found);
+        let referred = request.forma.known_stacks.iter().map(|stack| stack.label.to_string()).collect();
+        let labels = StackLabels { declared: BTreeSet::new(), referred };
+        labels.suggest(&self.stacks, principal, project, &mut error.diagnostics).await?;
+        Err(error)
+    }
+
+    /// Checks a forma against the stored targets, and leaves their stack in `desired` only if one of them may change.
+    async fn prepare_targets(
+        &self,
+        forma: &Arc<Forma>,
+        desired: &mut Desired,
+        targets: Vec<Row>,
+    ) -> Result<TargetReplacements, ControlError> {
+        ReapedTargets::among(&targets).check_declared(forma)?;
+        self.validator.check_api_versions(forma, &targets).await?;
+        let replacements = self.targets.replacements(forma, &targets)?;
+        mark(desired, &replacements);
+        secret_settings::seal(desired, forma, &targets);
+        self.validator.check_valid(forma, desired, &targets)?;
+        if self.leaves_targets_alone(desired, targets) {
+            desired.stacks.retain(|stack| !is_target_stack(&stack.id));
+        }
+        Ok(replacements)
+    }
+
+    /// Whether planning the targets alone changes nothing, which avoids planning all resources twice. If a target
+    /// refers to a resource, only the full plan can decide.
+    fn leaves_targets_alone(&self, desired: &Desired, rows: Vec<Row>) -> bool {
+        let stacks = desired.stacks.iter().filter(|stack| is_target_stack(&stack.id)).cloned().collect();
+        let targets = Desired { project: desired.project.clone(), stacks, source_map: Arc::default() };
+        let planned = self.planner.forma_plan(&FormaPlanInput { rows, ..FormaPlanInput::new(targets) });
+        planned.is_ok_and(|planning| !changes_targets(&planning.plan))
+    }
+
+    /// Starts the consultation for a plan, with the reads that its request asks for.
+    fn consultation(&self, clearance: &Clearance, project: &ProjectId, request: &ApplyForma) -> Consultation {
+        let mut consultation = self.pipeline.consultant.consultation(clearance, request.options.plan_hash);
+        consultation.deferred.mode = request.options.refresh;
+        consultation.deferred.forced = selection::forced(&request.forma, &request.options.decisions, project);
+        consultation.deferred.forces_all = request.options.force;
+        consultation
+    }
+
+    /// The first plan of an apply. It adopts discovered objects, and has the targets' stack only if a target changes,
+    /// so that targets which a forma only declares are not locked.
+    async fn plan_declared(
+        &self,
+        clearance: &Clearance,
+        input: &mut FormaPlanInput,
+        forma: &Forma,
+        replacements: &TargetReplacements,
+    ) -> Result<PlanOutput, ControlError> {
+        let output = self.adopter.plan_adopting_found(clearance, input).await?;
+        self.planner
+            .check_replacements_portable(clearance, forma, replacements, &output.plan, &input.rows)
+            .await?;
+        let has_targets = input.desired.stacks.iter().any(|stack| is_target_stack(&stack.id));
+        if !has_targets || changes_targets(&output.plan) {
+            return Ok(output);
+        }
+        input.desired.stacks.retain(|stack| !is_target_stack(&stack.id));
+        self.planner.load(clearance, input).await?;
+        self.planner.consulted_plan(clearance, input).await
+    }
+}
+
+/// The stacks and targets that a forma names.
+fn scope_of(forma: &Forma, project: &ProjectId) -> RequestScope {
+    RequestScope {
+        stacks: stack_labels(forma).iter().map(|label| stack_id(project, label)).collect(),
+        targets: forma.targets.iter().map(|target| target.label.to_string()).collect(),
+        ..RequestScope::default()
+    }
+}
+
+/// The targets that a request declares, and whether it has `--take-over`.
+fn target_consent(request: &ApplyForma) -> formwork_deploy::locate::displacement::TargetConsent {
+    let declared = request.forma.targets.iter().map(|target| target.label.to_string()).collect();
+    formwork_deploy::locate::displacement::TargetConsent { declared, takes_over: request.options.take_over }
+}
+
+/// Whether a plan does anything to a target.
+fn changes_targets(plan: &Plan) -> bool {
+    plan.steps.iter().any(|step| is_target_stack(&step.stack) && step.action != Action::NoOp)
+}

@@ -1,0 +1,101 @@
+//! The work that is the same in the phases of formae, templates and destroys.
+
+use formwork_core_model::{Desired, Diagnostics, InstanceKey, Observation, OperationKind, Row, RowId};
+use formwork_deploy::authorise::Clearance;
+use formwork_deploy::consult::Consultation;
+use formwork_deploy::locate::relocations::Relocations;
+use formwork_deploy::pipeline::Pipeline;
+use formwork_planner::{Imports, KnownStacks, MoveFacts, PlanOutput, PlanRequest, plan};
+use formwork_services::error::ControlError;
+use formwork_services::log::Stage;
+use formwork_services::types::catalog::TypeCatalog;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
+
+/// A request to plan an update from rows alone. A caller replaces the fields for which it has more facts.
+pub(crate) fn request_from_rows<'a>(
+    desired: &'a Desired,
+    rows: &'a [Row],
+    catalog: &'a TypeCatalog,
+    key: &'a InstanceKey,
+) -> PlanRequest<'a> {
+    static NO_STACKS: KnownStacks = KnownStacks::new();
+    static NO_ROWS: BTreeSet<RowId> = BTreeSet::new();
+    static NO_MOVES: LazyLock<MoveFacts> = LazyLock::new(MoveFacts::default);
+    static NO_OBSERVATIONS: BTreeMap<RowId, Observation> = BTreeMap::new();
+    static NO_IMPORTS: Imports = Imports::new();
+    PlanRequest {
+        kind: OperationKind::Update,
+        desired,
+        rows,
+        known: &NO_STACKS,
+        going: &NO_ROWS,
+        moves: &NO_MOVES,
+        observations: &NO_OBSERVATIONS,
+        imports: &NO_IMPORTS,
+        catalog,
+        hints: catalog.hints(),
+        key,
+        incomplete: false,
+    }
+}
+
+/// Authorises the declarations, and checks the versions of their providers. It must precede the first read of an object.
+pub(crate) async fn admit_declarations(
+    pipeline: &Pipeline,
+    clearance: &Clearance,
+    desired: &Desired,
+    rows: &[Row],
+) -> Result<(), ControlError> {
+    clearance.authorise_declared(desired, rows).await?;
+    pipeline.versions.check_declared(desired).await
+}
+
+/// Reads the objects of rows, each at the address that its target is declared with.
+pub(crate) struct ObjectReader<'a> {
+    pub(crate) pipeline: &'a Pipeline,
+    pub(crate) clearance: &'a Clearance,
+    pub(crate) desired: &'a Desired,
+    pub(crate) rows: &'a [Row],
+    pub(crate) relocations: &'a Relocations,
+}
+
+impl ObjectReader<'_> {
+    /// Reads the candidates, apart from those whose reads `--refresh` defers.
+    pub(crate) async fn read_or_defer(
+        &self,
+        candidates: Vec<&Row>,
+        consultation: &mut Consultation,
+    ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
+        let places = &self.relocations.places;
+        let to_read =
+            self.pipeline.consultant.defer_reads(candidates, self.rows, places, consultation).await?;
+        self.read(to_read, consultation).await
+    }
+
+    /// Reads the wanted rows, if their reads were deferred.
+    pub(crate) async fn read_deferred(
+        &self,
+        wanted: &BTreeSet<RowId>,
+        consultation: &mut Consultation,
+    ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
+        let to_read = consultation.take_deferred(wanted, self.rows);
+        self.read(to_read, consultation).await
+    }
+
+    async fn read(
+        &self,
+        to_read: Vec<Row>,
+        consultation: &Consultation,
+    ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
+        let Self { pipeline, clearance, desired, rows, relocations } = *self;
+        let fresh = &consultation.fresh;
+        pipeline.observer.observe_as_declared(clearance, desired, relocations, to_read, rows, fresh).await
+    }
+}
+
+/// The phase `plan` of a destroy, which reads no object and asks no provider.
+pub(crate) fn plan_deletion(request: &PlanRequest<'_>) -> Result<PlanOutput, Diagnostics> {
+    let _stage = Stage::for_desired("plan", request.desired);
+    plan(&PlanRequest { kind: OperationKind::Delete, ..*request })
+}

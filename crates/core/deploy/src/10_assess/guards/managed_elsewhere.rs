@@ -1,0 +1,61 @@
+//! Warns of creates whose object a stack outside the plan manages: most likely the resource was moved from there.
+
+use crate::assess::assessment::Assessment;
+use crate::assess::{GuardContext, PlannedCommand};
+use formwork_core_model::{
+    Action, Diagnostic, DiagnosticCode, Json, LookupRule, NativeId, Path, Plan, Planned, Step,
+};
+use formwork_services::error::ControlError;
+
+/// The most creates per plan that are checked for an object that another stack manages. Each costs a query.
+const MAX_CHECKED: usize = 100;
+
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    if !matches!(context.front_end.command(), PlannedCommand::Apply) {
+        return Ok(());
+    }
+    let GuardContext { plan, clearance, assessor, .. } = *context;
+    let conventions = assessor.conventions;
+    let creates = plan.steps.iter().filter(|step| step.action == Action::Create);
+    let named: Vec<_> =
+        creates.filter_map(|step| Some((step, chosen_id(plan, step)?))).take(MAX_CHECKED).collect();
+    let mut warnings = Vec::new();
+    for (step, native_id) in named {
+        for owner in assessor.locator.owners(&step.type_name, &native_id).await? {
+            let is_planned = plan.stacks.iter().any(|stack| stack.id == owner.stack);
+            if is_planned || owner.target() != Some(&step.target.name) {
+                continue;
+            }
+            let Some(stack) = conventions.stack_label(&*assessor.reader, &owner.stack).await? else {
+                continue;
+            };
+            if conventions.stack_id(&plan.project, &stack) != owner.stack || !clearance.sees_stack(&stack) {
+                continue;
+            }
+            let message = format!(
+                "`{}` cannot be created: stack `{stack}` manages `{native_id}` as `{}`",
+                step.label, owner.label
+            );
+            let path = Path::of(["resources"]).key(step.label.as_str());
+            let warning = Diagnostic::warning(DiagnosticCode::LooksRenamed, path, message).at_step(step);
+            warnings
+                .push(warning.hint(format!("to move it here, add `alias = \"{stack}/{}\"`", owner.label)));
+        }
+    }
+    assessment.warn(warnings);
+    Ok(())
+}
+
+/// The id that a create will give its object, where the declaration chooses it.
+fn chosen_id(plan: &Plan, step: &Step) -> Option<NativeId> {
+    let LookupRule::ByNativeId(path) = &plan.types.get(&step.type_name)?.capabilities.lookup else {
+        return None;
+    };
+    match step.after.as_ref()?.at(path)? {
+        Planned::Plain(Json::String(id)) => Some(id.into()),
+        _ => None,
+    }
+}
