@@ -57,7 +57,7 @@ impl Ledger {
             for table in tables_of(format)? {
                 let mut count = 0;
                 writer.table(&table)?;
-                tables.scan(&table, |_, record| {
+                table.scan(tables, |_, record| {
                     count += 1;
                     writer.line(record)
                 })?;
@@ -120,7 +120,7 @@ impl Ledger {
                     bytes += size;
                 }
                 if is_last || batch.len() >= BATCH || bytes >= BATCH_BYTES {
-                    tables.insert_all(table, &std::mem::take(&mut batch))?;
+                    table.insert_all(tables, &std::mem::take(&mut batch))?;
                     bytes = 0;
                 }
                 Ok(())

@@ -102,19 +102,17 @@ impl Table {
         };
         self.columns.iter().enumerate().map(value).collect()
     }
-}
 
-impl SqlTables<'_> {
-    /// Passes each record of a table, in the order of its key. `each` may change records, but not their keys.
+    /// Passes each record, in the order of the key. `each` may change records, but not their keys.
     pub(super) fn scan(
-        &mut self,
-        table: &Table,
-        mut each: impl FnMut(&mut Self, &Record) -> Result<(), AdminError>,
+        &self,
+        tables: &mut SqlTables<'_>,
+        mut each: impl FnMut(&mut SqlTables<'_>, &Record) -> Result<(), AdminError>,
     ) -> Result<(), AdminError> {
-        let name = &table.name;
-        let key = table.key_list();
-        let columns = table.column_names().join(", ");
-        let texts = table.columns.iter().filter(|column| column.is_text);
+        let name = &self.name;
+        let key = self.key_list();
+        let columns = self.column_names().join(", ");
+        let texts = self.columns.iter().filter(|column| column.is_text);
         let lengths = texts.map(|column| format!("COALESCE(octet_length({}), 0)", column.name));
         let bytes = lengths.chain(["0".to_owned()]).collect::<Vec<_>>().join(" + ");
         let mut last = Record::new();
@@ -129,30 +127,32 @@ impl SqlTables<'_> {
             let sql = format!("SELECT CAST({bytes} AS BIGINT) {rest}");
             let mut total = 0;
             let fitting =
-                self.all(&sql, &params(PAGE), |row| row.number(0))?.into_iter().take_while(|size| {
+                tables.all(&sql, &params(PAGE), |row| row.number(0))?.into_iter().take_while(|size| {
                     total += size;
                     total <= PAGE_BYTES
                 });
             let params = params(fitting.count().max(1));
-            let page = self.all(&format!("SELECT {columns} {rest}"), &params, |row| table.read(row))?;
+            let page = tables.all(&format!("SELECT {columns} {rest}"), &params, |row| self.read(row))?;
             let Some(end) = page.last() else { return Ok(()) };
-            last = table.key.iter().map(|at| end[*at].clone()).collect();
-            page.iter().try_for_each(|record| each(self, record))?;
+            last = self.key.iter().map(|at| end[*at].clone()).collect();
+            page.iter().try_for_each(|record| each(tables, record))?;
         }
     }
 
     /// Inserts records with one statement.
-    pub(super) fn insert_all(&mut self, table: &Table, records: &[Record]) -> StoreResult<()> {
+    pub(super) fn insert_all(&self, tables: &mut SqlTables<'_>, records: &[Record]) -> StoreResult<()> {
         if records.is_empty() {
             return Ok(());
         }
-        let width = table.columns.len();
+        let width = self.columns.len();
         let rows: Vec<_> =
             (0..records.len()).map(|at| format!("({})", places(at * width + 1, width))).collect();
-        let name = &table.name;
-        let columns = table.column_names().join(", ");
+        let name = &self.name;
+        let columns = self.column_names().join(", ");
         let params: Vec<_> = records.iter().flatten().map(param).collect();
-        self.execute(&format!("INSERT INTO {name} ({columns}) VALUES {}", rows.join(", ")), &params).map(drop)
+        tables
+            .execute(&format!("INSERT INTO {name} ({columns}) VALUES {}", rows.join(", ")), &params)
+            .map(drop)
     }
 }
 

@@ -51,8 +51,8 @@ impl Ledger {
             for table in
                 tables_of(KNOWN_FORMAT)?.iter().filter(|table| !NEVER_SEALED.contains(&table.name.as_str()))
             {
-                tables.scan(table, |tables, record| {
-                    count += tables.rewrap_record(table, record, &rewrap)?;
+                table.scan(tables, |tables, record| {
+                    count += table.rewrap_record(tables, record, &rewrap)?;
                     Ok(())
                 })?;
             }
@@ -70,28 +70,28 @@ impl Ledger {
     }
 }
 
-impl SqlTables<'_> {
+impl Table {
     /// Rewraps the sealed values in one record, and returns their number.
     fn rewrap_record(
-        &mut self,
-        table: &Table,
+        &self,
+        tables: &mut SqlTables<'_>,
         record: &Record,
         rewrap: &impl Fn(&Sealed) -> Option<Sealed>,
     ) -> StoreResult<u64> {
         // The record of the instance key is rewritten separately.
-        if table.name == "objects" && record.first().is_some_and(|id| id == InstanceRecord::ID) {
+        if self.name == "objects" && record.first().is_some_and(|id| id == InstanceRecord::ID) {
             return Ok(0);
         }
         let mut total = 0;
-        for (at, column) in table.columns.iter().enumerate().filter(|(at, _)| !table.key.contains(at)) {
+        for (at, column) in self.columns.iter().enumerate().filter(|(at, _)| !self.key.contains(at)) {
             let Some((text, count @ 1..)) = record[at].as_str().map(|text| rewrapped(text, rewrap)) else {
                 continue;
             };
-            let key = table.key_list();
-            let wanted = places(2, table.key.len());
-            let sql = format!("UPDATE {} SET {} = $1 WHERE ({key}) = ({wanted})", table.name, column.name);
-            let key = table.key.iter().map(|at| param(&record[*at]));
-            self.execute(&sql, &[Param::Text(&text)].into_iter().chain(key).collect::<Vec<_>>())?;
+            let key = self.key_list();
+            let wanted = places(2, self.key.len());
+            let sql = format!("UPDATE {} SET {} = $1 WHERE ({key}) = ({wanted})", self.name, column.name);
+            let key = self.key.iter().map(|at| param(&record[*at]));
+            tables.execute(&sql, &[Param::Text(&text)].into_iter().chain(key).collect::<Vec<_>>())?;
             total += count;
         }
         Ok(total)
