@@ -1,106 +1,44 @@
-//! Builds and starts a step's call to its provider.
-//!
-//! The driver first grants a permit. The call's intent is then journaled before the call is emitted, so that its
-//! outcome can be recovered after a crash.
+//! Builds a step's call to its provider, with its intent and its token.
 
 use crate::durable_state::TrackKey;
-use crate::live::{Activity, PendingCall};
-use crate::operation::Operation;
+use crate::live::PendingCall;
+use crate::progress::Progress;
+use crate::provider::scoped;
 use crate::step_properties::{ResolvedProperties, comparable_part, digest_part};
-use crate::{Act, Call, CallId, CallKind, object_for_step};
+use crate::values::Values;
+use crate::{AskCall, Call, CallId, CallKind, object_for_step};
 use formwork_core_model::{
-    Action, ClientToken, Entry, Failure, IntentKind, Lookup, LookupRule, NativeId, Object, OpenIntent,
-    Outcome, Ownership, PinnedType, Replacement, Row, Schema, Segment, Step, Stored, Timestamp,
-    TypeCapabilities, UniqueValue, WireCode, canonical_bytes, sha256_hex,
+    Certainty, ClientToken, Failure, IntentKind, Json, Lookup, LookupRule, NativeId, Object, OpenIntent,
+    Ownership, PinnedType, Replacement, Row, Schema, Segment, Step, Stored, Timestamp, TypeCapabilities,
+    TypeName, UniqueValue, WireCode, canonical_bytes, sha256_hex,
 };
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-impl Operation {
-    /// Starts the call that was waiting for this permit, if it still is.
-    pub(crate) fn on_permit(&mut self, now: Timestamp, key: TrackKey) {
-        if !matches!(self.state(key), Some(Activity::Permit(_))) {
-            return;
-        }
-        let Some(Activity::Permit(pending_call)) = self.take_live(key) else { return };
-        self.issue(now, key, *pending_call);
-    }
+/// A read-only view that builds the requests which carry a step's values.
+pub(crate) struct CallBuilder<'a> {
+    pub(crate) progress: &'a Progress,
+    pub(crate) values: Values<'a>,
+    pub(crate) token_scopes: &'a BTreeMap<TypeName, String>,
+    /// Whether the operation comes from a backup, and so may only read.
+    pub(crate) restored: bool,
+}
 
-    /// Makes a call that was postponed.
-    pub(crate) fn dispatch_again(&mut self, now: Timestamp, key: TrackKey) {
-        let plan = Arc::clone(&self.plan);
-        let Some(step) = plan.step(key.step) else { return };
-        // A step that repeats an earlier operation's call has no call of its own yet.
-        if key.undo || !self.resumes_earlier(step) {
-            let Some(track) = self.facts.track(key).filter(|track| track.is_open()) else { return };
-            // No call was made yet, so the step starts again from its beginning.
-            if track.calls == 0 && !key.undo {
-                self.execute(now, &plan, step);
-                return;
-            }
-        }
-        let pending_call = match (self.kind(key), self.intent(key)) {
-            (IntentKind::Delete | IntentKind::Cleanup | IntentKind::Undo, Some(intent)) => {
-                intent.native_id.clone().map(PendingCall::Delete)
-            }
-            (IntentKind::Undo, None) => self.made_by(key.step).map(PendingCall::Delete),
-            (_, Some(intent)) if step.action == Action::Resolve => {
-                let fills = self.refill(key.step, &intent.sent).unwrap_or_default();
-                Some(PendingCall::Repeat(ResolvedProperties {
-                    sent: intent.sent.clone(),
-                    fills,
-                    ..ResolvedProperties::default()
-                }))
-            }
-            _ => match self.prepare(step) {
-                Ok(prepared) => Some(PendingCall::Send(prepared)),
-                Err(failure) => return self.fail(now, key, failure),
-            },
-        };
-        match pending_call {
-            Some(pending_call) => self.request_permit(now, key, pending_call),
-            None => self.fail(now, key, missing_object(step)),
-        }
-    }
-
-    /// Whether a step continues a call that an earlier operation left open.
-    fn resumes_earlier(&self, step: &Step) -> bool {
-        step.action == Action::Resolve && self.row_for(&step.row).is_some_and(|row| row.intent.is_some())
-    }
-
-    /// Records a call's intent, and emits the call.
-    pub(crate) fn issue(&mut self, now: Timestamp, key: TrackKey, pending_call: PendingCall) {
-        let plan = Arc::clone(&self.plan);
-        let Some(step) = plan.step(key.step) else { return };
-        let (intent, call) = match self.build_call(now, key, step, pending_call) {
-            Ok(composed) => composed,
-            Err(failure) => return self.fail(now, key, failure),
-        };
-        let attempt = intent.attempt;
-        let row = call.row.clone();
-        self.record(now, Entry::Intent { row: row.clone(), intent: Box::new(intent) });
-        // A restored operation never calls the provider. A read decides the outcome instead.
-        if self.restored {
-            return self.inspect(now, key);
-        }
-        self.emit_started(now, key, &row, attempt);
-        self.set_live(now, key, Activity::Calling);
-        self.out.then.push(Act::Call(Box::new(call)));
-    }
-
+impl CallBuilder<'_> {
     /// Builds the call for the next attempt, and the intent that records it.
-    fn build_call(
+    pub(crate) fn build_call(
         &self,
         now: Timestamp,
         key: TrackKey,
         step: &Step,
         pending_call: PendingCall,
     ) -> Result<(OpenIntent, Call), Failure> {
-        let row = self.row_for(&step.row).ok_or_else(|| missing_object(step))?;
-        let kind = self.kind(key);
-        let earlier = self.intent(key);
+        let row = self.progress.row_for(&step.row).ok_or_else(|| missing_object(step))?;
+        let kind = self.progress.kind(key);
+        let earlier = self.progress.intent(key);
         let pending_call = match pending_call {
             PendingCall::Send(prepared) | PendingCall::Repeat(prepared) if kind == IntentKind::Update => {
-                PendingCall::Send(self.with_live_values(step, row, prepared))
+                PendingCall::Send(self.values.with_live_values(step, row, prepared))
             }
             other => other,
         };
@@ -114,7 +52,7 @@ impl Operation {
             (None, Some(object)) => &object.type_name,
             (None, None) => &step.type_name,
         };
-        let pinned = self.pinned(type_name).or_else(|| self.pinned(&step.type_name));
+        let pinned = self.progress.pinned(type_name).or_else(|| self.progress.pinned(&step.type_name));
         let PinnedType { schema, capabilities, .. } = pinned.ok_or_else(|| missing_object(step))?;
         let native_id = object.map(|object| object.native_id.clone());
         let sent = match &pending_call {
@@ -129,13 +67,13 @@ impl Operation {
         let generation = earlier.map_or(row.generation, |earlier| earlier.generation);
         // See `token` for why only calls that cannot create an object get a token per operation.
         let may_create = kind == IntentKind::Create || capabilities.replacement == Replacement::Discovered;
-        let within = if may_create { "" } else { self.id.as_str() };
+        let within = if may_create { "" } else { self.progress.id.as_str() };
         let fresh =
             || self.in_scope(type_name, self.token(row, step, key, native_id.as_ref(), &sent, within));
-        let last = self.facts.track(key).map_or(0, |track| track.attempt);
+        let last = self.progress.facts.track(key).map_or(0, |track| track.attempt);
         let before = earlier.map_or(0, |earlier| earlier.attempt);
         let intent = OpenIntent {
-            operation: self.id.clone(),
+            operation: self.progress.id.clone(),
             step: step.id,
             kind,
             attempt: last.max(before) + 1,
@@ -177,16 +115,16 @@ impl Operation {
         match (pending_call, updated) {
             (PendingCall::Delete(native_id), _) => CallKind::Delete { native_id },
             (PendingCall::Send(prepared) | PendingCall::Repeat(prepared), Some(object)) => {
-                let ownership = self.ownership(step);
+                let ownership = self.progress.ownership(step);
                 let sent = still_owned(&surely_sent(object, schema), &prepared.sent, ownership);
                 CallKind::Update {
                     native_id: object.native_id.clone(),
                     prior: prepared.observed.unwrap_or_else(|| object.echo.clone()),
-                    sent: self.removable(step, object, sent),
+                    sent: self.values.removable(step, object, sent),
                     written: still_owned(&object.sent, &prepared.sent, ownership),
-                    is_certain: object.certainty == formwork_core_model::Certainty::Certain,
+                    is_certain: object.certainty == Certainty::Certain,
                     schema: Arc::clone(schema),
-                    desired: self.with_shared_elements(step, object, prepared.sent),
+                    desired: self.values.with_shared_elements(step, object, prepared.sent),
                     secrets: prepared.fills,
                     kept: prepared.kept,
                 }
@@ -225,21 +163,41 @@ impl Operation {
             object.as_bytes(),
             within.as_bytes(),
         ];
-        ClientToken(self.key.token(&parts))
+        ClientToken(self.values.key.token(&parts))
     }
 
-    /// Which fields the declaration of a step owns.
-    pub(crate) fn ownership(&self, step: &Step) -> Ownership {
-        self.plan.ownership(step)
+    /// Adds the type's scope, if it has one, to a new token.
+    fn in_scope(&self, type_name: &TypeName, token: ClientToken) -> ClientToken {
+        // A restored operation's calls left no receipts here, so a missing one must not prove that none was made.
+        if self.restored {
+            return token;
+        }
+        self.token_scopes.get(type_name).map_or(token, |scope| scoped(token, scope))
     }
 
-    /// Ends a step that cannot continue: as failed or, if an earlier attempt may have had an effect, as
-    /// uncertain or unknown.
-    pub(crate) fn fail(&mut self, now: Timestamp, key: TrackKey, failure: Failure) {
-        if self.facts.track(key).is_some_and(|track| track.in_doubt) {
-            self.end_in_doubt(now, key, failure);
-        } else {
-            self.settle(now, key, Outcome::Failed { failure });
+    /// Builds the question about a step's change to `object`, or about a data source if there is none.
+    pub(crate) fn ask_call(
+        &self,
+        now: Timestamp,
+        step: &Step,
+        prepared: &ResolvedProperties,
+        object: Option<(NativeId, Stored)>,
+    ) -> AskCall {
+        let timeout = self.progress.capabilities(step).map_or(0, |capabilities| capabilities.timeout_millis);
+        let sending = match self.progress.row_for(&step.row) {
+            Some(row) => self.values.with_live_values(step, row, prepared.clone()),
+            None => prepared.clone(),
+        };
+        AskCall {
+            step: step.id,
+            row: self.progress.row_id(&step.row),
+            type_name: step.type_name.clone(),
+            target: step.target.clone(),
+            object,
+            properties: sending.sent,
+            secrets: sending.fills,
+            dependencies: step.references.iter().map(|row| self.progress.row_id(row)).collect(),
+            deadline: now.plus(timeout),
         }
     }
 }
@@ -273,11 +231,11 @@ fn still_owned(sent: &Stored, desired: &Stored, ownership: Ownership) -> Stored 
 /// The last sent properties. If the object is not certain, the provider's secret and write-only values are
 /// unknown. They are then null here, so that the patch includes them again.
 fn surely_sent(object: &Object, schema: &Schema) -> Stored {
-    if object.certainty == formwork_core_model::Certainty::Certain {
+    if object.certainty == Certainty::Certain {
         return object.sent.clone();
     }
     let Some(members) = object.sent.members() else { return object.sent.clone() };
-    let unknown = Stored::Plain(formwork_core_model::Json::Null);
+    let unknown = Stored::Plain(Json::Null);
     let known = members.into_iter().map(|(name, member)| {
         let is_write_only = schema.property(&name).is_some_and(|property| property.hint.write_only);
         let Ok(member) = member.try_map(&mut |_, leaf| {
@@ -316,7 +274,7 @@ pub(crate) fn lookup(kind: IntentKind, capabilities: &TypeCapabilities, sent: &S
 }
 
 /// The internal error for a step whose row or object is missing from the state.
-fn missing_object(step: &Step) -> Failure {
+pub(crate) fn missing_object(step: &Step) -> Failure {
     let message = format!("The ledger no longer has a native id for `{}`.", step.label);
     Failure::new(WireCode::InternalError, message)
 }

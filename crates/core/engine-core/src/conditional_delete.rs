@@ -4,10 +4,10 @@
 //!
 //! A replacement is *conditional* if it runs only when a value that the resource refers to has changed.
 
-use crate::operation::Operation;
+use crate::preconditions::Preconditions;
 use formwork_core_model::{Action, Condition, Step, StepId};
 
-impl Operation {
+impl Preconditions<'_> {
     /// Whether a step is the delete of a conditional replacement whose references have kept their values, so that the
     /// delete is not needed.
     pub(crate) fn precedes_idle_replacement(&self, step: &Step) -> bool {
@@ -18,15 +18,16 @@ impl Operation {
         if listed.iter().any(|(on, _)| self.has_run_replacement(*on)) {
             return false;
         }
-        let mut later = self.plan.steps.iter().skip(step.id.index());
+        let mut later = self.progress.plan.steps.iter().skip(step.id.index());
         let replacement = later.find(|other| other.row == step.row && other.action == Action::Replace);
         replacement.is_some_and(|replacement| {
-            self.prepare(replacement).is_ok_and(|prepared| self.is_idle(replacement, &prepared))
+            self.values.prepare(replacement).is_ok_and(|prepared| self.values.is_idle(replacement, &prepared))
         })
     }
 
     /// Whether a step was planned as a replacement, and has replaced its object.
     fn has_run_replacement(&self, id: StepId) -> bool {
-        self.plan.step(id).is_some_and(|step| step.action == Action::Replace) && self.was_replaced(id)
+        self.progress.plan.step(id).is_some_and(|step| step.action == Action::Replace)
+            && self.progress.was_replaced(id)
     }
 }

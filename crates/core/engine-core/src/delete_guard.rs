@@ -10,7 +10,7 @@
 //!
 //! Nor does the delete before a replacement run if the create is already known to be impossible.
 
-use crate::operation::Operation;
+use crate::progress::Progress;
 use crate::turns::Families;
 use formwork_core_model::{Action, Failure, OperationErrorCode, Plan, Step, StepId};
 use rustc_hash::FxHashMap;
@@ -86,39 +86,16 @@ impl DeleteGuard {
     }
 }
 
-impl Operation {
-    /// Fails the delete before a replacement if the new object's inputs cannot be resolved. That is known only if the
-    /// steps that give them their values have ended.
-    pub(crate) fn check_replacement(&self, step: &Step) -> Result<(), Failure> {
-        if step.action != (Action::Delete { replacing: true }) {
-            return Ok(());
-        }
-        let mut later = self.plan.steps.iter().skip(step.id.index());
-        let Some(replacement) = later.find(|other| other.action == Action::Replace && other.row == step.row)
-        else {
-            return Ok(());
-        };
-        let is_settled = |on: &StepId| {
-            let ending = self.facts.steps.get(on.index()).and_then(|facts| facts.forward.ending());
-            *on == step.id || ending.is_some_and(|ending| ending.how.is_success())
-        };
-        if replacement.after_steps.iter().all(is_settled) {
-            self.prepare(replacement).map(drop)
-        } else {
-            Ok(())
-        }
-    }
-
+impl DeleteGuard {
     /// Why a delete must not run, if a failed create of its type forbids it.
-    pub(crate) fn blocked_by_create(&self, step: &Step) -> Option<Failure> {
-        let guard = &self.schedule.delete_guard;
-        let &(role, kind) = guard.steps.get(&step.id).filter(|(role, _)| *role != Role::Create)?;
+    pub(crate) fn blocked_by_create(&self, progress: &Progress, step: &Step) -> Option<Failure> {
+        let &(role, kind) = self.steps.get(&step.id).filter(|(role, _)| *role != Role::Create)?;
         let is_removal = role == Role::LateDelete && step.action == Action::Delete { replacing: false };
         let collided = |create: StepId| {
-            let failure = self.facts.steps[create.index()].forward.failure.as_deref();
+            let failure = progress.facts.steps[create.index()].forward.failure.as_deref();
             failure.is_some_and(|failure| failure.code == OperationErrorCode::AlreadyExists.as_str())
         };
-        let create = guard.types[kind].failed.iter().find(|create| is_removal || collided(**create))?;
-        Some(self.skip_reason(*create))
+        let create = self.types[kind].failed.iter().find(|create| is_removal || collided(**create))?;
+        Some(progress.skip_reason(*create))
     }
 }

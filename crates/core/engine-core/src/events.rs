@@ -1,72 +1,91 @@
 //! Builds an operation's progress events.
 
+use crate::draft::Draft;
 use crate::durable_state::{OutcomeKind, TrackKey};
-use crate::operation::Operation;
+use crate::progress::Progress;
 use formwork_core_model::{
     Action, Condition, Event, EventAction, EventStatus, EventSubject, Failure, NativeId, Outcome, RowId,
     Step, Timestamp,
 };
 
-impl Operation {
-    /// The events about the operation itself, one per stack.
-    pub(crate) fn operation_events(
-        &self,
-        now: Timestamp,
-        status: EventStatus,
-        failure: Option<&Failure>,
-        note: Option<&str>,
-    ) -> Vec<Event> {
-        let event = |stack: &formwork_core_model::PlannedStack| Event {
-            sequence: 0,
-            at: now,
-            operation: self.id.clone(),
-            stack: stack.id.clone(),
-            subject: None,
-            action: EventAction::Operation,
-            status,
-            native_id: None,
-            failure: failure.cloned(),
-            attempt: None,
-            note: note.map(str::to_owned),
-        };
-        self.plan.stacks.iter().map(event).collect()
-    }
+/// The events about the operation itself, one per stack.
+pub(crate) fn operation_events(
+    progress: &Progress,
+    now: Timestamp,
+    status: EventStatus,
+    failure: Option<&Failure>,
+    note: Option<&str>,
+) -> Vec<Event> {
+    let event = |stack: &formwork_core_model::PlannedStack| Event {
+        sequence: 0,
+        at: now,
+        operation: progress.id.clone(),
+        stack: stack.id.clone(),
+        subject: None,
+        action: EventAction::Operation,
+        status,
+        native_id: None,
+        failure: failure.cloned(),
+        attempt: None,
+        note: note.map(str::to_owned),
+    };
+    progress.plan.stacks.iter().map(event).collect()
+}
 
+impl Draft {
     /// Reports that a call is about to be made.
-    pub(crate) fn emit_started(&mut self, now: Timestamp, key: TrackKey, row: &RowId, attempt: u32) {
-        let Some(action) = self.plan.step(key.step).map(|step| action_of(step, key, None)) else { return };
-        self.emit(now, key, row, action, EventStatus::Started, |event| event.attempt = Some(attempt));
+    pub(crate) fn emit_started(
+        &mut self,
+        progress: &Progress,
+        now: Timestamp,
+        key: TrackKey,
+        row: &RowId,
+        attempt: u32,
+    ) {
+        let Some(step) = progress.plan.step(key.step) else { return };
+        let action = action_of(step, key, None);
+        let mut event = step_event(progress, now, step, row, action, EventStatus::Started);
+        event.attempt = Some(attempt);
+        self.events.push(event);
     }
 
     /// Reports that a step is waiting.
     pub(crate) fn emit_waiting(
         &mut self,
+        progress: &Progress,
         now: Timestamp,
         key: TrackKey,
         failure: Option<Failure>,
         note: &str,
     ) {
-        let Some(step) = self.plan.step(key.step) else { return };
+        let Some(step) = progress.plan.step(key.step) else { return };
         let action = action_of(step, key, None);
-        let row = self.row_id(&step.row);
-        let attempt = self.facts.track(key).map(|track| track.attempt).filter(|attempt| *attempt > 0);
-        self.emit(now, key, &row, action, EventStatus::Waiting, |event| {
-            event.attempt = attempt;
-            event.failure = failure;
-            event.note = Some(note.to_owned());
-        });
+        let row = progress.row_id(&step.row);
+        let attempt = progress.facts.track(key).map(|track| track.attempt).filter(|attempt| *attempt > 0);
+        let mut event = step_event(progress, now, step, &row, action, EventStatus::Waiting);
+        event.attempt = attempt;
+        event.failure = failure;
+        event.note = Some(note.to_owned());
+        self.events.push(event);
     }
 
     /// Reports the end of a step or its undo. Uninteresting results have no event, such as a successful read,
     /// or a delete or cleanup that was not needed.
-    pub(crate) fn emit_settled(&mut self, now: Timestamp, key: TrackKey, row: &RowId, outcome: &Outcome) {
-        let Some(step) = self.plan.step(key.step) else { return };
+    pub(crate) fn emit_settled(
+        &mut self,
+        progress: &Progress,
+        now: Timestamp,
+        key: TrackKey,
+        row: &RowId,
+        outcome: &Outcome,
+    ) {
+        let Some(step) = progress.plan.step(key.step) else { return };
         let is_no_op = matches!(outcome, Outcome::NoOp);
         let silent = match step.action {
             _ if matches!(step.when, Condition::Collided(_) | Condition::Lost) => is_no_op,
             Action::Cleanup { .. } | Action::Delete { .. } => is_no_op,
             Action::Read => outcome.is_success(),
-            Action::Record | Action::Forget if self.abilities(&step.type_name).data_source => {
+            Action::Record | Action::Forget if progress.abilities(&step.type_name).data_source => {
                 outcome.is_success()
             }
             _ => false,
@@ -81,60 +100,55 @@ impl Operation {
             _ => EventStatus::Failed,
         };
         let native_id = named_object(outcome)
-            .or_else(|| self.facts.track(key)?.acts_on.clone())
-            .or_else(|| Some(self.rows.get(row)?.current.as_ref()?.native_id.clone()));
-        let attempt = self.facts.track(key).map(|track| track.attempt).filter(|attempt| *attempt > 0);
+            .or_else(|| progress.facts.track(key)?.acts_on.clone())
+            .or_else(|| Some(progress.rows.get(row)?.current.as_ref()?.native_id.clone()));
+        let attempt = progress.facts.track(key).map(|track| track.attempt).filter(|attempt| *attempt > 0);
         let skipped = OutcomeKind::of(outcome) == OutcomeKind::Skipped;
-        self.emit(now, key, row, action, status, |event| {
-            event.native_id = native_id;
-            event.attempt = attempt;
-            if action == EventAction::Delete && matches!(outcome, Outcome::Forgotten) {
-                event.note = Some(format!("{}: nothing was deleted", Event::FORGOTTEN));
-            }
-            if let Outcome::Collided { failure } = outcome {
-                let note =
-                    format!("it already exists, so the old object is deleted first: {}", failure.message);
-                event.note = Some(note);
-                return;
-            }
+        let mut event = step_event(progress, now, step, row, action, status);
+        event.native_id = native_id;
+        event.attempt = attempt;
+        if action == EventAction::Delete && matches!(outcome, Outcome::Forgotten) {
+            event.note = Some(format!("{}: nothing was deleted", Event::FORGOTTEN));
+        }
+        if let Outcome::Collided { failure } = outcome {
+            let note = format!("it already exists, so the old object is deleted first: {}", failure.message);
+            event.note = Some(note);
+        } else {
             match outcome.failure() {
                 Some(failure) if skipped => event.note = Some(failure.message.clone()),
                 failure => event.failure = failure.cloned(),
             }
-        });
+        }
+        self.events.push(event);
     }
+}
 
-    /// Adds an event about a step to the batch. `fill` sets its optional fields.
-    fn emit(
-        &mut self,
-        now: Timestamp,
-        key: TrackKey,
-        row: &RowId,
-        action: EventAction,
-        status: EventStatus,
-        fill: impl FnOnce(&mut Event),
-    ) {
-        let Some(step) = self.plan.step(key.step) else { return };
-        let mut event = Event {
-            sequence: 0,
-            at: now,
-            operation: self.id.clone(),
-            stack: step.stack.clone(),
-            subject: Some(EventSubject {
-                row: row.clone(),
-                label: step.label.clone(),
-                type_name: step.type_name.clone(),
-                step: step.id,
-            }),
-            action,
-            status,
-            native_id: None,
-            failure: None,
-            attempt: None,
-            note: None,
-        };
-        fill(&mut event);
-        self.out.events.push(event);
+/// An event about a step, without its optional fields.
+fn step_event(
+    progress: &Progress,
+    now: Timestamp,
+    step: &Step,
+    row: &RowId,
+    action: EventAction,
+    status: EventStatus,
+) -> Event {
+    Event {
+        sequence: 0,
+        at: now,
+        operation: progress.id.clone(),
+        stack: step.stack.clone(),
+        subject: Some(EventSubject {
+            row: row.clone(),
+            label: step.label.clone(),
+            type_name: step.type_name.clone(),
+            step: step.id,
+        }),
+        action,
+        status,
+        native_id: None,
+        failure: None,
+        attempt: None,
+        note: None,
     }
 }
 

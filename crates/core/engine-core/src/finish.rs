@@ -1,187 +1,165 @@
-//! Ends an operation and builds its result.
+//! Builds an operation's result.
 
-use crate::Act;
 use crate::durable_state::{FirstFailure, TrackKey};
-use crate::operation::Operation;
-use crate::stop::canceled;
+use crate::progress::Progress;
+use crate::recovery::Recovery;
+use crate::restored;
+use crate::step_outcome::canceled;
 use formwork_core_model::{
-    Action, Entry, EventStatus, Failure, Json, NativeId, OperationKind, OperationStatus, StepId, Timestamp,
-    WireCode,
+    Action, Condition, Failure, Json, NativeId, OperationKind, OperationStatus, StepId, WireCode,
 };
 use serde_json::json;
 
 /// The most failures that an operation's result lists. Its events include all of them.
 const MAX_LISTED_FAILURES: usize = 100;
 
-impl Operation {
-    /// Ends the operation if nothing is left to do or to wait for. Returns whether it did.
-    pub(crate) fn finish_if_done(&mut self, now: Timestamp) -> bool {
-        let idle = self.live.is_empty() && self.again.is_empty();
-        if self.schedule.open > 0
-            || !idle
-            || self.undo_is_open()
-            || self.awaits_bystanders()
-            || self.awaits_side_effects()
-        {
-            return false;
+/// The operation's final status and failure. A success also has a failure if objects have leaked.
+pub(crate) fn final_result(
+    progress: &Progress,
+    recovery: &Recovery,
+    damage: Option<Failure>,
+) -> (OperationStatus, Option<Failure>) {
+    // Steps that were held back for lack of the user's confirmation decide the result before any other failure.
+    if let Some(failure) = recovery.withheld_failure(progress) {
+        return (OperationStatus::Failed, Some(failure));
+    }
+    match &progress.facts.first_failure {
+        Some(_) if recovery.restored => (OperationStatus::Failed, Some(restored::not_continued())),
+        Some(FirstFailure::Cancel) => (OperationStatus::Failed, Some(canceled())),
+        Some(FirstFailure::Step(_)) if progress.plan.kind == OperationKind::Delete => {
+            (OperationStatus::Failed, Some(destroy_failure(progress)))
         }
-        let (status, failure) = self.final_result();
-        let failure = failure.map(|failure| self.mention_kept(failure));
-        self.record(now, Entry::Finished { status, failure: failure.clone() });
-        let ended = match status {
-            OperationStatus::Succeeded => EventStatus::Succeeded,
-            _ => EventStatus::Failed,
+        Some(FirstFailure::Step(step)) => (OperationStatus::Failed, Some(failed_at(progress, *step))),
+        None => match damage {
+            Some(damage) => (OperationStatus::Failed, Some(damage)),
+            None => (OperationStatus::Succeeded, leaks(progress)),
+        },
+    }
+}
+
+/// The operation's failure, built from that of the first step that failed. Its metadata names the resource, and
+/// lists all failures if there are several.
+fn failed_at(progress: &Progress, step: StepId) -> Failure {
+    let mut failure = progress.last_failure(TrackKey::forward(step));
+    let mut meta = match failure.meta.take() {
+        Some(Json::Object(meta)) => meta,
+        Some(other) => serde_json::Map::from_iter([("details".to_owned(), other)]),
+        None => serde_json::Map::new(),
+    };
+    if let Some(step) = progress.step(step) {
+        meta.insert("logical_id".to_owned(), json!(step.label));
+        meta.insert("resource_type".to_owned(), json!(step.type_name));
+    }
+    if progress.facts.failures.len() > 1 {
+        meta.insert("failures".to_owned(), failures_json(progress, &progress.facts.failures, false));
+        let others = progress.facts.failures.len() - 1;
+        failure.message = format!("{} ({others} more failed)", failure.message);
+    }
+    failure.meta(Json::Object(meta))
+}
+
+/// The failure of a destroy that could not delete every resource.
+fn destroy_failure(progress: &Progress) -> Failure {
+    let failures = &progress.facts.failures;
+    let formation = progress.plan.stacks.first().map_or("", |stack| stack.id.as_str());
+    let message = format!(
+        "Formation '{formation}' could not be fully deleted; {} resource(s) could not be removed: {}. The \
+         formation is left in 'delete_failed'; resolve these and delete it again.",
+        failures.len(),
+        describe_steps(progress, failures)
+    );
+    let bag = Failure::new(WireCode::FormationDeleteFailed, message);
+    bag.meta(json!({ "failures": failures_json(progress, failures, false) }))
+}
+
+/// The objects that a successful operation could not delete. No declared resource is missing, so the operation
+/// succeeds, but they must be reported. This also holds for a destroy, which is the last operation to name them.
+fn leaks(progress: &Progress) -> Option<Failure> {
+    let is_cleanup = |step: &&StepId| {
+        progress.step(**step).is_some_and(|step| matches!(step.action, Action::Cleanup { .. }))
+    };
+    let (cleanups, removals): (Vec<StepId>, Vec<StepId>) = progress.facts.leaks.iter().partition(is_cleanup);
+    let mut sentences = Vec::new();
+    if !cleanups.is_empty() {
+        let objects: Vec<_> =
+            cleanups.iter().take(MAX_LISTED_FAILURES).map(|step| describe_leak(progress, *step)).collect();
+        let (what, then) = match progress.plan.kind {
+            OperationKind::Delete => ("teardown", "Delete them by hand."),
+            OperationKind::Create | OperationKind::Update => (
+                "deploy",
+                "They stay on the formation as pending cleanup and are retried on the next deploy or teardown.",
+            ),
         };
-        let events = self.operation_events(now, ended, failure.as_ref(), None);
-        self.out.events.extend(events);
-        self.out.then.push(Act::Finish { status, failure });
-        true
+        sentences.push(format!(
+            "The {what} succeeded, but {} replaced resource(s) could not be deleted and are still live: {}. {then}",
+            cleanups.len(),
+            objects.join(", ")
+        ));
     }
+    if !removals.is_empty() {
+        sentences.push(format!(
+            "The deploy succeeded, but {} removed resource(s) could not be deleted and are still live: {}. \
+             They stay on the formation and are retried on the next deploy or teardown.",
+            removals.len(),
+            describe_steps(progress, &removals)
+        ));
+    }
+    let code = match (cleanups.is_empty(), removals.is_empty()) {
+        (true, true) => return None,
+        (false, _) => WireCode::FormationReplaceCleanupFailed,
+        (true, false) => WireCode::FormationDeleteFailed,
+    };
+    let all: Vec<_> = cleanups.iter().chain(&removals).copied().collect();
+    let mut meta = json!({ "failures": failures_json(progress, &all, true) });
+    // The code then tells only of the cleanups, but a failed removal changes a command's exit code.
+    if !cleanups.is_empty() && !removals.is_empty() {
+        meta["failed_removals"] = removals.len().into();
+    }
+    Some(Failure::new(code, sentences.join(" ")).meta(meta))
+}
 
-    /// The operation's final status and failure. A success also has a failure if objects have leaked.
-    fn final_result(&self) -> (OperationStatus, Option<Failure>) {
-        // Steps that were held back for lack of the user's confirmation decide the result before any other failure.
-        if let Some(failure) = self.withheld_failure() {
-            return (OperationStatus::Failed, Some(failure));
-        }
-        match &self.facts.first_failure {
-            Some(_) if self.restored => (OperationStatus::Failed, Some(crate::restored::not_continued())),
-            Some(FirstFailure::Cancel) => (OperationStatus::Failed, Some(canceled())),
-            Some(FirstFailure::Step(_)) if self.plan.kind == OperationKind::Delete => {
-                (OperationStatus::Failed, Some(self.destroy_failure()))
-            }
-            Some(FirstFailure::Step(step)) => (OperationStatus::Failed, Some(self.failed_at(*step))),
-            None => match self.damage() {
-                Some(damage) => (OperationStatus::Failed, Some(damage)),
-                None => (OperationStatus::Succeeded, self.leaks()),
-            },
-        }
-    }
+/// Formats a leaked object as `native id (label)`.
+fn describe_leak(progress: &Progress, step: StepId) -> String {
+    let object = leaked_object(progress, step);
+    let label = progress.step(step).map_or("", |step| step.label.as_str());
+    format!("{} ({label})", object.as_ref().map_or("", NativeId::as_str))
+}
 
-    /// The operation's failure, built from that of the first step that failed. Its metadata names the resource, and
-    /// lists all failures if there are several.
-    fn failed_at(&self, step: StepId) -> Failure {
-        let mut failure = self.last_failure(TrackKey::forward(step));
-        let mut meta = match failure.meta.take() {
-            Some(Json::Object(meta)) => meta,
-            Some(other) => serde_json::Map::from_iter([("details".to_owned(), other)]),
-            None => serde_json::Map::new(),
-        };
-        if let Some(step) = self.step(step) {
-            meta.insert("logical_id".to_owned(), json!(step.label));
-            meta.insert("resource_type".to_owned(), json!(step.type_name));
-        }
-        if self.facts.failures.len() > 1 {
-            meta.insert("failures".to_owned(), self.failures_json(&self.facts.failures, false));
-            let others = self.facts.failures.len() - 1;
-            failure.message = format!("{} ({others} more failed)", failure.message);
-        }
-        failure.meta(Json::Object(meta))
+/// The id of the object that a step was to delete.
+fn leaked_object(progress: &Progress, step: StepId) -> Option<NativeId> {
+    if let Some(object) = progress.facts.steps.get(step.index())?.forward.acts_on.clone() {
+        return Some(object);
     }
+    let planned = progress.step(step)?;
+    match &planned.action {
+        Action::Cleanup { native_id: Some(native_id) } => Some(native_id.clone()),
+        Action::Cleanup { native_id: None } => match &planned.when {
+            Condition::Replaced(on) => progress.facts.deposed_by(*on, &progress.plan),
+            _ => None,
+        },
+        _ => progress.row_of(step)?.current.as_ref().map(|object| object.native_id.clone()),
+    }
+}
 
-    /// The failure of a destroy that could not delete every resource.
-    fn destroy_failure(&self) -> Failure {
-        let failures = &self.facts.failures;
-        let formation = self.plan.stacks.first().map_or("", |stack| stack.id.as_str());
-        let message = format!(
-            "Formation '{formation}' could not be fully deleted; {} resource(s) could not be removed: {}. The \
-             formation is left in 'delete_failed'; resolve these and delete it again.",
-            failures.len(),
-            self.describe_steps(failures)
-        );
-        let bag = Failure::new(WireCode::FormationDeleteFailed, message);
-        bag.meta(json!({ "failures": self.failures_json(failures, false) }))
-    }
+/// Formats the steps' resources as a list of `label (type)`.
+fn describe_steps(progress: &Progress, steps: &[StepId]) -> String {
+    let named = steps.iter().take(MAX_LISTED_FAILURES).filter_map(|step| progress.step(*step));
+    let named: Vec<_> = named.map(|step| format!("{} ({})", step.label, step.type_name)).collect();
+    named.join(", ")
+}
 
-    /// The objects that a successful operation could not delete. No declared resource is missing, so the operation
-    /// succeeds, but they must be reported. This also holds for a destroy, which is the last operation to name them.
-    fn leaks(&self) -> Option<Failure> {
-        let is_cleanup = |step: &&StepId| {
-            self.step(**step).is_some_and(|step| matches!(step.action, Action::Cleanup { .. }))
-        };
-        let (cleanups, removals): (Vec<StepId>, Vec<StepId>) = self.facts.leaks.iter().partition(is_cleanup);
-        let mut sentences = Vec::new();
-        if !cleanups.is_empty() {
-            let objects: Vec<_> =
-                cleanups.iter().take(MAX_LISTED_FAILURES).map(|step| self.describe_leak(*step)).collect();
-            let (what, then) = match self.plan.kind {
-                OperationKind::Delete => ("teardown", "Delete them by hand."),
-                OperationKind::Create | OperationKind::Update => (
-                    "deploy",
-                    "They stay on the formation as pending cleanup and are retried on the next deploy or teardown.",
-                ),
-            };
-            sentences.push(format!(
-                "The {what} succeeded, but {} replaced resource(s) could not be deleted and are still live: {}. {then}",
-                cleanups.len(),
-                objects.join(", ")
-            ));
+/// The steps' failures as JSON, for the metadata of the operation's failure.
+fn failures_json(progress: &Progress, steps: &[StepId], with_object: bool) -> Json {
+    let entry = |step: &StepId| {
+        let planned = progress.step(*step)?;
+        let mut entry = serde_json::Map::new();
+        entry.insert("logical_id".to_owned(), json!(planned.label));
+        entry.insert("resource_type".to_owned(), json!(planned.type_name));
+        if with_object && let Some(object) = leaked_object(progress, *step) {
+            entry.insert("physical_resource_id".to_owned(), json!(object));
         }
-        if !removals.is_empty() {
-            sentences.push(format!(
-                "The deploy succeeded, but {} removed resource(s) could not be deleted and are still live: {}. \
-                 They stay on the formation and are retried on the next deploy or teardown.",
-                removals.len(),
-                self.describe_steps(&removals)
-            ));
-        }
-        let code = match (cleanups.is_empty(), removals.is_empty()) {
-            (true, true) => return None,
-            (false, _) => WireCode::FormationReplaceCleanupFailed,
-            (true, false) => WireCode::FormationDeleteFailed,
-        };
-        let all: Vec<_> = cleanups.iter().chain(&removals).copied().collect();
-        let mut meta = json!({ "failures": self.failures_json(&all, true) });
-        // The code then tells only of the cleanups, but a failed removal changes a command's exit code.
-        if !cleanups.is_empty() && !removals.is_empty() {
-            meta["failed_removals"] = removals.len().into();
-        }
-        Some(Failure::new(code, sentences.join(" ")).meta(meta))
-    }
-
-    /// Formats a leaked object as `native id (label)`.
-    fn describe_leak(&self, step: StepId) -> String {
-        let object = self.leaked_object(step);
-        let label = self.step(step).map_or("", |step| step.label.as_str());
-        format!("{} ({label})", object.as_ref().map_or("", NativeId::as_str))
-    }
-
-    /// The id of the object that a step was to delete.
-    fn leaked_object(&self, step: StepId) -> Option<NativeId> {
-        if let Some(object) = self.facts.steps.get(step.index())?.forward.acts_on.clone() {
-            return Some(object);
-        }
-        let planned = self.step(step)?;
-        match &planned.action {
-            Action::Cleanup { native_id: Some(native_id) } => Some(native_id.clone()),
-            Action::Cleanup { native_id: None } => match &planned.when {
-                formwork_core_model::Condition::Replaced(on) => self.facts.deposed_by(*on, &self.plan),
-                _ => None,
-            },
-            _ => self.row_of(step)?.current.as_ref().map(|object| object.native_id.clone()),
-        }
-    }
-
-    /// Formats the steps' resources as a list of `label (type)`.
-    fn describe_steps(&self, steps: &[StepId]) -> String {
-        let named = steps.iter().take(MAX_LISTED_FAILURES).filter_map(|step| self.step(*step));
-        let named: Vec<_> = named.map(|step| format!("{} ({})", step.label, step.type_name)).collect();
-        named.join(", ")
-    }
-
-    /// The steps' failures as JSON, for the metadata of the operation's failure.
-    fn failures_json(&self, steps: &[StepId], with_object: bool) -> Json {
-        let entry = |step: &StepId| {
-            let planned = self.step(*step)?;
-            let mut entry = serde_json::Map::new();
-            entry.insert("logical_id".to_owned(), json!(planned.label));
-            entry.insert("resource_type".to_owned(), json!(planned.type_name));
-            if with_object && let Some(object) = self.leaked_object(*step) {
-                entry.insert("physical_resource_id".to_owned(), json!(object));
-            }
-            entry.insert("error".to_owned(), json!(self.last_failure(TrackKey::forward(*step)).message));
-            Some(Json::Object(entry))
-        };
-        steps.iter().take(MAX_LISTED_FAILURES).filter_map(entry).collect()
-    }
+        entry.insert("error".to_owned(), json!(progress.last_failure(TrackKey::forward(*step)).message));
+        Some(Json::Object(entry))
+    };
+    steps.iter().take(MAX_LISTED_FAILURES).filter_map(entry).collect()
 }

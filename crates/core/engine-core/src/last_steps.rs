@@ -2,11 +2,9 @@
 //!
 //! A *restore* is a second operation that undoes a failed apply. The *last steps* are the deletes that wait.
 
-use crate::operation::Operation;
-use formwork_core_model::restore::{LastSteps, RestoreRole};
-use formwork_core_model::{Entry, Plan, StepId, Timestamp};
+use formwork_core_model::restore::LastSteps;
+use formwork_core_model::{Plan, StepId};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// The progress towards a plan's [`LastSteps`]. Volatile, like the schedule.
 #[derive(Debug, Default)]
@@ -65,41 +63,13 @@ impl LastGate {
         }
     }
 
+    /// Whether a step is one of the last steps.
+    pub(crate) fn contains(&self, step: StepId) -> bool {
+        self.steps.contains(&step)
+    }
+
     /// The last steps, whether or not they are waiting yet.
     pub(crate) fn steps(&self) -> Vec<StepId> {
         self.steps.iter().copied().collect()
-    }
-}
-
-impl Operation {
-    /// Whether the operation undoes a failed apply.
-    pub(crate) fn is_restore(&self) -> bool {
-        matches!(self.plan.restore, Some(RestoreRole::Restore { .. }))
-    }
-
-    /// Gives the rows of a restore their replaced objects back, in its first commit.
-    pub(crate) fn reinstate(&mut self, now: Timestamp) {
-        let plan = Arc::clone(&self.plan);
-        let has_only_started = self.facts.sequence == 1;
-        if let Some(RestoreRole::Restore { reinstated }) = &plan.restore
-            && has_only_started
-            && !self.restored
-        {
-            for object in reinstated {
-                self.record(now, Entry::Reinstated { object: object.clone() });
-            }
-        }
-    }
-
-    /// Stops an apply that is going to be restored: any further step would be one more to undo.
-    pub(crate) fn stop_for_restore(&mut self, now: Timestamp, failed: StepId) {
-        if self.plan.restore == Some(RestoreRole::Apply)
-            && !self.schedule.last_gate.steps.contains(&failed)
-            && !self.is_leak(failed)
-            && self.stopped.contains(&false)
-        {
-            self.stop_all();
-            self.abandon_retries(now);
-        }
     }
 }

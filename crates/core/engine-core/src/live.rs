@@ -1,24 +1,25 @@
 //! The work that is outstanding in this process. This state is volatile, and empty after a replay.
 
 use crate::durable_state::{Phase, TrackKey};
-use crate::operation::Operation;
+use crate::progress::Progress;
 use crate::step_properties::ResolvedProperties;
 use crate::{Waiting, WaitsFor};
-use formwork_core_model::{Failure, NativeId, Step, StepId, Timestamp};
+use formwork_core_model::{Failure, NativeId, Step, Timestamp};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A step takes one extra slot for each multiple of this many bytes in its inputs.
 const BYTES_PER_SLOT: usize = 32 << 10;
 
 /// A step or undo that is in progress in this process.
 #[derive(Debug)]
-pub(crate) struct Live {
-    pub(crate) state: Activity,
-    pub(crate) since: Timestamp,
+struct Live {
+    state: Activity,
+    since: Timestamp,
     /// How many of the operation's slots it takes.
     slots: usize,
 }
 
-/// The current activity of a [`Live`] step.
+/// The current activity of a step in progress.
 #[derive(Debug)]
 pub(crate) enum Activity {
     /// An object is being read.
@@ -67,55 +68,61 @@ impl Activity {
     }
 }
 
-impl Operation {
+/// The steps and undos that are in progress in this process, and the slots that they take.
+#[derive(Debug, Default)]
+pub(crate) struct LiveWork {
+    tracks: BTreeMap<TrackKey, Live>,
+    slots_used: usize,
+    /// Calls that may be made again as soon as a slot is free.
+    pub(crate) again: BTreeSet<TrackKey>,
+}
+
+impl LiveWork {
     /// Sets the current activity of a step or undo, and updates the number of slots in use.
-    pub(crate) fn set_live(&mut self, now: Timestamp, key: TrackKey, state: Activity) {
+    pub(crate) fn set(&mut self, progress: &Progress, now: Timestamp, key: TrackKey, state: Activity) {
         self.again.remove(&key);
-        let slots = if state.occupies() { self.slots_of(key) } else { 0 };
+        let slots = if state.occupies() { slots_of(progress, key) } else { 0 };
         self.slots_used += slots;
-        let before = self.live.insert(key, Live { state, since: now, slots });
+        let before = self.tracks.insert(key, Live { state, since: now, slots });
         self.slots_used -= before.map_or(0, |before| before.slots);
     }
 
     /// Ends the current activity of a step or undo, frees its slots, and returns the activity.
-    pub(crate) fn take_live(&mut self, key: TrackKey) -> Option<Activity> {
-        let live = self.live.remove(&key)?;
+    pub(crate) fn take(&mut self, key: TrackKey) -> Option<Activity> {
+        let live = self.tracks.remove(&key)?;
         self.slots_used -= live.slots;
         Some(live.state)
     }
 
-    /// How many slots a step takes. Its values are copied several times while it runs, so large ones take more.
-    fn slots_of(&self, key: TrackKey) -> usize {
-        1 + self.step(key.step).map_or(0, Step::input_bytes) / BYTES_PER_SLOT
-    }
-
     /// The current activity of a step or undo, if it is in progress in this process.
     pub(crate) fn state(&self, key: TrackKey) -> Option<&Activity> {
-        self.live.get(&key).map(|live| &live.state)
+        self.tracks.get(&key).map(|live| &live.state)
     }
 
-    pub(crate) fn slot_free(&self) -> bool {
-        self.slots_used < self.limits.concurrency.max(1)
+    /// Whether the object of a create that reported no effect is being looked up to make sure.
+    pub(crate) fn is_checking(&self, key: TrackKey) -> bool {
+        matches!(self.state(key), Some(Activity::CheckPause(_) | Activity::Checking(_)))
     }
 
-    /// Changes the number of slots, from the next input on. Steps in progress keep theirs.
-    pub fn set_slots(&mut self, slots: usize) {
-        self.limits.concurrency = slots;
+    pub(crate) fn has_free_slot(&self, slots: usize) -> bool {
+        self.slots_used < slots.max(1)
     }
 
-    /// Whether the call of a step, or of its undo, is in flight or being polled.
-    pub fn has_open_call(&self, step: StepId, undo: bool) -> bool {
-        matches!(
-            self.state(TrackKey { step, undo }),
-            Some(Activity::Calling | Activity::PollPause | Activity::Polling)
-        )
+    /// Whether nothing is in progress, or due to be called again.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.tracks.is_empty() && self.again.is_empty()
     }
 
-    /// The steps in progress and the reason that each is waiting, for heartbeats and progress displays.
-    pub fn waiting(&self, now: Timestamp) -> Vec<Waiting> {
-        let waiting = self.live.iter().filter_map(|(key, live)| {
-            let step = self.plan.step(key.step)?;
-            let track = self.facts.track(*key);
+    /// The tracks in progress, followed by those that are due to be called again.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &TrackKey> {
+        self.tracks.keys().chain(&self.again)
+    }
+
+    /// Describes each step in progress.
+    pub(crate) fn waiting(&self, progress: &Progress, now: Timestamp) -> Vec<Waiting> {
+        let waiting = self.tracks.iter().filter_map(|(key, live)| {
+            let step = progress.plan.step(key.step)?;
+            let track = progress.facts.track(*key);
             let begun = track.filter(|track| track.is_open()).map(|track| track.since);
             let attempt = track.map_or(0, |track| track.attempt);
             Some(Waiting {
@@ -126,27 +133,32 @@ impl Operation {
                 undo: key.undo,
                 attempt: attempt.max(1),
                 since: begun.unwrap_or(live.since).min(now),
-                on: self.waits_for(*key, &live.state),
+                on: waits_for(progress, *key, &live.state),
             })
         });
         waiting.collect()
     }
+}
 
-    /// Translates an activity into the reason for waiting that users see, with its deadline if it has one.
-    fn waits_for(&self, key: TrackKey, state: &Activity) -> WaitsFor {
-        let phase = self.facts.track(key).map(|track| &track.phase);
-        match (state, phase) {
-            (Activity::Permit(_), _) => WaitsFor::Permit,
-            (Activity::Calling, _) => {
-                let not_after = self.intent(key).map(|intent| intent.not_after);
-                WaitsFor::Answer(not_after.unwrap_or_default())
-            }
-            (Activity::PollPause | Activity::Polling, Some(Phase::Accepted { deadline, .. })) => {
-                WaitsFor::Provider(*deadline)
-            }
-            (Activity::Backoff, Some(Phase::Backoff { at })) => WaitsFor::Retry(*at),
-            (Activity::Doubt, Some(Phase::Doubtful { resolve_at })) => WaitsFor::Resolution(*resolve_at),
-            _ => WaitsFor::Read,
+/// How many slots a step takes. Its values are copied several times while it runs, so large ones take more.
+fn slots_of(progress: &Progress, key: TrackKey) -> usize {
+    1 + progress.step(key.step).map_or(0, Step::input_bytes) / BYTES_PER_SLOT
+}
+
+/// Translates an activity into the reason for waiting that users see, with its deadline if it has one.
+fn waits_for(progress: &Progress, key: TrackKey, state: &Activity) -> WaitsFor {
+    let phase = progress.facts.track(key).map(|track| &track.phase);
+    match (state, phase) {
+        (Activity::Permit(_), _) => WaitsFor::Permit,
+        (Activity::Calling, _) => {
+            let not_after = progress.intent(key).map(|intent| intent.not_after);
+            WaitsFor::Answer(not_after.unwrap_or_default())
         }
+        (Activity::PollPause | Activity::Polling, Some(Phase::Accepted { deadline, .. })) => {
+            WaitsFor::Provider(*deadline)
+        }
+        (Activity::Backoff, Some(Phase::Backoff { at })) => WaitsFor::Retry(*at),
+        (Activity::Doubt, Some(Phase::Doubtful { resolve_at })) => WaitsFor::Resolution(*resolve_at),
+        _ => WaitsFor::Read,
     }
 }

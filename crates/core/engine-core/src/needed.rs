@@ -8,7 +8,7 @@
 
 use crate::durable_state::OutcomeKind;
 use crate::mentions::{Mention, MentionScope, mentions, ways_to_name};
-use crate::operation::Operation;
+use crate::progress::Progress;
 use formwork_core_model::{Action, Failure, Json, Label, RowRef, Step, StepId, TypeName, Undo, WireCode};
 use formwork_rules::Law;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -35,7 +35,7 @@ impl KeepReason {
 
 /// A search through the objects that an operation has created.
 struct Search<'a> {
-    operation: &'a Operation,
+    progress: &'a Progress,
     /// The creates whose objects a rollback would delete.
     by_row: FxHashMap<&'a RowRef, &'a Step>,
     by_mention: FxHashMap<Mention, Vec<&'a Step>>,
@@ -44,47 +44,56 @@ struct Search<'a> {
     open: Vec<&'a Step>,
 }
 
-impl Operation {
-    /// The creates whose objects must stay.
-    pub(crate) fn needed(&self) -> FxHashMap<StepId, KeepReason> {
-        let mut search = Search::new(self);
-        if !search.by_row.is_empty() {
-            search.add_remaining_steps();
-            search.add_remaining_rows();
-            search.add_transitive();
-        }
-        search.needed
+/// The creates whose objects must stay.
+pub(crate) fn find(progress: &Progress) -> FxHashMap<StepId, KeepReason> {
+    let mut search = Search::new(progress);
+    if !search.by_row.is_empty() {
+        search.add_remaining_steps();
+        search.add_remaining_rows();
+        search.add_transitive();
     }
+    search.needed
+}
 
-    /// Whether objects of a type usually name each other without references. That is why they have tiers.
-    fn has_tiers(&self, type_name: &TypeName) -> bool {
-        self.pinned(type_name).is_some_and(|pinned| pinned.has_tiers)
-    }
+/// Whether a step created an object that the rollback retains, and that may need the object of the step `on`. It
+/// may if it refers to that object, or is ordered after it by tier: a Kubernetes object names its namespace and its
+/// CRD without a reference.
+pub(crate) fn is_needed_by_retained(progress: &Progress, step: &Step, on: StepId) -> bool {
+    let needs = |on: &Step| step.references.contains(&on.row) || progress.plan.only_follows(step, on);
+    step.undo == Undo::KeepRetained
+        && progress.made_by(step.id).is_some()
+        && Law::Contents.is_enforced()
+        && progress.plan.step(on).is_some_and(needs)
+}
+
+/// Whether objects of a type usually name each other without references. That is why they have tiers.
+fn has_tiers(progress: &Progress, type_name: &TypeName) -> bool {
+    progress.pinned(type_name).is_some_and(|pinned| pinned.has_tiers)
 }
 
 impl<'a> Search<'a> {
-    fn new(operation: &'a Operation) -> Self {
+    fn new(progress: &'a Progress) -> Self {
         let mut by_row = FxHashMap::default();
         let mut by_mention: FxHashMap<Mention, Vec<&Step>> = FxHashMap::default();
-        for step in &operation.plan.steps {
-            if step.undo != Undo::DeleteCreated || operation.made_by(step.id).is_none() {
+        for step in &progress.plan.steps {
+            if step.undo != Undo::DeleteCreated || progress.made_by(step.id).is_none() {
                 continue;
             }
             by_row.insert(&step.row, step);
-            let object = operation.row_of(step.id).and_then(|row| row.current.as_ref());
+            let object = progress.row_of(step.id).and_then(|row| row.current.as_ref());
             for mention in object.into_iter().flat_map(ways_to_name) {
                 by_mention.entry(mention).or_default().push(step);
             }
         }
-        Self { operation, by_row, by_mention, needed: FxHashMap::default(), open: Vec::new() }
+        Self { progress, by_row, by_mention, needed: FxHashMap::default(), open: Vec::new() }
     }
 
     /// Adds the needs of the objects that steps have written or declared, and that the rollback leaves as they are.
     fn add_remaining_steps(&mut self) {
-        let operation = self.operation;
+        let progress = self.progress;
         let mut released = FxHashSet::default();
-        for step in &operation.plan.steps {
-            let track = &operation.facts.steps[step.id.index()].forward;
+        for step in &progress.plan.steps {
+            let track = &progress.facts.steps[step.id.index()].forward;
             let Some(ending) = track.ending() else { continue };
             // A write that did not succeed may have taken effect, as in a rollout that does not become ready.
             let is_without_effect = match ending.how {
@@ -92,7 +101,7 @@ impl<'a> Search<'a> {
                 how => matches!(how, OutcomeKind::Skipped | OutcomeKind::Collided),
             };
             if is_without_effect
-                || !operation.layout.rolls_back(step.id)
+                || !progress.layout.rolls_back(step.id)
                 || self.by_row.contains_key(&step.row)
             {
                 continue;
@@ -120,15 +129,15 @@ impl<'a> Search<'a> {
 
     /// Adds the needs of the objects that existed before the operation, as they were last written.
     fn add_remaining_rows(&mut self) {
-        let operation = self.operation;
-        let undone = operation.plan.steps.iter().filter(|step| step.undo != Undo::Nothing);
-        let undone: FxHashSet<_> = undone.map(|step| operation.row_id(&step.row)).collect();
-        let mut rows: Vec<_> = operation.rows().filter(|row| !undone.contains(&row.id)).collect();
+        let progress = self.progress;
+        let undone = progress.plan.steps.iter().filter(|step| step.undo != Undo::Nothing);
+        let undone: FxHashSet<_> = undone.map(|step| progress.row_id(&step.row)).collect();
+        let mut rows: Vec<_> = progress.rows.values().filter(|row| !undone.contains(&row.id)).collect();
         // A replay may have the rows in another order, and must give the same reason.
         rows.sort_by_key(|row| &row.id);
         for row in rows {
             for object in row.current.iter().chain(&row.deposed) {
-                if operation.has_tiers(&object.type_name) {
+                if has_tiers(progress, &object.type_name) {
                     self.add_named_by_unwritten(&row.label, &object.type_name, object.sent.masked());
                 }
             }
@@ -139,7 +148,7 @@ impl<'a> Search<'a> {
     /// would act on a needed object is kept too.
     fn add_transitive(&mut self) {
         let has_hooks = |step: &&Step| step.hooks.as_ref().is_some_and(|hooks| !hooks.on_failure.is_empty());
-        let with_hooks: Vec<&'a Step> = self.operation.plan.steps.iter().filter(has_hooks).collect();
+        let with_hooks: Vec<&'a Step> = self.progress.plan.steps.iter().filter(has_hooks).collect();
         while let Some(step) = self.open.pop() {
             self.add_referenced(step);
             // Hooks that have not begun need nothing but their dependencies.
@@ -156,9 +165,9 @@ impl<'a> Search<'a> {
 
     /// Adds the needs of a created object that the rollback keeps because of its deletion policy.
     fn add_needs_of_retained(&mut self, step: &Step) {
-        let operation = self.operation;
-        let awaited = step.after_steps.iter().filter(|on| operation.is_needed_by_retained(step, **on));
-        for on in awaited.filter_map(|on| operation.step(*on)) {
+        let progress = self.progress;
+        let awaited = step.after_steps.iter().filter(|on| is_needed_by_retained(progress, step, **on));
+        for on in awaited.filter_map(|on| progress.step(*on)) {
             self.add_row(&on.row, &step.label);
         }
         // A retained object is often a CRD, whose schema has lists of ordinary words. So the narrow scope is used.
@@ -189,7 +198,7 @@ impl<'a> Search<'a> {
     /// Marks the created objects whose names occur in a step's planned properties as needed.
     fn add_named_by_written(&mut self, step: &Step) {
         let Some(planned) = &step.after else { return };
-        let scope = if self.operation.has_tiers(&step.type_name) {
+        let scope = if has_tiers(self.progress, &step.type_name) {
             MentionScope::Parts
         } else {
             MentionScope::Elements
@@ -202,11 +211,11 @@ impl<'a> Search<'a> {
     /// Marks the created objects that are named by an object which no update has changed. Such properties are weaker
     /// evidence, so only the values of members count, and only between types with tiers.
     fn add_named_by_unwritten(&mut self, label: &Label, type_name: &TypeName, properties: Json) {
-        if !self.operation.has_tiers(type_name) {
+        if !has_tiers(self.progress, type_name) {
             return;
         }
         for named in self.named(properties, MentionScope::Members) {
-            if self.operation.has_tiers(&named.type_name) {
+            if has_tiers(self.progress, &named.type_name) {
                 self.add_named(named, label);
             }
         }

@@ -6,16 +6,12 @@
 //!
 //! To *forget* an object is to remove it from its row without deleting it.
 
-use crate::Act;
 use crate::durable_state::TrackKey;
-use crate::live::{Activity, PendingCall};
-use crate::operation::Operation;
+use crate::progress::Progress;
 use formwork_core_model::{
-    Action, ErrorCode, Event, Failure, Guard, IntentKind, NativeId, Object, Outcome, PinnedType, RowId, Step,
-    StepId, Timestamp, Undo,
+    Action, ErrorCode, Guard, IntentKind, NativeId, Object, PinnedType, RowId, Step, StepId, Undo,
 };
 use formwork_rules::{Law, without_id_suffix};
-use std::sync::Arc;
 
 /// A request to find the other rows that have an object which is about to be deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,107 +84,40 @@ pub fn may_be_shared(pinned: &PinnedType) -> bool {
     pinned.capabilities.iam.is_none() && !pinned.kind().only_passes_values() && Law::OneOwner.is_enforced()
 }
 
-impl Operation {
-    /// Starts the search for other owners of an object. Returns `false` if there can be none.
-    pub(crate) fn find_owners(&mut self, now: Timestamp, key: TrackKey, native_id: &NativeId) -> bool {
-        let step = self.step(key.step).filter(|step| self.pinned(&step.type_name).is_some_and(may_be_shared));
-        let Some(row) = step.map(|step| self.row_id(&step.row)) else { return false };
-        let query = OwnerQuery { step: key.step, kind: self.kind(key), row, native_id: native_id.clone() };
-        self.set_live(now, key, Activity::FindingOwners(native_id.clone()));
-        self.out.then.push(Act::FindOwners(query));
-        true
-    }
+/// Whether an object is read before its delete although the plan has no baseline for it. If its id does not locate
+/// it, its provider would otherwise delete whatever has taken its place, such as a file with other content.
+pub(crate) fn confirms_before_delete(progress: &Progress, step: &Step, object: &Object) -> bool {
+    let deletes = match step.action {
+        Action::Cleanup { .. } => true,
+        // Without a guard the object has only just been found, and a read may not show it yet.
+        Action::Delete { .. } => step.guard != Guard::None,
+        _ => false,
+    };
+    deletes
+        && without_id_suffix(object.native_id.as_str()).is_some()
+        && progress
+            .pinned(&step.type_name)
+            .is_some_and(|pinned| pinned.abilities.plans && may_be_shared(pinned))
+}
 
-    /// Continues a delete after the search for other owners. The object is forgotten if another row certainly has it.
-    /// The step fails if another row may have it and is not being deleted too. Otherwise the delete goes ahead.
-    pub(crate) fn on_owners(
-        &mut self,
-        now: Timestamp,
-        key: TrackKey,
-        found: Result<Vec<OtherOwner>, Failure>,
-    ) {
-        let Some(Activity::FindingOwners(native_id)) = self.state(key) else { return };
-        let native_id = native_id.clone();
-        let plan = Arc::clone(&self.plan);
-        let Some(step) = plan.step(key.step) else { return };
-        let mut others = match found {
-            Ok(others) => others,
-            Err(failure) => return self.settle(now, key, Outcome::Failed { failure }),
-        };
-        others.retain(|other| self.still_has(other));
-        if let Some(other) = others.iter().find(|other| other.is_certain) {
-            self.forget_shared(now, key, step, native_id, other);
-        } else if let Some(other) = others.iter().find(|other| !self.also_deletes(key, &other.row)) {
-            let (message, hint) = other.doubt(step);
-            let code = ErrorCode::SharedObject.as_str().to_owned();
-            let failure =
-                Failure { code, message: format!("{message}. Nothing was deleted; {hint}."), meta: None };
-            self.settle(now, key, Outcome::Failed { failure });
-        } else if key.undo {
-            self.request_permit(now, key, PendingCall::Delete(native_id));
-        } else {
-            self.take_live(key);
-            self.read_or_request_call(now, &plan, step);
+/// Whether a row still has the object. If all of its rows are deleted at once, each finds the others; only the last
+/// one must not forget it.
+pub(crate) fn still_has(progress: &Progress, other: &OtherOwner) -> bool {
+    let own = progress
+        .rows
+        .get(&other.row)
+        .filter(|row| progress.plan.stacks.iter().any(|stack| stack.id == row.stack));
+    own.is_none_or(|row| row.current.as_ref().is_some_and(|object| object.native_id == other.native_id))
+}
+
+/// Whether the object of another row is to be deleted as well, so that it does not matter whether it is the same.
+pub(crate) fn also_deletes(progress: &Progress, key: TrackKey, row: &RowId) -> bool {
+    let deletes = |step: &&Step| {
+        if key.undo {
+            return step.undo == Undo::DeleteCreated;
         }
-    }
-
-    /// Whether an object is read before its delete although the plan has no baseline for it. If its id does not locate
-    /// it, its provider would otherwise delete whatever has taken its place, such as a file with other content.
-    pub(crate) fn confirms_before_delete(&self, step: &Step, object: &Object) -> bool {
-        let deletes = match step.action {
-            Action::Cleanup { .. } => true,
-            // Without a guard the object has only just been found, and a read may not show it yet.
-            Action::Delete { .. } => step.guard != Guard::None,
-            _ => false,
-        };
-        deletes
-            && without_id_suffix(object.native_id.as_str()).is_some()
-            && self
-                .pinned(&step.type_name)
-                .is_some_and(|pinned| pinned.abilities.plans && may_be_shared(pinned))
-    }
-
-    /// Whether a row still has the object. If all of its rows are deleted at once, each finds the others; only the last
-    /// one must not forget it.
-    fn still_has(&self, other: &OtherOwner) -> bool {
-        let own = self
-            .rows
-            .get(&other.row)
-            .filter(|row| self.plan.stacks.iter().any(|stack| stack.id == row.stack));
-        own.is_none_or(|row| row.current.as_ref().is_some_and(|object| object.native_id == other.native_id))
-    }
-
-    /// Whether the object of another row is to be deleted as well, so that it does not matter whether it is the same.
-    fn also_deletes(&self, key: TrackKey, row: &RowId) -> bool {
-        let deletes = |step: &&Step| {
-            if key.undo {
-                return step.undo == Undo::DeleteCreated;
-            }
-            matches!(step.action, Action::Delete { .. })
-                && !self.facts.steps[step.id.index()].forward.is_settled()
-        };
-        self.plan.steps.iter().filter(deletes).any(|step| self.row_id(&step.row) == *row)
-    }
-
-    /// Takes the object from the step's row without a call.
-    fn forget_shared(
-        &mut self,
-        now: Timestamp,
-        key: TrackKey,
-        step: &Step,
-        native_id: NativeId,
-        other: &OtherOwner,
-    ) {
-        let outcome = match step.action {
-            // The row stays, as it does after the delete, and its next step creates the new object.
-            Action::Delete { replacing: true } => Outcome::Absent { native_id },
-            Action::Cleanup { .. } => Outcome::Kept { native_id },
-            _ => Outcome::Forgotten,
-        };
-        let reported = self.out.events.len();
-        self.settle(now, key, outcome);
-        if let Some(event) = self.out.events.get_mut(reported) {
-            event.note = Some(format!("{} {} has the same object", Event::SHARED, other.name));
-        }
-    }
+        matches!(step.action, Action::Delete { .. })
+            && !progress.facts.steps[step.id.index()].forward.is_settled()
+    };
+    progress.plan.steps.iter().filter(deletes).any(|step| progress.row_id(&step.row) == *row)
 }

@@ -1,65 +1,59 @@
 //! The steps of an object that names a replaced one, and may have been changed or lost with it.
 
-use crate::operation::Operation;
-use crate::step::drifted;
-use formwork_core_model::{Action, Outcome, RowRef, Step, with_value};
+use crate::progress::Progress;
+use crate::step_outcome::drifted;
+use formwork_core_model::{Action, Outcome, Step, with_value};
 use formwork_planner::{IgnoredChanges, Reread, baseline};
 
-impl Operation {
-    /// Whether this operation may have changed a step's object, by replacing [one that it names](Step::rereads_after).
-    pub(crate) fn must_reread(&self, step: &Step) -> bool {
-        step.rereads_after.iter().any(|row| self.has_written(row))
-    }
+/// Whether this operation may have changed a step's object, by replacing [one that it names](Step::rereads_after).
+pub(crate) fn must_reread(progress: &Progress, step: &Step) -> bool {
+    step.rereads_after.iter().any(|row| progress.has_written(row))
+}
 
-    /// Whether a step's object may be lost. One that this operation has written since the replacement is not.
-    pub(crate) fn may_be_lost(&self, step: &Step) -> bool {
-        self.must_reread(step) && !self.has_written(&step.row)
-    }
+/// Whether a step's object may be lost. One that this operation has written since the replacement is not.
+pub(crate) fn may_be_lost(progress: &Progress, step: &Step) -> bool {
+    must_reread(progress, step) && !progress.has_written(&step.row)
+}
 
-    /// Whether a new read differs from the plan's in a way that no replacement of this operation explains. An object
-    /// that may lie in the replaced one can lose any value, and another only the name.
-    pub(crate) fn has_drifted(&self, step: &Step, reread: Reread<'_>) -> bool {
-        let differs = reread.has_drifted(&self.plan, step);
-        if !differs || !self.must_reread(step) {
-            return differs;
-        }
-        if step.action != Action::Update
-            || self.plan.has_recreation(step)
-            || self.plan.is_group(&step.type_name)
-        {
-            return false;
-        }
-        let Some((planned, sent)) = step.before.as_ref().zip(reread.sent) else { return true };
-        let mut seen = reread.seen.clone();
-        for path in step.naming_properties() {
-            seen = with_value(&seen, &path, planned.at(&path));
-        }
-        let ignored = IgnoredChanges::of_guard(&step.guard);
-        let mark = baseline(self.abilities(&step.type_name).plans, ignored.as_ref(), &seen, sent);
-        Reread { seen: &seen, mark: &mark, ..reread }.has_drifted(&self.plan, step)
+/// Whether a new read differs from the plan's in a way that no replacement of this operation explains. An object
+/// that may lie in the replaced one can lose any value, and another only the name.
+pub(crate) fn has_drifted(progress: &Progress, step: &Step, reread: Reread<'_>) -> bool {
+    let differs = reread.has_drifted(&progress.plan, step);
+    if !differs || !must_reread(progress, step) {
+        return differs;
     }
+    if step.action != Action::Update
+        || progress.plan.has_recreation(step)
+        || progress.plan.is_group(&step.type_name)
+    {
+        return false;
+    }
+    let Some((planned, sent)) = step.before.as_ref().zip(reread.sent) else { return true };
+    let mut seen = reread.seen.clone();
+    for path in step.naming_properties() {
+        seen = with_value(&seen, &path, planned.at(&path));
+    }
+    let ignored = IgnoredChanges::of_guard(&step.guard);
+    let mark = baseline(progress.abilities(&step.type_name).plans, ignored.as_ref(), &seen, sent);
+    Reread { seen: &seen, mark: &mark, ..reread }.has_drifted(&progress.plan, step)
+}
 
-    /// The outcome of an update whose object was lost with a replaced one.
-    pub(crate) fn outcome_of_loss(&self, step: &Step) -> Outcome {
-        if self.plan.has_recreation(step) {
-            return Outcome::NoOp;
-        }
-        Outcome::Failed { failure: drifted(step, "it is gone since an object that it names was replaced") }
+/// The outcome of an update whose object was lost with a replaced one.
+pub(crate) fn outcome_of_loss(progress: &Progress, step: &Step) -> Outcome {
+    if progress.plan.has_recreation(step) {
+        return Outcome::NoOp;
     }
+    Outcome::Failed { failure: drifted(step, "it is gone since an object that it names was replaced") }
+}
 
-    /// Whether this operation has created an object that a step refers to, at the step's own target. A part of it, such as
-    /// a setting or an empty grant, can then be read although nobody has created it.
-    pub(crate) fn refers_to_new_object(&self, step: &Step) -> bool {
-        step.after_steps.iter().filter_map(|id| self.plan.step(*id)).any(|other| {
-            matches!(other.action, Action::Create | Action::Replace)
-                && self.abilities(&other.type_name).plans
-                && other.target.name == step.target.name
-                && step.references.contains(&other.row)
-                && self.has_written(&other.row)
-        })
-    }
-
-    fn has_written(&self, row: &RowRef) -> bool {
-        self.facts.own.get(&self.row_id(row)).is_some_and(|own| own.rises > 0)
-    }
+/// Whether this operation has created an object that a step refers to, at the step's own target. A part of it, such as
+/// a setting or an empty grant, can then be read although nobody has created it.
+pub(crate) fn refers_to_new_object(progress: &Progress, step: &Step) -> bool {
+    step.after_steps.iter().filter_map(|id| progress.plan.step(*id)).any(|other| {
+        matches!(other.action, Action::Create | Action::Replace)
+            && progress.abilities(&other.type_name).plans
+            && other.target.name == step.target.name
+            && step.references.contains(&other.row)
+            && progress.has_written(&other.row)
+    })
 }

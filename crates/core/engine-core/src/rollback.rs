@@ -1,16 +1,14 @@
-//! Rollback: deletes the objects that a failed operation created, dependents first and newest first.
+//! Orders the undos of a rollback, dependents first and newest first, and decides which objects must stay.
 //!
 //! An object is *held* if it must stay because a dependent step, its *holder*, was not undone.
 
-use crate::durable_state::{CancelMode, Ending, OutcomeKind, TrackKey};
-use crate::live::PendingCall;
+use crate::durable_state::{OutcomeKind, Track, TrackKey};
+use crate::live::LiveWork;
+use crate::needed;
 use crate::needed::KeepReason;
-use crate::operation::Operation;
-use formwork_core_model::{
-    Action, Event, Failure, InputLeaf, Inputs, NativeId, Outcome, Path, Segment, Step, StepId, Timestamp,
-    Undo, WireCode,
-};
-use formwork_rules::Law;
+use crate::progress::Progress;
+use crate::schedule::Schedule;
+use formwork_core_model::{Action, Failure, InputLeaf, Inputs, Path, Segment, Step, StepId, Undo, WireCode};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -45,129 +43,77 @@ enum Stage {
     Undoing,
 }
 
-impl Operation {
-    /// Whether a rollback is due or has undos left to start.
-    pub(crate) fn undo_is_open(&self) -> bool {
-        let undo = &self.undoing;
-        self.will_undo()
-            && (undo.stage == Stage::Before || !undo.ready.is_empty() || !undo.ready_serial.is_empty())
+impl Rollback {
+    pub(crate) fn has_started(&self) -> bool {
+        self.stage == Stage::Undoing
     }
 
-    /// Whether the stacks that roll back have stopped, and neither a forced cancel nor a restore from a backup rules
-    /// out their undos.
-    fn will_undo(&self) -> bool {
-        self.layout.rolling_back().next().is_some_and(|stack| self.stopped[stack])
-            && self.facts.canceled != Some(CancelMode::Forced)
-            && !self.restored
-    }
-
-    /// Advances the rollback by one move. Returns whether it made progress.
-    pub(crate) fn advance_undo(&mut self, now: Timestamp) -> bool {
-        if !self.will_undo() {
-            return false;
-        }
-        if self.undoing.stage == Stage::Before {
-            let is_drained = self.is_drained();
-            if is_drained {
-                self.order_undos(now);
-            }
-            return is_drained;
-        }
-        let Some(step) = self.next_undo() else { return false };
-        self.undo(now, step);
-        true
-    }
-
-    /// Whether no step is in flight in the stacks that roll back, and none in another stack that depends on
-    /// them.
-    fn is_drained(&self) -> bool {
-        if self.layout.rolling_back().any(|stack| self.schedule.begun_in(stack) > 0) {
-            return false;
-        }
-        if self.layout.stacks.len() == 1 {
-            return true;
-        }
-        let builds_on = |key: &TrackKey| {
-            let mut before = self.step(key.step).into_iter().flat_map(|step| &step.after_steps);
-            before.any(|on| self.step(*on).is_some() && self.layout.rolls_back(*on))
-        };
-        !self.live.keys().chain(&self.again).any(|key| !key.undo && builds_on(key))
+    /// Whether an undo no longer waits for its dependents, and has not begun.
+    pub(crate) fn has_ready(&self) -> bool {
+        !self.ready.is_empty() || !self.ready_serial.is_empty()
     }
 
     /// Orders the undos: a step is undone after all steps that depend on it, directly or through steps that
     /// have nothing to undo.
-    fn order_undos(&mut self, now: Timestamp) {
-        if self.facts.canceled.is_some() && self.facts.rollbacks.is_empty() {
-            let failure = crate::stop::canceled();
-            self.record(now, formwork_core_model::Entry::RollbackStarted { step: None, failure });
-        }
-        self.undoing.stage = Stage::Undoing;
-        self.undoing.needed = self.needed();
-        let began: Vec<StepId> = (self.layout.rolling_back())
-            .flat_map(|stack| &self.layout.stacks[stack].waves)
+    pub(crate) fn start(&mut self, progress: &Progress) {
+        self.stage = Stage::Undoing;
+        self.needed = needed::find(progress);
+        let began: Vec<StepId> = (progress.layout.rolling_back())
+            .flat_map(|stack| &progress.layout.stacks[stack].waves)
             .flat_map(|wave| wave.steps.iter().map(|at| StepId(*at)))
-            .filter(|step| self.took_part(*step))
+            .filter(|step| progress.took_part(*step))
             .collect();
         let mut free = Vec::new();
         for step in &began {
-            let dependents = self.layout.dependents(*step);
-            let count =
-                dependents.filter(|other| self.layout.rolls_back(*other) && self.took_part(*other)).count();
+            let dependents = progress.layout.dependents(*step);
+            let count = dependents
+                .filter(|other| progress.layout.rolls_back(*other) && progress.took_part(*other))
+                .count();
             let count = u32::try_from(count).unwrap_or(u32::MAX);
-            self.undoing.waiting.insert(*step, count);
+            self.waiting.insert(*step, count);
             if count == 0 {
                 free.push(*step);
             }
         }
-        self.queue_undos(free);
-    }
-
-    /// Whether a step has ended without being skipped.
-    fn took_part(&self, step: StepId) -> bool {
-        let ending = self.facts.steps[step.index()].forward.ending();
-        ending.is_some_and(|ending| ending.how != OutcomeKind::Skipped)
+        self.queue_undos(progress, free);
     }
 
     /// Queues the undos of these steps. A step with nothing to undo releases its dependencies instead.
-    fn queue_undos(&mut self, mut free: Vec<StepId>) {
+    fn queue_undos(&mut self, progress: &Progress, mut free: Vec<StepId>) {
         while let Some(step) = free.pop() {
-            if !self.needs_undo(step) {
-                free.extend(self.count_down(step));
+            if !needs_undo(progress, step) {
+                free.extend(self.count_down(progress, step));
                 continue;
             }
             // An earlier process may have left the undo in flight.
-            if self
-                .facts
-                .track(TrackKey { step, undo: true })
-                .is_some_and(crate::durable_state::Track::is_open)
-            {
-                self.undoing.serial_busy |= self.layout.is_serial(step);
+            if progress.facts.track(TrackKey { step, undo: true }).is_some_and(Track::is_open) {
+                self.begin_undo(progress, step);
                 continue;
             }
-            let order = self.facts.steps[step.index()].forward.ending().map_or(0, |ending| ending.order);
-            let undo = &mut self.undoing;
-            let ready = if self.layout.is_serial(step) { &mut undo.ready_serial } else { &mut undo.ready };
+            let order = progress.facts.steps[step.index()].forward.ending().map_or(0, |ending| ending.order);
+            let ready =
+                if progress.layout.is_serial(step) { &mut self.ready_serial } else { &mut self.ready };
             ready.insert((Reverse(order), step));
         }
     }
 
     /// Counts a step as undone, and returns its dependencies that have no other dependent left to undo.
-    fn count_down(&mut self, step: StepId) -> Vec<StepId> {
-        let holder = self.holder(step);
-        let Some(planned) = self.plan.step(step) else { return Vec::new() };
+    fn count_down(&mut self, progress: &Progress, step: StepId) -> Vec<StepId> {
+        let holder = self.holder(progress, step);
+        let Some(planned) = progress.plan.step(step) else { return Vec::new() };
         // A surviving object holds only the rows that it refers to, not every step that it waited for.
-        let survives = holder == Some(step) && self.undo_ending(step).is_none()
-            || self.undoing.needed.contains_key(&step);
+        let survives =
+            holder == Some(step) && progress.undo_ending(step).is_none() || self.needed.contains_key(&step);
         let keeps = |on: StepId| {
-            !survives || self.plan.step(on).is_some_and(|on| planned.references.contains(&on.row))
+            !survives || progress.plan.step(on).is_some_and(|on| planned.references.contains(&on.row))
         };
         let holder_of = |on: &StepId| match holder {
             Some(holder) => keeps(*on).then_some(holder),
-            None => self.is_needed_by_retained(planned, *on).then_some(step),
+            None => needed::is_needed_by_retained(progress, planned, *on).then_some(step),
         };
         // For each dependency, the step that holds its object, if there is one.
         let holders: Vec<Option<StepId>> = planned.after_steps.iter().map(holder_of).collect();
-        let Rollback { waiting, held, counted, .. } = &mut self.undoing;
+        let Self { waiting, held, counted, .. } = self;
         let again = !counted.insert(step);
         let mut freed = Vec::new();
         for (on, holder) in planned.after_steps.iter().zip(holders) {
@@ -187,214 +133,157 @@ impl Operation {
         freed
     }
 
-    /// Whether a step created an object that the rollback retains, and that may need the object of the step `on`. It
-    /// may if it refers to that object, or is ordered after it by tier: a Kubernetes object names its namespace and its
-    /// CRD without a reference.
-    pub(crate) fn is_needed_by_retained(&self, step: &Step, on: StepId) -> bool {
-        let needs = |on: &Step| step.references.contains(&on.row) || self.plan.only_follows(step, on);
-        step.undo == Undo::KeepRetained
-            && self.made_by(step.id).is_some()
-            && Law::Contents.is_enforced()
-            && self.plan.step(on).is_some_and(needs)
-    }
-
-    /// Whether a step refers to the row of `on` as its parent.
-    fn is_inside(&self, step: &Step, on: StepId) -> bool {
-        let Some(parent) = self.plan.step(on) else { return false };
-        let Some(inputs) = &step.inputs else { return false };
-        let mut names =
-            self.plan.types.get(&step.type_name).into_iter().flat_map(|pinned| &pinned.list_parameters);
-        names.any(|name| {
-            let path: Path = name.split('.').map(|key| Segment::Key(key.into())).collect();
-            matches!(inputs.at(&path), Some(Inputs::Leaf(InputLeaf::Ref(bound))) if bound.row == parent.row)
-        })
-    }
-
     /// The step because of which this step's dependencies must stay: itself if its undo failed or its object
     /// survives, or else the dependent that holds it.
-    fn holder(&self, step: StepId) -> Option<StepId> {
-        if let Some(ending) = self.undo_ending(step) {
+    fn holder(&self, progress: &Progress, step: StepId) -> Option<StepId> {
+        if let Some(ending) = progress.undo_ending(step) {
             return (!ending.how.is_success()).then_some(step);
         }
-        let held = self.undoing.held.get(&step).copied();
-        held.or_else(|| self.may_refer(step).then_some(step))
+        let held = self.held.get(&step).copied();
+        held.or_else(|| may_refer(progress, step).then_some(step))
     }
 
-    /// Whether the step's object survives the rollback and may refer to others. An updated object keeps its new state,
-    /// and one whose create has an unknown outcome may exist until the next deploy resolves it.
-    fn may_refer(&self, step: StepId) -> bool {
-        let updates = self.step(step).is_some_and(|step| step.action == Action::Update);
-        updates && self.made_by(step).is_some() || self.is_unknown(step)
-    }
-
-    /// Whether a step ended with an unknown outcome.
-    fn is_unknown(&self, step: StepId) -> bool {
-        let ending = self.facts.steps.get(step.index()).and_then(|facts| facts.forward.ending());
-        ending.is_some_and(|ending| ending.how == OutcomeKind::Unknown)
-    }
-
-    fn undo_ending(&self, step: StepId) -> Option<&Ending> {
-        self.facts.track(TrackKey { step, undo: true })?.ending()
-    }
-
-    /// Whether a step has made an object, has an undo in the plan, and has not been undone yet.
-    fn needs_undo(&self, step: StepId) -> bool {
-        let declared = self.step(step).is_some_and(|step| step.undo != Undo::Nothing);
-        let undone = self
-            .facts
-            .track(TrackKey { step, undo: true })
-            .is_some_and(crate::durable_state::Track::is_settled);
-        declared && !undone && self.made_by(step).is_some()
-    }
-
-    /// The object that a step created, updated or adopted.
-    pub(crate) fn made_by(&self, step: StepId) -> Option<NativeId> {
-        self.facts.steps.get(step.index())?.forward.ending()?.made.clone()
-    }
-
-    /// Takes the next ready undo, if the concurrency limit allows one. Undos of serial types go first, one at a time.
-    fn next_undo(&mut self) -> Option<StepId> {
-        let slot_free = self.slot_free();
-        let undo = &mut self.undoing;
-        if !slot_free {
-            return None;
-        }
-        if !undo.serial_busy
-            && let Some((_, step)) = undo.ready_serial.pop_first()
+    /// Takes the next ready undo. Undos of serial types go first, one at a time.
+    pub(crate) fn next_undo(&mut self) -> Option<StepId> {
+        if !self.serial_busy
+            && let Some((_, step)) = self.ready_serial.pop_first()
         {
             return Some(step);
         }
-        undo.ready.pop_first().map(|(_, step)| step)
+        self.ready.pop_first().map(|(_, step)| step)
     }
 
-    /// Starts the delete of a step's object, or settles the undo at once if the object must stay.
-    fn undo(&mut self, now: Timestamp, step: StepId) {
-        let key = TrackKey { step, undo: true };
-        let Some(planned) = self.step(step) else { return };
-        let Some(native_id) = self.made_by(step) else { return };
-        if planned.undo == Undo::KeepRetained {
-            self.settle(now, key, Outcome::Kept { native_id });
-            return;
-        }
-        if planned.undo == Undo::Release {
-            // Only the record is removed and the object stays, so its dependents do not matter.
-            let outcome = match self.refusal(planned) {
-                Some(failure) => Outcome::Failed { failure },
-                None => Outcome::Forgotten,
-            };
-            self.settle(now, key, outcome);
-            return;
-        }
-        if let Some(failure) = self.withhold_undo(step).or_else(|| self.why_held(step)) {
-            self.settle(now, key, Outcome::Skipped { failure });
-            return;
-        }
-        if let Some(failure) = self.why_not_undone(step) {
-            self.settle(now, key, Outcome::Failed { failure });
-            return;
-        }
-        if let Some(failure) = self.undoing.needed.get(&step).map(KeepReason::failure) {
-            self.settle(now, key, Outcome::Skipped { failure });
-            return;
-        }
-        self.undoing.serial_busy |= self.layout.is_serial(step);
-        // If another row may have the same object, the delete waits for the search for such rows.
-        if !self.find_owners(now, key, &native_id) {
-            self.request_permit(now, key, PendingCall::Delete(native_id));
-        }
-    }
-
-    /// Ends an undo whose delete was answered with `ALREADY_EXISTS`. For a provider that plans, this says that the create
-    /// took over an object, which stays. Returns `false` for any other call.
-    pub(crate) fn release_taken_over(&mut self, now: Timestamp, key: TrackKey) -> bool {
-        if !key.undo || !self.step(key.step).is_some_and(|step| self.abilities(&step.type_name).plans) {
-            return false;
-        }
-        let reported = self.out.events.len();
-        self.settle(now, key, Outcome::Forgotten);
-        if let Some(event) = self.out.events.get_mut(reported) {
-            event.note = Some(format!("{} the object existed before this operation", Event::SHARED));
-        }
-        true
+    /// Notes that an undo is in progress. One of a serial type holds back the others.
+    pub(crate) fn begin_undo(&mut self, progress: &Progress, step: StepId) {
+        self.serial_busy |= progress.layout.is_serial(step);
     }
 
     /// The reason to keep an object whose dependent was not undone and still needs it. It names the root
     /// failure.
-    fn why_held(&self, step: StepId) -> Option<Failure> {
-        let holder = *self.undoing.held.get(&step)?;
-        if self.undo_ending(holder).is_none() {
-            let label = self.step(holder).map_or("", |holder| holder.label.as_str());
-            let message = if self.is_unknown(holder) {
+    pub(crate) fn why_held(&self, progress: &Progress, step: StepId) -> Option<Failure> {
+        let holder = *self.held.get(&step)?;
+        if progress.undo_ending(holder).is_none() {
+            let label = progress.step(holder).map_or("", |holder| holder.label.as_str());
+            let message = if progress.is_unknown(holder) {
                 format!("kept, because `{label}` may have been created, and would refer to it.")
             } else {
                 format!("kept, because `{label}` was updated and now refers to it.")
             };
             return Some(Failure::new(WireCode::Unknown, message));
         }
-        if let Some(retained) = self.step(holder).filter(|holder| holder.undo == Undo::KeepRetained) {
+        if let Some(retained) = progress.step(holder).filter(|holder| holder.undo == Undo::KeepRetained) {
             let label = &retained.label;
-            let message = if self.is_inside(retained, step) {
+            let message = if is_inside(progress, retained, step) {
                 format!("kept, because it contains `{label}`, which is retained.")
             } else {
                 format!("kept, because `{label}` stays, and may be in it or need it.")
             };
             return Some(Failure::new(WireCode::Unknown, message));
         }
-        let failure = self.last_failure(TrackKey { step: holder, undo: true });
-        if self.undo_ending(holder).is_some_and(|ending| ending.how == OutcomeKind::Skipped) {
+        let failure = progress.last_failure(TrackKey { step: holder, undo: true });
+        if progress.undo_ending(holder).is_some_and(|ending| ending.how == OutcomeKind::Skipped) {
             return Some(failure);
         }
-        let label = self.step(holder).map_or("", |holder| holder.label.as_str());
+        let label = progress.step(holder).map_or("", |holder| holder.label.as_str());
         let message = format!("kept, because `{label}` could not be rolled back: {}", failure.message);
         Some(Failure { code: failure.code, message, meta: None })
     }
 
-    /// The reason why an undo fails: a surviving object in another stack depends on it, its row has an open
-    /// intent, or the store refused because a stack outside this operation refers to it.
-    fn why_not_undone(&self, step: StepId) -> Option<Failure> {
-        if let Some(refusal) = self.step(step).and_then(|step| self.refusal(step)) {
-            return Some(refusal);
-        }
-        let user = self.layout.dependents(step).find(|other| {
+    /// The reason why an undo fails: a surviving object in another stack depends on it, or its row has an open intent.
+    /// `stopped` says of each stack whether it has stopped.
+    pub(crate) fn why_not_undone(
+        &self,
+        progress: &Progress,
+        stopped: &[bool],
+        step: StepId,
+    ) -> Option<Failure> {
+        let user = progress.layout.dependents(step).find(|other| {
             let made =
-                || self.facts.steps[other.index()].forward.ending().is_some_and(|end| end.made.is_some());
-            let stays = !self.stopped[self.layout.stack_of(*other)]
-                || self.undo_ending(*other).is_some_and(|ending| !ending.how.is_success());
+                || progress.facts.steps[other.index()].forward.ending().is_some_and(|end| end.made.is_some());
+            let stays = !stopped[progress.layout.stack_of(*other)]
+                || progress.undo_ending(*other).is_some_and(|ending| !ending.how.is_success());
             // The needs of such an object are known, and are not all the steps that it waited for.
-            let is_needed = self.undoing.needed.contains_key(other);
-            stays && made() && !is_needed || self.still_refers(*other, step)
+            let is_needed = self.needed.contains_key(other);
+            stays && made() && !is_needed || still_refers(progress, *other, step)
         });
-        if let Some(user) = user.and_then(|user| self.step(user)) {
+        if let Some(user) = user.and_then(|user| progress.step(user)) {
             let message = format!("`{}` in another stack depends on it.", user.label);
             return Some(Failure::new(WireCode::Unknown, message));
         }
-        let intent = self.row_of(step)?.intent.as_ref()?;
+        let intent = progress.row_of(step)?.intent.as_ref()?;
         let message = format!("The outcome of a call in operation `{}` is unknown.", intent.operation);
         Some(Failure::new(WireCode::OutcomeUnknown, message))
     }
 
-    /// Whether a step of another stack left its row referring to the row of `step`, as a move to a new target does.
-    fn still_refers(&self, other: StepId, step: StepId) -> bool {
-        let Some((referrer, row)) = self.row_of(other).zip(self.row_of(step)) else { return false };
-        self.layout.stack_of(other) != self.layout.stack_of(step)
-            && self.took_part(other)
-            && referrer.is_live()
-            && referrer.references.contains(&row.id)
+    /// The reason to keep an object that a remaining one needs.
+    pub(crate) fn why_needed(&self, step: StepId) -> Option<Failure> {
+        self.needed.get(&step).map(KeepReason::failure)
     }
 
     /// Releases the undos that waited for this one, whether it succeeded or not.
-    pub(crate) fn undone(&mut self, step: StepId) {
-        if self.layout.is_serial(step) {
-            self.undoing.serial_busy = false;
+    pub(crate) fn undone(&mut self, progress: &Progress, step: StepId) {
+        if progress.layout.is_serial(step) {
+            self.serial_busy = false;
         }
-        let freed = self.count_down(step);
-        self.queue_undos(freed);
+        let freed = self.count_down(progress, step);
+        self.queue_undos(progress, freed);
     }
 
     /// Handles a step that a late answer settled again: its object is undone with the rest.
-    pub(crate) fn settled_again(&mut self, step: StepId) {
-        if self.undoing.stage == Stage::Undoing && self.layout.rolls_back(step) && self.needs_undo(step) {
-            self.queue_undos(vec![step]);
+    pub(crate) fn settled_again(&mut self, progress: &Progress, step: StepId) {
+        if self.stage == Stage::Undoing && progress.layout.rolls_back(step) && needs_undo(progress, step) {
+            self.queue_undos(progress, vec![step]);
         }
     }
+}
+
+/// Whether no step is in flight in the stacks that roll back, and none in another stack that depends on
+/// them.
+pub(crate) fn is_drained(progress: &Progress, schedule: &Schedule, live: &LiveWork) -> bool {
+    if progress.layout.rolling_back().any(|stack| schedule.begun_in(stack) > 0) {
+        return false;
+    }
+    if progress.layout.stacks.len() == 1 {
+        return true;
+    }
+    let builds_on = |key: &TrackKey| {
+        let mut before = progress.step(key.step).into_iter().flat_map(|step| &step.after_steps);
+        before.any(|on| progress.step(*on).is_some() && progress.layout.rolls_back(*on))
+    };
+    !live.keys().any(|key| !key.undo && builds_on(key))
+}
+
+/// Whether a step has made an object, has an undo in the plan, and has not been undone yet.
+fn needs_undo(progress: &Progress, step: StepId) -> bool {
+    let declared = progress.step(step).is_some_and(|step| step.undo != Undo::Nothing);
+    let undone = progress.facts.track(TrackKey { step, undo: true }).is_some_and(Track::is_settled);
+    declared && !undone && progress.made_by(step).is_some()
+}
+
+/// Whether the step's object survives the rollback and may refer to others. An updated object keeps its new state,
+/// and one whose create has an unknown outcome may exist until the next deploy resolves it.
+fn may_refer(progress: &Progress, step: StepId) -> bool {
+    let updates = progress.step(step).is_some_and(|step| step.action == Action::Update);
+    updates && progress.made_by(step).is_some() || progress.is_unknown(step)
+}
+
+/// Whether a step refers to the row of `on` as its parent.
+fn is_inside(progress: &Progress, step: &Step, on: StepId) -> bool {
+    let Some(parent) = progress.plan.step(on) else { return false };
+    let Some(inputs) = &step.inputs else { return false };
+    let mut names =
+        progress.plan.types.get(&step.type_name).into_iter().flat_map(|pinned| &pinned.list_parameters);
+    names.any(|name| {
+        let path: Path = name.split('.').map(|key| Segment::Key(key.into())).collect();
+        matches!(inputs.at(&path), Some(Inputs::Leaf(InputLeaf::Ref(bound))) if bound.row == parent.row)
+    })
+}
+
+/// Whether a step of another stack left its row referring to the row of `step`, as a move to a new target does.
+fn still_refers(progress: &Progress, other: StepId, step: StepId) -> bool {
+    let Some((referrer, row)) = progress.row_of(other).zip(progress.row_of(step)) else { return false };
+    progress.layout.stack_of(other) != progress.layout.stack_of(step)
+        && progress.took_part(other)
+        && referrer.is_live()
+        && referrer.references.contains(&row.id)
 }

@@ -6,7 +6,7 @@
 //!
 //! Two types of a provider may manage the same objects, so those that look alike count as one type.
 
-use crate::operation::Operation;
+use crate::progress::Progress;
 use formwork_core_model::{Action, LookupRule, PinnedType, Plan, Step, StepId, TypeName};
 use formwork_rules::Law;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -65,31 +65,28 @@ pub(crate) struct Turns {
     by_family: FxHashMap<TypeName, Turn>,
 }
 
-impl Turns {
-    pub(crate) fn new(plan: &Plan) -> Self {
-        Self { families: Families::new(plan), by_family: FxHashMap::default() }
-    }
-}
-
 /// Whether a type's create may overwrite an object. A type with a lookup or tokens of its own rejects such a create.
 fn may_overwrite(pinned: &PinnedType) -> bool {
     pinned.capabilities.lookup == LookupRule::None || pinned.abilities.plans
 }
 
-impl Operation {
+impl Turns {
+    pub(crate) fn new(plan: &Plan) -> Self {
+        Self { families: Families::new(plan), by_family: FxHashMap::default() }
+    }
+
     /// Registers a step as running if it is its side's turn, and returns whether it may start. If not, it is queued
     /// again when the running steps of its type have ended.
-    pub(crate) fn take_turn(&mut self, step: &Step) -> bool {
+    pub(crate) fn take(&mut self, progress: &Progress, step: &Step) -> bool {
         let side = match step.action {
             Action::Create | Action::Replace | Action::Resolve => Side::Creates,
             Action::Delete { .. } | Action::Cleanup { .. } => Side::Deletes,
             _ => return true,
         };
-        if !self.pinned(&step.type_name).is_some_and(may_overwrite) || !Law::OneOwner.is_enforced() {
+        if !progress.pinned(&step.type_name).is_some_and(may_overwrite) || !Law::OneOwner.is_enforced() {
             return true;
         }
-        let Turns { families, by_family } = &mut self.schedule.turns;
-        let turn = by_family.entry(families.of(&step.type_name).clone()).or_default();
+        let turn = self.by_family.entry(self.families.of(&step.type_name).clone()).or_default();
         // No further object is deleted while the replacements of others wait.
         let joins = turn.side == side && (side == Side::Creates || turn.waiting.is_empty());
         if !joins && !turn.running.is_empty() {
@@ -101,18 +98,13 @@ impl Operation {
         true
     }
 
-    /// Notes that a step no longer runs.
-    pub(crate) fn end_turn(&mut self, step: StepId) {
-        let Turns { families, by_family } = &mut self.schedule.turns;
-        let Some(turn) =
-            self.plan.step(step).and_then(|step| by_family.get_mut(families.of(&step.type_name)))
-        else {
-            return;
-        };
-        if turn.running.remove(&step) && turn.running.is_empty() {
-            for waiting in std::mem::take(&mut turn.waiting) {
-                self.schedule.requeue(waiting);
-            }
+    /// Notes that a step no longer runs, and returns the steps that no longer wait.
+    pub(crate) fn end(&mut self, step: &Step) -> Vec<StepId> {
+        let Some(turn) = self.by_family.get_mut(self.families.of(&step.type_name)) else { return Vec::new() };
+        if turn.running.remove(&step.id) && turn.running.is_empty() {
+            std::mem::take(&mut turn.waiting)
+        } else {
+            Vec::new()
         }
     }
 }

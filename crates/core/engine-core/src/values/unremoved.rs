@@ -1,13 +1,13 @@
 //! Detects an update that reports success although its response still has a list element that it should have
 //! removed. If that response became the baseline, the element would never again show in a plan or as drift.
 
+use super::Values;
 use crate::durable_state::TrackKey;
-use crate::operation::Operation;
 use formwork_core_model::{
     Action, Failure, FieldHint, Json, NativeId, NestedHints, Ownership, Path, Stored, WireCode, same,
 };
 
-impl Operation {
+impl Values<'_> {
     /// The failure for an update whose response still has an element that it should have removed.
     pub(crate) fn unremoved(
         &self,
@@ -15,13 +15,19 @@ impl Operation {
         native_id: &NativeId,
         answered: &Stored,
     ) -> Option<Failure> {
-        let step = self.step(key.step).filter(|step| step.action == Action::Update)?;
-        let object =
-            self.row_of(key.step)?.current.as_ref().filter(|object| object.native_id == *native_id)?;
-        if self.ownership(step) == Ownership::Additive || self.abilities(&step.type_name).plans {
+        let step = self.progress.step(key.step).filter(|step| step.action == Action::Update)?;
+        let object = self
+            .progress
+            .row_of(key.step)?
+            .current
+            .as_ref()
+            .filter(|object| object.native_id == *native_id)?;
+        if self.progress.ownership(step) == Ownership::Additive
+            || self.progress.abilities(&step.type_name).plans
+        {
             return None;
         }
-        if let Some(name) = self.still_set(step, object, &self.intent(key)?.sent, answered) {
+        if let Some(name) = self.still_set(step, object, &self.progress.intent(key)?.sent, answered) {
             let message = format!(
                 "The provider reported success, but `{}.{name}` still has the value that the update was to remove. \
                  Declare the property, or add it to `ignoreChanges`.",
@@ -29,8 +35,8 @@ impl Operation {
             );
             return Some(Failure::new(WireCode::Unknown, message));
         }
-        let schema = &self.pinned(&step.type_name)?.schema;
-        let desired = self.intent(key)?.sent.comparable();
+        let schema = &self.progress.pinned(&step.type_name)?.schema;
+        let desired = self.progress.intent(key)?.sent.comparable();
         let answered = answered.comparable();
         let sent = object.sent.comparable();
         let echo = object.echo.comparable();

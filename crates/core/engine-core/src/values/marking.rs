@@ -4,10 +4,10 @@
 //!
 //! A *record* is a step that changes only the state. To *conceal* a value is to replace it with its digest.
 
-use crate::ignoring::ignored_by;
-use crate::operation::Operation;
-use crate::step::recorded;
+use super::Values;
+use crate::step_outcome::recorded;
 use crate::step_properties::{ResolvedProperties, as_planned};
+use crate::values::ignoring::ignored_by;
 use formwork_core_model::{
     Action, Digest, Object, Outcome, Path, Row, Schema, SecretKeeping, Step, Stored, StoredLeaf, digest_of,
     same, secret_paths_of,
@@ -29,7 +29,7 @@ impl ResolvedProperties {
     }
 }
 
-impl Operation {
+impl Values<'_> {
     /// An object's sent properties with the secrecy of the new ones; `None` if that is the secrecy that they have.
     pub(crate) fn with_new_secrecy(
         &self,
@@ -37,13 +37,13 @@ impl Operation {
         object: &Object,
         prepared: &ResolvedProperties,
     ) -> Option<Stored> {
-        let is_stored_here = self.capabilities(step)?.secrets == SecretKeeping::Ledger;
+        let is_stored_here = self.progress.capabilities(step)?.secrets == SecretKeeping::Ledger;
         let has_same_secrets = secret_paths_of(&object.sent) == secret_paths_of(&prepared.sent);
         if !is_stored_here || has_same_secrets && prepared.same_values.is_empty() {
             return None;
         }
         let computed = Object { sent: with_values(&object.sent, &prepared.same_values), ..object.clone() };
-        let adjusted = with_declared_secrecy(&computed, &as_planned(prepared), &self.key);
+        let adjusted = with_declared_secrecy(&computed, &as_planned(prepared), self.key);
         (!same(&adjusted.comparable(), &object.sent.comparable())).then_some(adjusted)
     }
 
@@ -69,7 +69,7 @@ impl Operation {
     /// The mark of a secret is made from all sent values. A new mark looks like a new secret to the resources that use
     /// it, so a secret that has certainly not changed keeps its mark.
     pub(crate) fn follow_marking(&self, step: &Step, outcome: &mut Outcome) {
-        let Some(row) = self.row_for(&step.row) else { return };
+        let Some(row) = self.progress.row_for(&step.row) else { return };
         let (object, is_record) = match outcome {
             Outcome::Present { object, .. } => (&mut **object, false),
             Outcome::Recorded { object: Some(object) } => (&mut **object, true),
@@ -85,7 +85,7 @@ impl Operation {
         object.kept_marks.clear();
         let secrets = secret_paths_of(&object.sent);
         if secrets.is_empty() && before.sent.as_plain().is_some()
-            || self.abilities(&step.type_name).data_source
+            || self.progress.abilities(&step.type_name).data_source
         {
             return;
         }
@@ -97,17 +97,19 @@ impl Operation {
             || self.changes_only_secrecy(step, before, &prepared);
         // Only the secrecy has changed, so the credentials that the provider generated are the same as before.
         if is_marking {
-            for name in self.capabilities(step).into_iter().flat_map(|found| &found.credential_outputs) {
+            for name in
+                self.progress.capabilities(step).into_iter().flat_map(|found| &found.credential_outputs)
+            {
                 let path = Path::of([name]);
                 if object.sent.at(&path).is_none() {
                     object
                         .kept_marks
-                        .extend(row.secret_mark(&self.key, &path).map(|mark| (path.pointer(), mark)));
+                        .extend(row.secret_mark(self.key, &path).map(|mark| (path.pointer(), mark)));
                 }
             }
         }
         for path in &step.unchanged {
-            object.kept_marks.extend(row.secret_mark(&self.key, path).map(|mark| (path.pointer(), mark)));
+            object.kept_marks.extend(row.secret_mark(self.key, path).map(|mark| (path.pointer(), mark)));
         }
         for path in secrets {
             let digest = secret_at(&object.sent, &path);
@@ -115,7 +117,7 @@ impl Operation {
                 // The value was plaintext before. The resources that refer to it have that plaintext, which can be
                 // compared only with the value's own digest.
                 None if before.sent.at(&path).is_some() => digest,
-                earlier if earlier == digest => row.secret_mark(&self.key, &path),
+                earlier if earlier == digest => row.secret_mark(self.key, &path),
                 _ => None,
             };
             object.kept_marks.extend(mark.map(|mark| (path.pointer(), mark)));
@@ -129,11 +131,11 @@ impl Operation {
         let secrets = newly_secret(before, &declared);
         // No update follows for an ignored value, so its checksums are concealed here too.
         if !secrets.is_empty() && ignored_by(step).is_some() {
-            conceal_like(step, &mut object.echo, Some(&self.key));
+            conceal_like(step, &mut object.echo, Some(self.key));
         }
         for path in secrets {
             if matches!(object.echo.at(&path), Some(Stored::Plain(value)) if !value.is_null()) {
-                object.echo.replace_plain(&path, |value| StoredLeaf::Digest(digest_of(&self.key, &value)));
+                object.echo.replace_plain(&path, |value| StoredLeaf::Digest(digest_of(self.key, &value)));
             }
             object.observed = None;
         }

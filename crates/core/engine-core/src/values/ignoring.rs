@@ -3,7 +3,7 @@
 //!
 //! A *kept* secret is not sent, because the provider keeps its own copy.
 
-use crate::operation::Operation;
+use super::Values;
 use crate::step_properties::{ResolvedProperties, as_planned, digest_part};
 use crate::{SecretFill, SecretPiece};
 use formwork_core_model::{Action, Digest, Path, PinnedType, Row, SecretKeeping, Step, Stored, StoredLeaf};
@@ -18,17 +18,17 @@ pub(crate) fn ignored_by(step: &Step) -> Option<IgnoredChanges> {
     }
 }
 
-impl Operation {
+impl Values<'_> {
     /// A step's resolved properties, with the ignored values as they were last sent. Ignored values that the step
     /// declares as secrets become secret.
     pub(crate) fn ignoring(&self, step: &Step, mut prepared: ResolvedProperties) -> ResolvedProperties {
-        let Some((ignored, pinned)) = ignored_by(step).zip(self.pinned(&step.type_name)) else {
+        let Some((ignored, pinned)) = ignored_by(step).zip(self.progress.pinned(&step.type_name)) else {
             return prepared;
         };
-        let Some(object) = self.row_for(&step.row).and_then(|row| row.current.as_ref()) else {
+        let Some(object) = self.progress.row_for(&step.row).and_then(|row| row.current.as_ref()) else {
             return prepared;
         };
-        let secrets = ignored.newly_secret(&pinned.schema, &as_planned(&prepared), &object.sent, &self.key);
+        let secrets = ignored.newly_secret(&pinned.schema, &as_planned(&prepared), &object.sent, self.key);
         let sent =
             ignored.stored_as_sent(&pinned.schema, &prepared.sent, &with_values(&object.sent, &secrets));
         prepared.same_values.retain(|(path, value)| sent.at(path).as_ref() == Some(value));
@@ -49,7 +49,7 @@ impl Operation {
             _ => ignored_by(step),
         };
         let Some(ignored) = ignored else { return prepared };
-        let Some(pinned) = self.pinned(&step.type_name) else { return prepared };
+        let Some(pinned) = self.progress.pinned(&step.type_name) else { return prepared };
         let Some(object) = &row.current else { return prepared };
         let earlier = row.intent.as_ref().map(|intent| &intent.sent);
         let live = prepared.observed.as_ref().or(earlier).unwrap_or(&object.echo);
@@ -72,8 +72,8 @@ impl Operation {
 
     /// An observation of a step's object, without the ignored changes.
     pub(crate) fn without_ignored_changes(&self, step: &Step, seen: &Stored) -> Option<Stored> {
-        let object = self.row_for(&step.row)?.current.as_ref()?;
-        let schema = self.pinned(&step.type_name).map(|pinned| &*pinned.schema);
+        let object = self.progress.row_for(&step.row)?.current.as_ref()?;
+        let schema = self.progress.pinned(&step.type_name).map(|pinned| &*pinned.schema);
         Some(ignored_by(step)?.as_answered(schema, seen, &object.echo))
     }
 }

@@ -4,7 +4,7 @@
 //! value has *appeared* if someone later set it outside Formwork. A *reconcile* is an apply whose declarations own all
 //! fields.
 
-use crate::operation::Operation;
+use super::Values;
 use formwork_core_model::{
     Action, Guard, Object, Outcome, Ownership, Patch, Path, Plan, Schema, Segment, Step, Stored,
 };
@@ -26,14 +26,14 @@ pub fn adds_properties(schema: &Schema, sent: &Stored, response: &Stored) -> boo
     keys.any(|key| sent.child(&key).is_none() && response.child(&key).is_some())
 }
 
-impl Operation {
+impl Values<'_> {
     /// Notes the [unset](Object::unset) properties of an object that a step has written or recorded. Only a reconcile that has
     /// seen the object adds any.
     pub(crate) fn note_unset(&self, step: &Step, object: &mut Object, was_seen: bool) {
-        let Some(pinned) = self.pinned(&object.type_name) else { return };
-        let before = self.row_for(&step.row).and_then(|row| row.current.as_ref());
+        let Some(pinned) = self.progress.pinned(&object.type_name) else { return };
+        let before = self.progress.row_for(&step.row).and_then(|row| row.current.as_ref());
         let watched = before.map_or(&[][..], |before| before.unset.as_slice());
-        let adds = was_seen && is_reconciled(&self.plan, step);
+        let adds = was_seen && is_reconciled(&self.progress.plan, step);
         if !adds && watched.is_empty() {
             return;
         }
@@ -41,7 +41,7 @@ impl Operation {
         // from the recorded response, so that they do not become the baseline for drift.
         if let (Some(before), Some(seen)) = (before, &step.before) {
             let mut left: Vec<&Arc<str>> = Vec::new();
-            if self.ownership(step) != Ownership::Full {
+            if self.progress.ownership(step) != Ownership::Full {
                 left.extend(appeared(&pinned.schema, before, seen));
             } else if let Some(shared) = self.without_shared(step, &pinned.schema, &object.echo) {
                 left.extend(
@@ -63,7 +63,7 @@ impl Operation {
     /// Whether a write's response shows its whole object. One that may only repeat the request is completed by a read, unless
     /// its type has a settle time.
     pub(crate) fn is_whole(&self, object: &Object) -> bool {
-        self.pinned(&object.type_name).is_some_and(|pinned| {
+        self.progress.pinned(&object.type_name).is_some_and(|pinned| {
             pinned.capabilities.settle_millis == 0
                 || adds_properties(&pinned.schema, &object.sent, &object.echo)
         })
@@ -81,7 +81,7 @@ impl Operation {
 
     /// The properties that an update may remove: those that were `sent`, and those that its plan saw appear.
     pub(crate) fn removable(&self, step: &Step, object: &Object, sent: Stored) -> Stored {
-        let pinned = self.pinned(&object.type_name).filter(|pinned| pinned.follows_hints());
+        let pinned = self.progress.pinned(&object.type_name).filter(|pinned| pinned.follows_hints());
         match pinned.zip(self.reverted_observation(step)) {
             Some((pinned, seen)) => {
                 with_appeared(&pinned.schema, &self.with_planned_unset(step, object), seen, &sent)
@@ -92,7 +92,9 @@ impl Operation {
 
     /// The properties that an update sends, with the shared elements of the omitted properties from which it removes others.
     pub(crate) fn with_shared_elements(&self, step: &Step, object: &Object, mut desired: Stored) -> Stored {
-        let Some((pinned, seen)) = self.pinned(&object.type_name).zip(self.reverted_observation(step)) else {
+        let Some((pinned, seen)) =
+            self.progress.pinned(&object.type_name).zip(self.reverted_observation(step))
+        else {
             return desired;
         };
         let object = &*self.with_planned_unset(step, object);
@@ -113,7 +115,7 @@ impl Operation {
         desired: &Stored,
         response: &Stored,
     ) -> Option<Arc<str>> {
-        let schema = &self.pinned(&object.type_name)?.schema;
+        let schema = &self.progress.pinned(&object.type_name)?.schema;
         let seen = self.reverted_observation(step)?;
         let object = &*self.with_planned_unset(step, object);
         let mut removed = appeared(schema, object, seen);
@@ -126,7 +128,7 @@ impl Operation {
 
     /// An object for which only those values have appeared that a step's plan removes.
     fn with_planned_unset<'o>(&self, step: &Step, object: &'o Object) -> Cow<'o, Object> {
-        let Some(pinned) = self.pinned(&object.type_name) else { return Cow::Borrowed(object) };
+        let Some(pinned) = self.progress.pinned(&object.type_name) else { return Cow::Borrowed(object) };
         let Some(seen) = &step.before else { return Cow::Borrowed(object) };
         let mut planned =
             self.without_shared(step, &pinned.schema, seen).map_or(Cow::Borrowed(object), Cow::Owned);
@@ -140,12 +142,18 @@ impl Operation {
     }
 
     fn without_shared(&self, step: &Step, schema: &Schema, seen: &Stored) -> Option<Object> {
-        without_shared(schema, &self.hints, self.row_for(&step.row)?, seen, self.rows.values())
+        without_shared(
+            schema,
+            self.hints,
+            self.progress.row_for(&step.row)?,
+            seen,
+            self.progress.rows.values(),
+        )
     }
 
     /// The observation of a step's plan, if the step reverts the values that have appeared in it.
     fn reverted_observation<'s>(&self, step: &'s Step) -> Option<&'s Stored> {
-        let reverts = step.action == Action::Update && self.ownership(step) == Ownership::Full;
+        let reverts = step.action == Action::Update && self.progress.ownership(step) == Ownership::Full;
         if reverts { step.before.as_ref() } else { None }
     }
 }
