@@ -44,7 +44,7 @@ pub struct RelocationReads<'a> {
 /// One round of checks.
 struct RelocationCheck<'a> {
     observer: &'a Observer,
-    principal: &'a Clearance,
+    clearance: &'a Clearance,
     project: &'a ProjectId,
     endpoints: Endpoints<'a>,
     may_connect: bool,
@@ -62,7 +62,7 @@ impl Observer {
     /// `VALIDATION_FAILED` if that cannot be determined, or if a target leads elsewhere; `FORBIDDEN`.
     pub async fn relocate(
         &self,
-        principal: &Clearance,
+        clearance: &Clearance,
         desired: &mut Desired,
         rows: &[Row],
         known: &KnownStacks,
@@ -70,7 +70,7 @@ impl Observer {
         reads: RelocationReads<'_>,
     ) -> Result<(), ControlError> {
         let RelocationReads { observed, fresh } = reads;
-        self.host.check_host_access(principal, desired, rows, &state.moves, state.may_connect).await?;
+        self.host.check_host_access(clearance, desired, rows, &state.moves, state.may_connect).await?;
         let mut in_place = Vec::new();
         let mut is_open = state.may_matter(desired, rows);
         // Each round's results can change the possible moves, so repeat until none is unchecked.
@@ -90,7 +90,7 @@ impl Observer {
                 incomplete: false,
             });
             // A move can give a reference in a target another value.
-            self.host.check_host_access(principal, desired, rows, &state.moves, state.may_connect).await?;
+            self.host.check_host_access(clearance, desired, rows, &state.moves, state.may_connect).await?;
             let endpoints = Endpoints {
                 desired,
                 rows,
@@ -103,7 +103,7 @@ impl Observer {
             let take_over = state.take_over;
             let check = RelocationCheck {
                 observer: self,
-                principal,
+                clearance,
                 project,
                 endpoints,
                 may_connect,
@@ -128,7 +128,7 @@ impl Observer {
                 }
             }
         }
-        self.locator.check_places(principal, desired, rows, state).await
+        self.locator.check_places(clearance, desired, rows, state).await
     }
 }
 
@@ -408,7 +408,7 @@ impl RelocationCheck<'_> {
             && !blank.is_empty()
         {
             let request =
-                self.observer.locator.observing(self.principal, self.project, blank, &[], Share::Whole);
+                self.observer.locator.observing(self.clearance, self.project, blank, &[], Share::Whole);
             let endpoint = Endpoint::from(old.clone());
             at_old =
                 progress::during(Phase::Checking, self.observer.engine.observe_at(request, &endpoint, None))
@@ -424,7 +424,7 @@ impl RelocationCheck<'_> {
         match target {
             NewEndpoint::Unknown => Ok(None),
             NewEndpoint::Declared(endpoint) if !self.may_connect => {
-                Err(self.principal.refusal_to_connect(endpoint.row.label.as_str()).await?)
+                Err(self.clearance.refusal_to_connect(endpoint.row.label.as_str()).await?)
             }
             NewEndpoint::Stored(endpoint) | NewEndpoint::Declared(endpoint) => Ok(Some(endpoint)),
         }
@@ -439,7 +439,7 @@ impl RelocationCheck<'_> {
     /// Reads the objects of these rows through an endpoint, which need not be that of their stored target.
     async fn read(&self, endpoint: &Endpoint, rows: &[&Row]) -> Observations {
         let rows = rows.iter().map(|row| (*row).clone()).collect();
-        let request = self.observer.locator.observing(self.principal, self.project, rows, &[], Share::Whole);
+        let request = self.observer.locator.observing(self.clearance, self.project, rows, &[], Share::Whole);
         self.observer.engine.locate_at(request, endpoint, Some(Arc::clone(self.fresh))).await
     }
 

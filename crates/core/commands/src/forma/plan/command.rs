@@ -25,7 +25,7 @@ pub struct Apply<'a> {
     pub(super) selected: Arc<Forma>,
 }
 
-/// The stages and guards that only some commands have. All others apply to every command.
+/// The stages and guards that only some commands have, apart from the guards that ask for the [`PlannedCommand`].
 #[derive(Clone, Copy)]
 #[expect(clippy::struct_excessive_bools, reason = "the choices are independent")]
 pub(super) struct PlanChoices {

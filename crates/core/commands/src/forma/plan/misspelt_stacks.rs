@@ -30,7 +30,6 @@ impl StackLabels {
         stacks: &FormaStacks,
         principal: &Principal,
         project: &ProjectId,
-
         found: &mut [Diagnostic],
     ) -> Result<(), ControlError> {
         let Self { declared: mut known, mut referred } = self;

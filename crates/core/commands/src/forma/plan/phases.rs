@@ -32,6 +32,7 @@ use formwork_core_model::{
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::consult::Consultation;
 use formwork_deploy::import::import_calls::Instances;
+use formwork_deploy::locate::displacement::TargetConsent;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::prepare::consent::RequestScope;
@@ -466,9 +467,9 @@ fn scope_of(forma: &Forma, project: &ProjectId) -> RequestScope {
 }
 
 /// The targets that a request declares, and whether it has `--take-over`.
-fn target_consent(request: &ApplyForma) -> formwork_deploy::locate::displacement::TargetConsent {
+fn target_consent(request: &ApplyForma) -> TargetConsent {
     let declared = request.forma.targets.iter().map(|target| target.label.to_string()).collect();
-    formwork_deploy::locate::displacement::TargetConsent { declared, takes_over: request.options.take_over }
+    TargetConsent { declared, takes_over: request.options.take_over }
 }
 
 /// Whether a plan does anything to a target.

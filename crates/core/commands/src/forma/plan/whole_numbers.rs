@@ -77,9 +77,8 @@ pub(super) struct NumberCheck<'a> {
 
 impl NumberCheck<'_> {
     /// The error for the deletes and replacements that may be caused by one of these variables. `--replace` allows one.
-    pub(in crate::forma) async fn losses(
+    pub(super) async fn losses(
         &self,
-
         forma: &Forma,
         prepared: &PreparedPlan,
         changes: &[PlanChange],
@@ -129,9 +128,8 @@ impl NumberCheck<'_> {
 
     /// The error for a new stack whose label is that of one from the same file, apart from such a point. Its resources
     /// would be created again, empty.
-    pub(in crate::forma) async fn relabelled_stacks(
+    pub(super) async fn relabelled_stacks(
         &self,
-
         request: &ApplyForma,
         plan: &Plan,
     ) -> Result<Option<ControlError>, ControlError> {
