@@ -30,7 +30,7 @@ use formwork_core_model::{
 use formwork_engine::Clock;
 use formwork_identity::{Authenticator, Principal};
 use formwork_services::error::ControlError;
-use formwork_store_core::{DomainError, DomainTx, ObjectWrite, Reader};
+use formwork_store_core::{DomainError, DomainTx, ObjectWrite, Reader, ReviewStatus};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
