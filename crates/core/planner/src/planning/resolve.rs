@@ -6,6 +6,7 @@
 mod computed;
 mod dangling;
 mod foreseen;
+mod from_state;
 mod group_outputs;
 mod marked;
 mod partial_texts;
@@ -15,6 +16,7 @@ mod staying;
 
 pub(crate) use dangling::is_never_reported;
 pub(crate) use foreseen::{Sources, property};
+pub(crate) use from_state::from_state;
 pub(crate) use partial_texts::partial_texts;
 
 use super::case::DeclaredResource;

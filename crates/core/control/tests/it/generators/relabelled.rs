@@ -137,3 +137,28 @@ async fn an_excluded_user_still_counts() {
     let refused = world.apply(edited).await.unwrap_err();
     assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::AmbiguousRename));
 }
+
+/// The stack `a`, whose one resource has a generator's value in the text `ACCOUNT:PASSWORD`.
+fn in_text(account: &str, generator: &str) -> Json {
+    let Expr::Leaf(ExprLeaf::Ref(reference)) =
+        wire::read_value(secret_of(PASSWORD, generator), &"any".into()).unwrap()
+    else {
+        panic!("it is a reference")
+    };
+    let parts = vec![Part::Text(format!("{account}:").into()), Part::Ref(reference)];
+    let mut declared = pairs(&[("logins", generator)]);
+    declared["Resources"][0]["Properties"]["value"] =
+        wire::write_value(&Expr::Leaf(ExprLeaf::Template(parts)));
+    declared
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_password_inside_a_text_moves_only_if_the_text_stays() {
+    let (world, _) = world_with_store().await;
+    world.apply(in_text("contractor", "p")).await.unwrap();
+    let refused = world.apply(in_text("payroll", "q")).await.unwrap_err();
+    assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::AmbiguousRename));
+
+    world.apply(in_text("contractor", "q")).await.unwrap();
+    assert_eq!(world.provider.calls(Operation::Update), 0);
+}

@@ -100,7 +100,7 @@ impl RequestIndex<'_> {
             Evidence::UserChanges(user) => {
                 of_user(user, "would have it under another name or in another property")
             }
-            Evidence::UserUnproven(user) => of_user(user, "has no name to show that it remains"),
+            Evidence::TextChanges(user) => of_user(user, "would have it in a changed text"),
             Evidence::LiftsSafeguard => format!("`{old}` would lose `protect` or `retain`"),
             Evidence::OtherSettings => format!("the removed generator `{old}` has other settings"),
             Evidence::SeveralFit => "several resources are alike".to_owned(),

@@ -3,14 +3,14 @@
 //! Only the source's own stacks count. The references of other stacks follow a move, and prevent a delete.
 
 use super::Pair;
-use super::object_kind::ObjectKind;
 use crate::moves::referred_value;
 use crate::planning::links::for_each_ref;
-use crate::planning::matching::MatchValue;
 use crate::planning::request_index::{Referent, RequestIndex};
+use crate::planning::resolve::from_state;
 use formwork_core_model::setting_names::{ACCOUNT_NAMES, OBJECT_NAMES};
 use formwork_core_model::{
-    DeletionPolicy, Expr, ExprLeaf, Path, RefTarget, Row, Segment, Stored, StoredLeaf, same,
+    DeletionPolicy, Expr, ExprLeaf, Path, Planned, PlannedLeaf, RefTarget, Row, Segment, Stored, StoredLeaf,
+    same,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,8 +27,8 @@ pub(super) enum Evidence {
     UserStaysBehind(usize),
     /// This user would have the secret under another name, or in another property.
     UserChanges(usize),
-    /// This user has a new label too, no name, and the secret in a text that cannot be compared.
-    UserUnproven(usize),
+    /// This user would have the secret in another text, which may name another account.
+    TextChanges(usize),
     /// The users follow, but the new label lacks the `protect` or `retain` of the old one.
     LiftsSafeguard,
     /// Two generators share neither their settings nor a user.
@@ -97,10 +97,10 @@ impl Users {
             if has_secret && !is_unchanged() {
                 return Evidence::UserChanges(row);
             }
-            if has_secret && self.is_unproven(world, user, pair) {
-                return Evidence::UserUnproven(row);
-            }
             has_follower = true;
+        }
+        if has_secret && let Some(row) = self.with_changed_text(world, pair) {
+            return Evidence::TextChanges(row);
         }
         let lifts_safeguard = has_new_label(world, pair)
             && !world.is_generator(pair.row)
@@ -139,17 +139,22 @@ impl Users {
         through_data_sources(node, direct, |node| world.nodes[node].abilities.data_source)
     }
 
-    /// Whether a user was itself paired on a text with the secret, whose other parts may name another account.
-    fn is_unproven(&self, world: &RequestIndex<'_>, user: Pair, pair: Pair) -> bool {
-        let is_hidden_text = |path: &Path| {
-            let value = world.nodes[user.node].resource.properties.at(path);
-            matches!(value, Some(Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..))))
-                && !matches!(world.declared(user.node, path), MatchValue::Known(_))
-        };
-        has_new_label(world, user)
-            && !world.has_aliased_row(user.node)
-            && world.object_kind(user.row) != ObjectKind::Named
-            && self.of_nodes[pair.node].get(&user.node).is_some_and(|paths| paths.iter().any(is_hidden_text))
+    /// The row of a user that has the new label inside a text, if it was not sent that text with the old value.
+    fn with_changed_text(&self, world: &RequestIndex<'_>, pair: Pair) -> Option<usize> {
+        self.of_nodes[pair.node].iter().find_map(|(&node, paths)| {
+            let row = world.nodes[node].row.filter(|row| self.of_rows[pair.row].contains(row))?;
+            let sent = &world.request.rows[row].current.as_ref()?.sent;
+            let is_text = |path: &&Path| {
+                let value = world.nodes[node].resource.properties.at(path);
+                matches!(value, Some(Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..))))
+            };
+            let texts: Vec<&Path> = paths.iter().filter(is_text).collect();
+            if texts.is_empty() {
+                return None;
+            }
+            let planned = from_state(world, node)?;
+            texts.into_iter().any(|path| !was_sent(&planned, sent, path)).then_some(row)
+        })
     }
 
     /// Whether a user refers to the new label in a property that had the row's value.
@@ -203,6 +208,17 @@ fn was_bound(declared: &Expr, sent: &Stored, path: &[Segment], source: &Row) -> 
             let Some((declared, sent)) = declared.child(step).zip(sent.child(step)) else { return false };
             has_same_strings(&declared, &sent, names_owner) && was_bound(&declared, &sent, rest, source)
         }
+    }
+}
+
+/// Whether the value at a path is the one that was last sent there.
+fn was_sent(planned: &Planned, sent: &Stored, path: &Path) -> bool {
+    match (planned.at(path), sent.at(path)) {
+        (Some(Planned::Leaf(PlannedLeaf::Secret(digest))), Some(Stored::Leaf(sent))) => {
+            sent.digest() == Some(digest)
+        }
+        (Some(Planned::Plain(value)), Some(sent)) => same(&value, &sent.comparable()),
+        _ => false,
     }
 }
 
