@@ -163,7 +163,9 @@ impl<'a> PrintedPlan<'a> {
         let mut faults = Vec::new();
         for PrintedChange { symbol, type_name, label, entries } in &self.changes {
             let condition = format!("`{label}` must be replaced if");
-            let is_certain = *symbol == "±" && !entries.iter().any(|entry| entry.starts_with(&condition));
+            let is_condition =
+                |entry: &String| entry.starts_with(&condition) || entry.contains("only if it is lost");
+            let is_certain = *symbol == "±" && !entries.iter().any(is_condition);
             if is_certain && !self.has_line_with(&format!("✓ replace {type_name} {label} ")) {
                 faults.push(format!("the plan replaces `{label}`, and the apply did not"));
             }
@@ -215,7 +217,8 @@ mod tests {
     #[test]
     fn only_a_conditional_replacement_may_be_left_out() {
         let output = lines(
-            "  ± T  a\n  ± T  b\n      `b` must be replaced if\n  ± T  c\nplan hash: 1\n✓ replace T c  id",
+            "  ± T  a\n  ± T  b\n      `b` must be replaced if\n  ± T  c\n  ± T  d\n      only if it is lost\n\
+             plan hash: 1\n✓ replace T c  id",
         );
         assert_eq!(
             PrintedPlan::read(&output).idle_replacements(),
