@@ -1,10 +1,10 @@
 //! The gRPC call `Announce`, which opens the handshake with a plugin's process. The request carries the name, version,
 //! namespace and types that the host expects.
 
+use crate::key::KeyedChannel;
 use formwork_plugin::wire::{LARGEST_MESSAGE, pb};
 use hyper::http::uri::PathAndQuery;
-use tonic::transport::Channel;
-use tonic::{Request, Status};
+use tonic::{Request, Response, Status};
 
 /// The protocol's `AnnounceRequest` with all its fields. The generated [`pb::AnnounceRequest`] has only the first two,
 /// because a new public field would break Rust code that builds one.
@@ -26,11 +26,11 @@ pub(crate) struct AnnounceRequest {
 
 impl AnnounceRequest {
     /// Sends the request, and returns the process's description of itself.
-    pub(crate) async fn send(self, channel: Channel) -> Result<pb::Announcement, Status> {
+    pub(crate) async fn send(self, channel: KeyedChannel) -> Result<Response<pb::Announcement>, Status> {
         let mut client = tonic::client::Grpc::new(channel).max_decoding_message_size(LARGEST_MESSAGE);
         client.ready().await.map_err(|error| Status::from_error(error.into()))?;
         let path = PathAndQuery::from_static("/formwork.plugin.v1.Plugin/Announce");
         let codec = tonic_prost::ProstCodec::<Self, pb::Announcement>::default();
-        Ok(client.unary(Request::new(self), path, codec).await?.into_inner())
+        client.unary(Request::new(self), path, codec).await
     }
 }

@@ -97,6 +97,11 @@ impl Hosted {
         }
     }
 
+    /// Whether its process is known to refuse calls without the key. The host's own program always does.
+    pub(crate) fn checks_key(&self) -> bool {
+        self.supervisor.launch().subcommand.is_some() || self.report.description.checks_key
+    }
+
     /// The directory for its receipts; `None` if none of its types has receipts.
     fn receipts(&self) -> Option<&ReceiptsDirectory> {
         self.report

@@ -3,6 +3,7 @@
 
 use crate::announce::AnnounceRequest;
 use crate::error::LaunchError;
+use crate::key::{CallKey, KeyedChannel};
 use crate::options::{HostLimits, Overhear};
 use crate::output::{self, StderrTail, Stream, Writer};
 use crate::process::{Ended, ProcessHandle, Running};
@@ -10,7 +11,7 @@ use crate::redact::LogRedactor;
 use formwork_core_model::TypeName;
 use formwork_plugin::PluginType;
 use formwork_plugin::wire::pb::plugin_client::PluginClient;
-use formwork_plugin::wire::{Announcement, Description, LARGEST_MESSAGE, PROTOCOL, pb, variable};
+use formwork_plugin::wire::{Announcement, CHECKS_KEY, Description, LARGEST_MESSAGE, PROTOCOL, pb, variable};
 use formwork_rules::Backoff;
 use formwork_secret::{Secret, hex, random_bytes};
 use hyper_util::rt::TokioIo;
@@ -70,7 +71,7 @@ pub(crate) struct Launch {
 }
 
 /// A client for the single connection to a process.
-pub(crate) type Client = PluginClient<Channel>;
+pub(crate) type Client = PluginClient<KeyedChannel>;
 
 impl Launch {
     /// Starts a process and completes the handshake, unless `stopping` is set first.
@@ -83,12 +84,13 @@ impl Launch {
         let socket = place.path().join("s");
         // The process gets the token in its environment, and proves its identity by returning it in the handshake.
         let token = Secret::new(hex(&random_bytes::<32>()));
+        let key = CallKey::generate();
         let last_words = StderrTail::default();
-        let handle = self.spawn(&socket, &token, place, &last_words)?;
+        let handle = self.spawn(&socket, &token, &key, place, &last_words)?;
         let millis = u64::try_from(self.limits.start.as_millis()).unwrap_or(u64::MAX);
         // Wait for whichever comes first: the handshake or its timeout, the process's exit, or shutdown.
         let started = tokio::select! {
-            greeted = tokio::time::timeout(self.limits.start, self.handshake(&socket, &token)) => greeted
+            greeted = tokio::time::timeout(self.limits.start, self.handshake(&socket, &token, key)) => greeted
                 .unwrap_or_else(|_| Err(HandshakeFailure::Failed(LaunchError::Silent { millis, last_words: last_words.quoted() }))),
             how = handle.ended() => Err(HandshakeFailure::Ended(how)),
             _ = stopping.wait_for(|stopping| *stopping) => Err(HandshakeFailure::Failed(LaunchError::Stopping)),
@@ -159,6 +161,7 @@ impl Launch {
         &self,
         socket: &Path,
         token: &Secret<String>,
+        key: &CallKey,
         place: TempDir,
         last_words: &StderrTail,
     ) -> Result<ProcessHandle, LaunchError> {
@@ -174,6 +177,7 @@ impl Launch {
             .env(variable::PROTOCOL, PROTOCOL.to_string())
             .env(variable::SOCKET, socket)
             .env(variable::TOKEN, token.expose())
+            .env(variable::KEY, key.expose())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -209,9 +213,11 @@ impl Launch {
         &self,
         socket: &Path,
         token: &Secret<String>,
+        key: CallKey,
     ) -> Result<(Client, Announcement, Description), HandshakeFailure> {
         let stream = connect(socket).await.map_err(|error| HandshakeFailure::Broken(error.to_string()))?;
         let channel = channel(stream).await.map_err(|error| HandshakeFailure::Broken(chain(&error)))?;
+        let channel = KeyedChannel::new(channel, key);
         let question = AnnounceRequest {
             protocol: PROTOCOL,
             host_version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -224,17 +230,24 @@ impl Launch {
             .send(channel.clone())
             .await
             .map_err(|status| HandshakeFailure::Broken(chain(&status)))?;
-        let announcement = self.validate(answer, token).map_err(HandshakeFailure::Failed)?;
+        // No second connection is needed. A plugin that ignores the key is thus exposed only while it starts.
+        let _ = std::fs::remove_file(socket);
+        let checks_key = answer.metadata().contains_key(CHECKS_KEY);
+        let announcement = self.validate(answer.into_inner(), token).map_err(HandshakeFailure::Failed)?;
         // The process is verified. Ask it which optional calls it implements.
         let mut client = PluginClient::new(channel)
             .max_decoding_message_size(LARGEST_MESSAGE)
             .max_encoding_message_size(LARGEST_MESSAGE);
-        let description = match client.describe(pb::DescribeRequest { protocol: PROTOCOL }).await {
+        let mut description = match client.describe(pb::DescribeRequest { protocol: PROTOCOL }).await {
             Ok(response) => Description::from_response(response),
             // The call is optional. Not every server answers a call that it does not know with `UNIMPLEMENTED`.
             Err(status) if std::error::Error::source(&status).is_none() => Description::default(),
             Err(status) => return Err(HandshakeFailure::Broken(chain(&status))),
         };
+        description.checks_key = checks_key;
+        if !checks_key {
+            tracing::debug!(target: "formwork::process", plugin = &*self.name, "the plugin does not authenticate calls");
+        }
         Ok((client, announcement, description))
     }
 

@@ -35,6 +35,7 @@ mod indexed;
 mod inspect;
 mod install;
 mod installed;
+mod key;
 mod launch;
 mod layout;
 mod manifest;

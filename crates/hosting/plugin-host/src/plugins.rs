@@ -265,6 +265,12 @@ fn shape(config: &ConfigDescriptor) -> ConfigShape {
 }
 
 impl Plugin {
+    /// Whether another program of this user could call its process while that starts, as with an SDK up to 0.4.0.
+    /// That is assumed of a plugin that has never completed a handshake.
+    pub fn is_unauthenticated(&self) -> bool {
+        self.hosted.as_ref().is_some_and(|hosted| !hosted.checks_key())
+    }
+
     /// Its types with all their properties.
     pub fn described_types(&self) -> Vec<Arc<PluginTypeRules>> {
         self.types.iter().map(|rules| self.completed(rules)).collect()

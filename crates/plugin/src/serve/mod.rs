@@ -30,6 +30,7 @@
 //! }
 //! ```
 
+mod key;
 mod service;
 mod settings;
 mod stop;
@@ -42,6 +43,7 @@ use crate::wire::pb::plugin_server::PluginServer;
 use crate::wire::{LARGEST_MESSAGE, PROTOCOL, variable};
 use formwork_model::Secret;
 use futures_util::future::BoxFuture;
+use key::RequireKey;
 use service::Service;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -49,6 +51,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::UnixListener;
 use tokio_stream::wrappers::UnixListenerStream;
+use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Server;
 
 /// How long calls may go on once the process was told to stop.
@@ -180,10 +183,10 @@ fn serve_shared(
     plugin: Arc<dyn ResourcePlugin>,
 ) -> BoxFuture<'static, Result<(), ServeError>> {
     Box::pin(async move {
-        let Launch { socket, token } = Launch::from_environment()?;
+        let Launch { socket, token, key } = Launch::from_environment()?;
         terminal::detach();
         let (stop, orphaned) = stop::stop_signal(options.finish_within)?;
-        let served = serve_until(stop, &socket, Service::new(Arc::clone(&plugin), about, token)).await;
+        let served = serve_until(stop, &socket, key, Service::new(Arc::clone(&plugin), about, token)).await;
         plugin.shut_down().await;
         // If Formwork has died, this kills the process group and does not return.
         orphaned.end();
@@ -195,6 +198,7 @@ fn serve_shared(
 async fn serve_until(
     stop: impl Future<Output = ()>,
     socket: &Path,
+    key: RequireKey,
     service: Service,
 ) -> Result<(), ServeError> {
     let listener = UnixListener::bind(socket)
@@ -211,7 +215,7 @@ async fn serve_until(
     let serving = Server::builder()
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
-        .add_service(service)
+        .add_service(InterceptedService::new(service, key))
         .serve_with_incoming_shutdown(UnixListenerStream::new(listener), told);
     let overdue = async {
         let _ = stopped.await;
@@ -263,10 +267,11 @@ fn run_shared(about: About, options: ServeOptions, plugin: Arc<dyn ResourcePlugi
     }
 }
 
-/// The socket path and the handshake token that the host passes in the environment.
+/// The socket path, the handshake token and the key that the host passes in the environment.
 struct Launch {
     socket: PathBuf,
     token: Secret<String>,
+    key: RequireKey,
 }
 
 impl Launch {
@@ -279,6 +284,7 @@ impl Launch {
         let socket = read(variable::SOCKET)?.into();
         let token = read(variable::TOKEN)?.into_string();
         let token = token.map_err(|_| ServeError::NotLaunched { variable: variable::TOKEN })?;
-        Ok(Self { socket, token: Secret::new(token) })
+        let key = std::env::var_os(variable::KEY).map(|key| Secret::new(key.to_string_lossy().into_owned()));
+        Ok(Self { socket, token: Secret::new(token), key: RequireKey::new(key) })
     }
 }

@@ -3,7 +3,8 @@
 
 use super::About;
 use crate::wire::{
-    Announcement, Description, PROTOCOL, TIMEOUT_OF_EACH, TRACEPARENT, WireError, findings, pb,
+    Announcement, CHECKS_KEY, Description, PROTOCOL, TIMEOUT_OF_EACH, TRACEPARENT, WireError, findings, pb,
+    variable,
 };
 use crate::{CallContext, PluginError, Private, ResourcePlugin, ValidateRequest};
 use formwork_model::Secret;
@@ -94,7 +95,12 @@ impl pb::plugin_server::Plugin for Service {
         let token = token.ok_or_else(|| Status::failed_precondition("it was announced already"))?;
         let About { name, version } = self.about;
         let announcement = Announcement::of(&*self.plugin, name, version);
-        Ok(Response::new(announcement.into_message(token.into_exposed())))
+        let mut response = Response::new(announcement.into_message(token.into_exposed()));
+        // A wrapper script may have dropped the variable.
+        if std::env::var_os(variable::KEY).is_some() {
+            response.metadata_mut().insert(CHECKS_KEY, MetadataValue::from_static("1"));
+        }
+        Ok(response)
     }
 
     async fn scope(&self, request: Request<pb::ScopeRequest>) -> Result<Response<pb::ScopeResponse>, Status> {

@@ -16,6 +16,9 @@ pub struct Description {
     pub abilities: BTreeMap<TypeName, TypeAbilities>,
     /// See [`ResourcePlugin::provider_version`].
     pub provider_version: Option<String>,
+    /// Whether the process refuses calls without the host's key. The host takes this from the response to `Announce`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub checks_key: bool,
 }
 
 impl Description {
@@ -25,7 +28,11 @@ impl Description {
             let abilities = plugin.abilities(&served.name);
             (abilities != TypeAbilities::default()).then_some((served.name, abilities))
         });
-        Self { abilities: abilities.collect(), provider_version: plugin.provider_version() }
+        Self {
+            abilities: abilities.collect(),
+            provider_version: plugin.provider_version(),
+            checks_key: false,
+        }
     }
 
     /// The abilities of a type.
@@ -90,6 +97,7 @@ impl From<pb::Description> for Description {
         Self {
             abilities: message.abilities.into_iter().map(entry).collect(),
             provider_version: message.provider_version,
+            checks_key: false,
         }
     }
 }
@@ -104,7 +112,7 @@ mod tests {
         let group = plans.with_groups_objects();
         let abilities =
             [("A::B::Bundle".into(), group), ("A::B::Kit".into(), group), ("A::B::C".into(), plans)];
-        let description = Description { abilities: abilities.into(), provider_version: None };
+        let description = Description { abilities: abilities.into(), ..Description::default() };
         assert_eq!(Description::from_response(description.clone().into_response()), description);
     }
 }

@@ -45,6 +45,10 @@ pub const LARGEST_MESSAGE: usize = 16 * 1024 * 1024;
 /// The host writes this to a process's standard input before closing it. Input that ends without it means the host died.
 pub const FAREWELL: &[u8] = b"stop\n";
 
+/// The name of the metadata in which every call carries the value of [`variable::KEY`].
+pub const KEY: &str = "formwork-key";
+/// The name of the metadata with which a response to `Announce` says that calls without the key are refused.
+pub const CHECKS_KEY: &str = "formwork-checks-key";
 /// The name of the metadata that carries the W3C trace context.
 pub const TRACEPARENT: &str = "traceparent";
 /// The name of the metadata with which a response to `ReviewChange` says that the plugin never has an objection.
@@ -62,6 +66,8 @@ pub mod variable {
     pub const SOCKET: &str = "FORMWORK_PLUGIN_SOCKET";
     /// The token that the process returns in the handshake, to prove that it is the one that was started.
     pub const TOKEN: &str = "FORMWORK_PLUGIN_TOKEN";
+    /// The secret that proves that a call comes from the host. Do not pass it on to a program that you distrust.
+    pub const KEY: &str = "FORMWORK_PLUGIN_KEY";
     /// The plugin's settings, as a JSON object; unset if there are none.
     pub const SETTINGS: &str = "FORMWORK_PLUGIN_SETTINGS";
 }

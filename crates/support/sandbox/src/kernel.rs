@@ -10,7 +10,7 @@ const GAPS: [(u8, &str); 4] = [
     (6, "before Linux 6.12, they can send signals to the server"),
     (
         RESTRICTS_SOCKETS,
-        "before Linux 7.1, they can connect to the sockets of the server and of other runs' providers",
+        "before Linux 7.1, they can connect to the sockets of plugins that do not authenticate calls",
     ),
 ];
 
@@ -42,8 +42,8 @@ impl Kernel {
         open.map(|(_, gap)| gap).chain([METADATA]).collect()
     }
 
-    /// Whether it can enforce a [strict](crate::Sandbox::strict) sandbox. A provider serves anybody who can reach its
-    /// socket, with its target's credentials, so that takes control over sockets.
+    /// Whether it can enforce a [strict](crate::Sandbox::strict) sandbox. An older plugin or a local database may serve
+    /// anybody who can reach its socket, so that takes control over sockets.
     pub fn confines_strictly(self) -> bool {
         self.version >= RESTRICTS_SOCKETS
     }

@@ -56,6 +56,7 @@ impl Helm {
     /// Runs Helm with `input` on its standard input, and returns its standard output.
     pub(super) fn run(&self, arguments: &[OsString], input: Option<&str>) -> Result<String, HelmError> {
         let mut command = Command::new(&self.0);
+        command.env_remove(formwork_plugin::wire::variable::KEY);
         // With `HELM_DEBUG` an error quotes the rendered objects. The time zone would make `date` depend on the
         // machine.
         command.args(arguments).env_remove("HELM_DEBUG").env("TZ", "UTC").env("KUBECONFIG", "/dev/null");

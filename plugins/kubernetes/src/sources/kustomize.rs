@@ -113,6 +113,7 @@ fn render(request: &Request<'_>) -> Result<Rendered, Diagnostic> {
 fn build(directory: &Path, enables_helm: bool) -> Result<Vec<Manifest>, Diagnostic> {
     let name = shown(directory);
     let mut command = Command::new("kubectl");
+    command.env_remove(formwork_plugin::wire::variable::KEY);
     command.arg("kustomize");
     if enables_helm {
         // Helm gets no cluster, and the same time zone on every machine, as it does for a chart.

@@ -11,6 +11,7 @@ use crate::confinement;
 use crate::failure::Failure;
 use crate::provider::{ProviderLog, SocketDirectory, printable};
 use formwork_model::Json;
+use formwork_plugin::wire::variable;
 use rustix::process::{Pid, Signal, kill_process};
 use std::ffi::{OsStr, OsString};
 use std::io;
@@ -239,7 +240,11 @@ impl Program {
             .zip(temporary.as_ref())
             .map(|(sandbox, own)| own.give_to(&mut command, sandbox).reading(&file));
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = confinement::spawn(&mut command, sandbox.as_ref(), &workspace.open)?;
+        let mut spawn = || confinement::spawn(&mut command, sandbox.as_ref(), &workspace.open);
+        let (mut child, admission) = match invocation.proxy {
+            Some(proxy) => proxy.peers.admit(spawn).map(|(child, admission)| (child, Some(admission)))?,
+            None => (spawn()?, None),
+        };
         let id = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
         let (stdout, mut stderr) =
             child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
@@ -280,6 +285,7 @@ impl Program {
             ended = ended => ended?,
             () = stop => return Err(io::Error::other("it did not stop when it was asked to, and was killed")),
         };
+        drop(admission);
         // A program that was killed leaves its providers behind. Otherwise, the processes that a provisioner started
         // may go on, unless its code was sent.
         if matches!(status.code(), Some(0 | 1)) && !sandbox.is_some_and(|sandbox| sandbox.is_strict()) {
@@ -300,7 +306,7 @@ fn located(program: &OsStr) -> PathBuf {
 
 /// Runs a short command of the program. A version manager follows the files in its directory, so it is confined too.
 async fn output_of(mut command: Command, program: &OsStr) -> io::Result<std::process::Output> {
-    command.kill_on_drop(true).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command.env_remove(variable::KEY).kill_on_drop(true).stdout(Stdio::piped()).stderr(Stdio::piped());
     let sandbox = confinement::sandbox().map(|sandbox| sandbox.reading(&located(program)));
     confinement::spawn(&mut command, sandbox.as_ref(), &[])?.wait_with_output().await
 }

@@ -1,16 +1,20 @@
 //! The handshake line that a provider prints, and the gRPC connection to its socket.
 
 use super::LARGEST_MESSAGE;
+use super::tls::ClientIdentity;
 use crate::wire::Protocol;
 use crate::wire::SHUTDOWN_PATH;
 use crate::wire::messages::Empty;
 use crate::wire::opaque::Opaque;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
 use hyper_util::rt::TokioIo;
 use prost::Message;
 use prost::bytes::Bytes;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::UnixStream;
 use tonic::body::Body;
 use tonic::client::Grpc;
@@ -25,8 +29,17 @@ use tower::ServiceExt as _;
 const STREAM_WINDOW: u32 = 4 * 1024 * 1024;
 const CONNECTION_WINDOW: u32 = 16 * 1024 * 1024;
 
-/// Parses `1|5|unix|/path|grpc|`. The error completes "cannot start the provider:".
-pub(super) fn parse_handshake(line: &str) -> Result<(Protocol, PathBuf), String> {
+/// The contents of a provider's handshake line.
+#[derive(Clone)]
+pub(super) struct Handshake {
+    pub(super) protocol: Protocol,
+    pub(super) socket: PathBuf,
+    /// Its certificate in DER; `None` if it does not offer TLS.
+    pub(super) certificate: Option<Vec<u8>>,
+}
+
+/// Parses `1|5|unix|/path|grpc|CERTIFICATE`. The error completes "cannot start the provider:".
+pub(super) fn parse_handshake(line: &str) -> Result<Handshake, String> {
     let fields: Vec<&str> = line.trim_end().split('|').collect();
     let ["1", version, network, address, rest @ ..] = fields.as_slice() else {
         let start: String = line.trim_end().chars().take(80).collect();
@@ -45,7 +58,12 @@ pub(super) fn parse_handshake(line: &str) -> Result<(Protocol, PathBuf), String>
     if rest.first() != Some(&"grpc") {
         return Err("it does not offer gRPC".to_owned());
     }
-    Ok((protocol, PathBuf::from(address)))
+    let encoded = rest.get(1).filter(|encoded| !encoded.is_empty());
+    let certificate = encoded
+        .map(|encoded| STANDARD_NO_PAD.decode(encoded.trim_end_matches('=')))
+        .transpose()
+        .map_err(|_| "the certificate in its handshake is not valid Base64".to_owned())?;
+    Ok(Handshake { protocol, socket: PathBuf::from(address), certificate })
 }
 
 /// A gRPC client over one connection. It never reconnects, so no call is sent twice.
@@ -53,8 +71,24 @@ pub(super) fn parse_handshake(line: &str) -> Result<(Protocol, PathBuf), String>
 pub(crate) struct Connection(Channel);
 
 impl Connection {
+    /// Connects to the socket of a handshake, with TLS if the provider offers it.
+    pub(super) async fn open(handshake: Handshake, identity: &ClientIdentity) -> io::Result<Self> {
+        let stream = UnixStream::connect(&handshake.socket).await?;
+        let connection = match handshake.certificate {
+            Some(certificate) => {
+                let encrypted = Box::new(identity.connect(stream, certificate).await?);
+                Self::over(encrypted).await
+            }
+            None => Self::over(stream).await,
+        };
+        connection.map_err(io::Error::other)
+    }
+
     /// A client over a connected socket. Its connector hands out that socket once, and fails after that.
-    pub(super) async fn over(stream: UnixStream) -> Result<Self, tonic::transport::Error> {
+    async fn over<S>(stream: S) -> Result<Self, tonic::transport::Error>
+    where
+        S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+    {
         let only = Arc::new(Mutex::new(Some(stream)));
         let connector = tower::service_fn(move |_| {
             let stream = only.lock().unwrap_or_else(PoisonError::into_inner).take();

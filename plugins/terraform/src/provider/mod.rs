@@ -6,6 +6,7 @@ pub(crate) mod orphans;
 mod output;
 pub(crate) mod pool;
 mod process;
+mod tls;
 
 pub(crate) use log::ProviderLog;
 pub(crate) use process::{ChangeRegistration, Process, SocketDirectory};

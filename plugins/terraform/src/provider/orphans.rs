@@ -3,7 +3,6 @@
 //! A provider outlives its client, so each has a record that its bridge keeps locked. The next bridge ends those whose
 //! record is unlocked.
 
-use super::connection::Connection;
 use super::process::SHUTDOWN_GRACE;
 use formwork_files::{Draft, Flush, Mode};
 use rustix::process::{Pid, Signal, kill_process};
@@ -68,16 +67,10 @@ pub(crate) async fn end_all(records: &Path) {
     }
 }
 
-/// Ends the process that listens on the socket. The id comes from the connection, so it is never that of an unrelated
-/// process.
+/// Kills the process that listens on the socket. The id comes from the connection, so it is never that of an unrelated
+/// process. It cannot be asked to exit, since only its dead bridge had the key.
 async fn end(socket: &Path) -> Option<()> {
     let stream = UnixStream::connect(socket).await.ok()?;
     let listener = stream.peer_cred().ok()?.pid().and_then(Pid::from_raw);
-    let polite = async {
-        if let Ok(connection) = Connection::over(stream).await {
-            connection.request_shutdown().await;
-        }
-    };
-    let _ = timeout(SHUTDOWN_GRACE, polite).await;
     kill_process(listener?, Signal::KILL).ok()
 }

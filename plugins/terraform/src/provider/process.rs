@@ -1,8 +1,9 @@
 //! One running provider. Dropping it ends the process.
 
-use super::connection::{Connection, parse_handshake};
+use super::connection::{Connection, Handshake, parse_handshake};
 use super::orphans::{Record, SOCKET_PREFIX};
 use super::output::Output;
+use super::tls::ClientIdentity;
 use super::{Launch, ProviderError, ProviderLog, printable};
 use crate::confinement;
 use crate::secrets::Secrets;
@@ -18,7 +19,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
-use tokio::net::UnixStream;
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::time::{Instant, timeout};
@@ -76,11 +76,14 @@ impl Process {
         let sockets = SocketDirectory::create(launch.records.as_deref())
             .map_err(|error| failed(format!("no directory for its socket: {error}")))?;
         let revision = launch.sandbox.as_ref().map(|sandbox| sandbox.revision(launch.directory.as_deref()));
-        let mut spawned = spawn(launch, &sockets).map_err(failed)?;
+        let identity = ClientIdentity::generate()
+            .map_err(|error| failed(format!("cannot create a certificate for it: {error}")))?;
+        let mut spawned = spawn(launch, &sockets, &identity).map_err(failed)?;
         let stdout = spawned.stdout.take();
         let output = Output::default();
         let child = SupervisedChild::new(spawned, &launch.name, &output, sockets);
-        let greeted = timeout(launch.start_timeout, read_handshake(stdout)).await.unwrap_or_else(|_| {
+        let connecting = Box::pin(connect(stdout, &identity, launch.sandbox.is_some()));
+        let greeted = timeout(launch.start_timeout, connecting).await.unwrap_or_else(|_| {
             Err(Some(format!("it printed no handshake within {} s", launch.start_timeout.as_secs())))
         });
         let (protocol, connection) = match greeted {
@@ -399,7 +402,7 @@ impl SocketDirectory {
 
 /// Starts the provider's program, with the protocol's variables and its log level. It is in the launch's process
 /// group or in this process's, so killing the group kills it too.
-fn spawn(launch: &Launch, sockets: &SocketDirectory) -> Result<Child, String> {
+fn spawn(launch: &Launch, sockets: &SocketDirectory, identity: &ClientIdentity) -> Result<Child, String> {
     let binary = std::path::absolute(&launch.binary).unwrap_or_else(|_| launch.binary.clone());
     let mut command = Command::new(&binary);
     if let Some(directory) = &launch.directory {
@@ -411,7 +414,7 @@ fn spawn(launch: &Launch, sockets: &SocketDirectory) -> Result<Child, String> {
     if let Some(group) = launch.process_group {
         command.process_group(group);
     }
-    // These would make the provider write its log to a file, or expect TLS.
+    // These would make the provider write its log to a file, or change its handshake.
     let passed = launch.environment.iter().filter(|(name, _)| {
         let name = name.as_encoded_bytes();
         !(name.starts_with(b"TF_LOG") || name.starts_with(b"PLUGIN_") || name == b"PWD")
@@ -425,6 +428,7 @@ fn spawn(launch: &Launch, sockets: &SocketDirectory) -> Result<Child, String> {
         .envs(log.map(|log| ("TF_LOG", log.level())))
         .env("TF_PLUGIN_MAGIC_COOKIE", MAGIC_COOKIE)
         .env("PLUGIN_PROTOCOL_VERSIONS", "5,6")
+        .env("PLUGIN_CLIENT_CERT", identity.certificate_pem())
         .env("PLUGIN_UNIX_SOCKET_DIR", sockets.path())
         .envs(
             ["", "_PROTO", "_FRAMEWORK", "_HELPER_SCHEMA", "_MUX"]
@@ -453,17 +457,37 @@ fn collector_settings(binary: &Path) -> &'static [(&'static str, &'static str)] 
 }
 
 /// Reads the handshake and connects. The error is `None` if the output ended first.
-async fn read_handshake(stdout: Option<ChildStdout>) -> Result<(Protocol, Connection), Option<String>> {
+async fn connect(
+    stdout: Option<ChildStdout>,
+    identity: &ClientIdentity,
+    is_confined: bool,
+) -> Result<(Protocol, Connection), Option<String>> {
+    let handshake = read_handshake(stdout).await?;
+    // Without confinement, the user's other programs can read the provider's credentials anyway.
+    if is_confined && handshake.certificate.is_none() {
+        return Err(Some(
+            "it does not offer TLS, so other code on this server could use its credentials; install a version that \
+             works with Terraform or OpenTofu"
+                .to_owned(),
+        ));
+    }
+    let protocol = handshake.protocol;
+    match Connection::open(handshake, identity).await {
+        Ok(connection) => Ok((protocol, connection)),
+        Err(error) => Err(Some(format!("cannot connect to its socket: {error}"))),
+    }
+}
+
+/// Reads the first line of the output, and discards the rest. The error is `None` if there is no line.
+async fn read_handshake(stdout: Option<ChildStdout>) -> Result<Handshake, Option<String>> {
     let mut stdout = BufReader::new(stdout.ok_or(None)?);
     let mut line = Vec::new();
     if !(&mut stdout).take(8192).read_until(b'\n', &mut line).await.is_ok_and(|count| count > 0) {
         return Err(None);
     }
-    let (protocol, socket) = parse_handshake(&String::from_utf8_lossy(&line))?;
+    let handshake = parse_handshake(&String::from_utf8_lossy(&line))?;
     tokio::spawn(async move { tokio::io::copy(&mut stdout, &mut tokio::io::sink()).await });
-    let unreachable = |error: &dyn std::fmt::Display| Some(format!("cannot connect to its socket: {error}"));
-    let stream = UnixStream::connect(&socket).await.map_err(|error| unreachable(&error))?;
-    Ok((protocol, Connection::over(stream).await.map_err(|error| unreachable(&error))?))
+    Ok(handshake)
 }
 
 /// A piece of the output that a provider prints after its handshake.
@@ -480,5 +504,46 @@ async fn drain_stdio(name: String, connection: Connection) {
         if let Some(log) = ProviderLog::current() {
             log.append(&name, &piece.data);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_rig::{Program, Terraform, or_skip};
+
+    async fn is_served(handshake: Handshake, identity: &ClientIdentity) -> bool {
+        let path = Method::GetSchema.path(handshake.protocol);
+        let Ok(connection) = Connection::open(handshake, identity).await else { return false };
+        connection.unary::<Empty, Empty>(&path, Empty {}).await.is_ok()
+    }
+
+    #[tokio::test]
+    async fn a_call_to_a_real_provider_needs_both_certificates() {
+        let Some(terraform) = or_skip(Terraform::preferring(Program::OpenTofu)) else { return };
+        let Some(binary) = or_skip(terraform.provider("random")) else { return };
+        let sockets = SocketDirectory::create(None).unwrap();
+        let ours = ClientIdentity::generate().unwrap();
+        let mut child = spawn(&Launch::new(binary, "random"), &sockets, &ours).unwrap();
+        let handshake = read_handshake(child.stdout.take()).await.unwrap();
+
+        let stranger = ClientIdentity::generate().unwrap();
+        assert!(!is_served(handshake.clone(), &stranger).await);
+        for certificate in [None, Some(b"another".to_vec())] {
+            assert!(!is_served(Handshake { certificate, ..handshake.clone() }, &ours).await);
+        }
+        assert!(is_served(handshake, &ours).await);
+        child.kill().await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_confined_provider_must_offer_tls() {
+        let sockets = SocketDirectory::create(None).unwrap();
+        let line = format!("1|6|unix|{}/socket|grpc|", sockets.path().display());
+        let mut child = Command::new("echo").arg(line).stdout(Stdio::piped()).spawn().unwrap();
+        let identity = ClientIdentity::generate().unwrap();
+        let reason = connect(child.stdout.take(), &identity, true).await.err().flatten().unwrap();
+        assert!(reason.starts_with("it does not offer TLS"), "{reason}");
+        child.wait().await.unwrap();
     }
 }

@@ -21,6 +21,7 @@ const (
 	protocolVariable = "FORMWORK_PLUGIN_PROTOCOL"
 	socketVariable   = "FORMWORK_PLUGIN_SOCKET"
 	tokenVariable    = "FORMWORK_PLUGIN_TOKEN"
+	keyVariable      = "FORMWORK_PLUGIN_KEY"
 	settingsVariable = "FORMWORK_PLUGIN_SETTINGS"
 	// formae's variables, for operators who already set them.
 	encodedSettingsVariable = "FORMAE_PLUGIN_CONFIG"
@@ -50,6 +51,7 @@ func RunWithManifest(served plugin.ResourcePlugin, _ RunConfig) {
 
 func run(served plugin.ResourcePlugin, logger *slog.Logger) error {
 	protocol, socket, token := take(protocolVariable), take(socketVariable), take(tokenVariable)
+	key := take(keyVariable)
 	if protocol == "" || socket == "" || token == "" {
 		return errors.New("this program is a plugin, which Formwork starts: install it with `formwork plugin install`")
 	}
@@ -70,7 +72,7 @@ func run(served plugin.ResourcePlugin, logger *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	server := calls.Service().Server()
+	server := calls.Service().Server(key)
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve(listener) }()
 	select {

@@ -2,6 +2,7 @@
 //!
 //! The proxy answers some gRPC calls itself, and forwards the others to a provider.
 
+use super::peers::Peers;
 use super::processes::{Processes, RunningProvider, digest};
 use super::schemas::Schemas;
 use crate::module::reads::{self, Recorder};
@@ -65,9 +66,16 @@ struct Attachment {
 }
 
 impl Route {
-    /// Accepts connections. Each is served until the program closes it.
-    pub(super) async fn listen(self: Arc<Self>, listener: UnixListener) {
+    /// Accepts the program's connections. Each is served until the program closes it.
+    pub(super) async fn listen(self: Arc<Self>, listener: UnixListener, peers: Arc<Peers>) {
         while let Ok((stream, _)) = listener.accept().await {
+            if !peers.accepts(&stream) {
+                tracing::warn!(
+                    provider = self.provider.as_str(),
+                    "refused a connection from a process that the module's run did not start"
+                );
+                continue;
+            }
             let attachment = Arc::new(Attachment {
                 route: Arc::clone(&self),
                 configured: OnceLock::new(),

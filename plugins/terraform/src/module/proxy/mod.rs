@@ -7,6 +7,7 @@
 //! the same configuration, variables and working directory. A run of an operation has processes of its own.
 
 mod attachment;
+mod peers;
 mod processes;
 mod schemas;
 #[cfg(test)]
@@ -28,6 +29,7 @@ use attachment::Route;
 use formwork_core_model::reserved::REQUEST;
 use formwork_model::{Json, ProjectId, Secret};
 use formwork_plugin::CallContext;
+use peers::Peers;
 use processes::{Processes, digest};
 use serde_json::{Map, json};
 use std::ffi::OsString;
@@ -75,6 +77,7 @@ pub(super) struct Proxy {
     has_failed: Arc<AtomicBool>,
     _listeners: JoinSet<()>,
     pub(super) sockets: SocketDirectory,
+    pub(super) peers: Arc<Peers>,
 }
 
 /// The directory with the records of sockets, in the plugin's own.
@@ -114,6 +117,7 @@ impl Proxies {
         let has_failed = Arc::new(AtomicBool::new(false));
         let is_shared = matches!(sharing, Sharing::Request { .. });
         let words = root.words();
+        let peers = Arc::new(Peers::default());
         let mut listeners = JoinSet::new();
         let mut entries = Map::new();
         for (index, needed) in root.providers.iter().enumerate() {
@@ -163,7 +167,7 @@ impl Proxies {
                 launch,
                 schemas,
             };
-            listeners.spawn(Arc::new(route).listen(listener));
+            listeners.spawn(Arc::new(route).listen(listener, Arc::clone(&peers)));
         }
         Ok(Proxy {
             entries,
@@ -172,6 +176,7 @@ impl Proxies {
             has_failed,
             _listeners: listeners,
             sockets,
+            peers,
         })
     }
 

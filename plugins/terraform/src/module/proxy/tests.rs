@@ -291,3 +291,18 @@ async fn a_create_whose_provider_is_killed_stays_in_doubt() {
     assert_eq!(machine.running(), 0);
     runner.shut_down().await;
 }
+
+#[tokio::test]
+async fn a_program_behind_a_version_manager_may_connect() {
+    let Some(mut machine) = Machine::with("tls").await else { return };
+    let shim = machine.home.path().join("shim");
+    let text = format!("#!/bin/sh\n'{}' \"$@\"\nexit $?\n", machine.program.display());
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-c", r#"printf %s "$1" >"$0" && chmod 700 "$0""#]).arg(&shim).arg(text);
+    assert!(shell.status().expect("a shell").success());
+    machine.program = shim;
+    let runner = machine.runner().await;
+    assert_planned(plan(&runner, "one", &target(&json!({})), &machine.call(KEY, &[])).await);
+    assert_eq!(machine.started().len(), 2, "one for the schema, and one behind the proxy");
+    runner.shut_down().await;
+}

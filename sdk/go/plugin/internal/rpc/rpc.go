@@ -4,6 +4,7 @@ package rpc
 
 import (
 	"context"
+	"crypto/subtle"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -30,6 +31,7 @@ const (
 	FailedPrecondition = 9
 	OutOfRange         = 11
 	Unimplemented      = 12
+	Unauthenticated    = 16
 )
 
 // Status is a gRPC status other than OK.
@@ -67,15 +69,36 @@ func Fallible[Request, Response any](call func(context.Context, *Request) (*Resp
 // answered with UNIMPLEMENTED.
 type Service map[string]Method
 
-// Server returns a server of the service that speaks HTTP/2 without TLS.
-func (s Service) Server() *http.Server {
+// Server returns a server of the service that speaks HTTP/2 without TLS. It
+// refuses calls without the host's key. Hosts up to 0.4.0 give none, and then
+// every call passes.
+func (s Service) Server(key string) *http.Server {
+	var handler http.Handler = s
+	if key != "" {
+		handler = requireKey(key, s)
+	}
 	protocols := new(http.Protocols)
 	protocols.SetUnencryptedHTTP2(true)
-	return &http.Server{Handler: s, Protocols: protocols, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: 4096}}
+	return &http.Server{Handler: handler, Protocols: protocols, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: 4096}}
+}
+
+func requireKey(key string, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if subtle.ConstantTimeCompare([]byte(r.Header.Get("Formwork-Key")), []byte(key)) != 1 {
+			respond(w, nil, &Status{Unauthenticated, "only the `formwork` that started this plugin may call it"})
+			return
+		}
+		w.Header().Set("Formwork-Checks-Key", "1")
+		next.ServeHTTP(w, r)
+	})
 }
 
 func (s Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	response, status := s.call(r)
+	respond(w, response, status)
+}
+
+func respond(w http.ResponseWriter, response []byte, status *Status) {
 	w.Header().Set("Content-Type", "application/grpc")
 	if status != nil {
 		w.Header().Set("Grpc-Status", strconv.Itoa(status.Code))

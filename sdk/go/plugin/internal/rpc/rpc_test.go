@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strconv"
 	"testing"
@@ -22,7 +23,7 @@ func serve(t *testing.T, service Service) func(method string, message []byte) (r
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := service.Server()
+	server := service.Server("key")
 	go server.Serve(listener)
 	t.Cleanup(func() { server.Close() })
 	transport := &http.Transport{
@@ -33,6 +34,7 @@ func serve(t *testing.T, service Service) func(method string, message []byte) (r
 		frame := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)
 		request, _ := http.NewRequest("POST", "http://plugin.invalid/"+wire.Service+"/"+method, bytes.NewReader(frame))
 		request.Header.Set("Grpc-Timeout", "1H")
+		request.Header.Set("formwork-key", "key")
 		response, err := transport.RoundTrip(request)
 		if err != nil {
 			t.Fatal(err)
@@ -81,6 +83,26 @@ func TestTimeouts(t *testing.T) {
 	} {
 		if got, ok := parseTimeout(header); got != expected || ok != (expected > 0) {
 			t.Errorf("%q: got %v, %v", header, got, ok)
+		}
+	}
+}
+
+func TestACallNeedsTheKeyIfTheHostGaveOne(t *testing.T) {
+	for _, test := range []struct{ key, sent, status, checks string }{
+		{"right", "right", "0", "1"}, {"right", "wrong", "16", ""}, {"right", "", "16", ""}, {"", "", "0", ""},
+	} {
+		called := false
+		service := Service{"Announce": func(context.Context, []byte) ([]byte, *Status) {
+			called = true
+			return nil, nil
+		}}
+		request := httptest.NewRequest("POST", "/"+wire.Service+"/Announce", bytes.NewReader(make([]byte, prefixSize)))
+		request.Header.Set("formwork-key", test.sent)
+		response := httptest.NewRecorder()
+		service.Server(test.key).Handler.ServeHTTP(response, request)
+		status, checks := response.Header().Get("Grpc-Status"), response.Header().Get("formwork-checks-key")
+		if status != test.status || checks != test.checks || called != (status == "0") {
+			t.Errorf("%+v: status %q, checks %q, called %v", test, status, checks, called)
 		}
 	}
 }

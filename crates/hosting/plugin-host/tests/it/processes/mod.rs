@@ -1,5 +1,6 @@
 //! Tests with real plugin processes, both well-behaved and misbehaving.
 
+mod authentication;
 mod checks;
 mod misbehaviour;
 mod serving;
