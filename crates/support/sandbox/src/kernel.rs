@@ -10,7 +10,7 @@ const GAPS: [(u8, &str); 4] = [
     (6, "before Linux 6.12, they can send signals to the server"),
     (
         RESTRICTS_SOCKETS,
-        "before Linux 7.1, they can connect to the sockets of plugins that do not authenticate calls",
+        "before Linux 7.1, they can connect to the sockets of the server and of older plugins",
     ),
 ];
 
