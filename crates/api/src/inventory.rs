@@ -1,10 +1,34 @@
-//! The wire types that summarise a server: a project's counts of resources, and the installed plugins with their
+//! The wire types that summarise a server: a project's resources and their counts, and the installed plugins with their
 //! schemas and versions. A target is *reaped* when it has been unreachable for so long that its resources are no longer
 //! managed.
 
+use crate::{FormaResource, ResourceDrift, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
+
+/// A resource, and the result of its last sync for a caller who may plan its stack.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[non_exhaustive]
+pub struct SyncedResource {
+    /// The resource, as last applied or discovered.
+    #[serde(flatten)]
+    pub resource: FormaResource,
+    /// Present if the last sync found the object changed or gone. A summary leaves out the changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drift: Option<ResourceDrift>,
+    /// The time of its last recorded read. For a deleted object, that is when a sync first missed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read_at: Option<Time>,
+}
+
+impl SyncedResource {
+    /// A resource that no sync has read.
+    pub fn new(resource: FormaResource) -> Self {
+        Self { resource, drift: None, read_at: None }
+    }
+}
 
 /// The numbers of objects in a project.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]

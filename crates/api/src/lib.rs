@@ -90,7 +90,8 @@ pub use history::{
     SOURCE_HEADER,
 };
 pub use inventory::{
-    ENVIRONMENT_HEADER, InstalledPlugin, PROVIDERS_HEADER, PluginSchema, ProviderUse, Stats, TargetsReaped,
+    ENVIRONMENT_HEADER, InstalledPlugin, PROVIDERS_HEADER, PluginSchema, ProviderUse, Stats, SyncedResource,
+    TargetsReaped,
 };
 pub use known_refusal::KnownRefusal;
 pub use large_answer::LargeAnswer;

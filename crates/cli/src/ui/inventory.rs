@@ -3,23 +3,42 @@
 use super::{json, object_id, table, text};
 use crate::ui::style::Styles;
 use formwork_api::view::DriftedResource;
-use formwork_api::{DiscoverAnswer, FormaGenerator, FormaPolicy, FormaResource, FormaStack, FormaTarget};
+use formwork_api::{
+    DiscoverAnswer, DriftStatus, FormaGenerator, FormaPolicy, FormaStack, FormaTarget, SyncedResource,
+};
 use owo_colors::OwoColorize as _;
 use std::io;
 
-/// Prints a table of resources.
-pub(crate) fn print_resources(found: Vec<FormaResource>) -> io::Result<()> {
-    let row = |resource: FormaResource| {
-        [
-            resource.stack,
-            resource.type_name,
-            resource.label,
-            resource.target,
-            object_id::short(&resource.native_id.unwrap_or_default()),
-        ]
+/// Prints a table of resources. If a sync has found drift in one, two more columns show the results of syncs.
+pub(crate) fn print_resources(found: Vec<SyncedResource>) -> io::Result<()> {
+    let has_drift = found.iter().any(|synced| synced.drift.is_some());
+    let rows = found.into_iter().map(resource_row);
+    let columns = ["Stack", "Type", "Label", "Target", "NativeID", "Drift", "LastRead"];
+    if has_drift {
+        return json::print_text(&table::uncut(columns, rows, &[], "no resources"));
+    }
+    json::print_text(&table::uncut(without_sync(columns), rows.map(without_sync), &[], "no resources"))
+}
+
+fn resource_row(SyncedResource { resource, drift, read_at, .. }: SyncedResource) -> [String; 7] {
+    let mark = match drift.map(|drift| drift.status) {
+        None => "",
+        Some(DriftStatus::Gone) => "gone",
+        Some(_) => "changed",
     };
-    let columns = ["Stack", "Type", "Label", "Target", "NativeID"];
-    json::print_text(&table::uncut(columns, found.into_iter().map(row), &[], "no resources"))
+    [
+        resource.stack,
+        resource.type_name,
+        resource.label,
+        resource.target,
+        object_id::short(&resource.native_id.unwrap_or_default()),
+        mark.to_owned(),
+        read_at.map(|time| time.to_string()).unwrap_or_default(),
+    ]
+}
+
+fn without_sync<T>([stack, type_name, label, target, id, ..]: [T; 7]) -> [T; 5] {
+    [stack, type_name, label, target, id]
 }
 
 /// Prints a table of stacks.

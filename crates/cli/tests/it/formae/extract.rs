@@ -324,3 +324,17 @@ fn found_objects_refer_to_each_other_and_are_destroyed_in_order() {
     let deletes: Vec<String> = ids.iter().rev().map(|id| format!("delete {id}")).collect();
     assert_eq!(world.effects("a")[before..], deletes);
 }
+
+#[test]
+fn the_inventory_and_an_extract_mark_a_deleted_object_until_it_is_restored() {
+    let world = with_forms();
+    let listed = || world.home.run(&["inventory", "resources", "--query", "label:key"]).ok().stdout;
+    fs::remove_file(world.directory("a").join("etc/key")).expect("removed");
+    world.home.run(&["sync"]).ok();
+    let marked = listed();
+    assert!(marked.contains("DRIFT  LAST READ") && marked.contains(" gone "), "{marked}");
+    let reports = world.home.run(&["extract"]).ok().stderr;
+    assert!(reports.contains("`key`: the last sync found it deleted"), "{reports}");
+    world.apply("site/main.pkl", &["--force"]).ok();
+    assert!(!listed().contains("DRIFT"));
+}

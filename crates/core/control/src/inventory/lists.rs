@@ -2,7 +2,7 @@
 
 use super::Inventory;
 use formwork_access::authorise;
-use formwork_access::stacks::stack_request;
+use formwork_access::stacks::{PLAN, stack_request};
 use formwork_background::health::TargetHealth;
 use formwork_commands::forma::stacks::StackRecord;
 use formwork_commands::forma::stacks::policies::label_of;
@@ -10,6 +10,9 @@ use formwork_commands::forma::state::unmanaged::{UnmanagedDoc, found_id};
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{Json, NativeId, ProjectId, Row, Timestamp, TypeName, target_stack};
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
+use formwork_deploy::observe::drift::ResourceDrift;
+use formwork_deploy::observe::drift::known_drift::KnownDrift;
+use formwork_deploy::observe::pasted::SecretSources;
 use formwork_deploy::shared::secrets::attributes::shown_properties;
 use formwork_forma_model::PolicyView;
 use formwork_forma_model::extract::UNMANAGED;
@@ -53,6 +56,10 @@ pub struct InventoryResource {
     pub managed: bool,
     /// Its properties, as last applied or discovered.
     pub properties: Json,
+    /// The drift that the last sync found. Only a caller who may plan the stack gets it.
+    pub drift: Option<ResourceDrift>,
+    /// The time of its last recorded read, for the same callers. For a deleted object, that is when a sync first missed it.
+    pub read_at: Option<Timestamp>,
 }
 
 impl InventoryResource {
@@ -68,6 +75,8 @@ impl InventoryResource {
             group: group_of(row),
             managed: true,
             properties: object.map(|object| shown_properties(object, catalog)).unwrap_or_default(),
+            drift: None,
+            read_at: None,
         }
     }
 
@@ -83,6 +92,8 @@ impl InventoryResource {
             group: None,
             managed: false,
             properties: doc.properties.masked(),
+            drift: None,
+            read_at: None,
         }
     }
 }
@@ -219,8 +230,7 @@ impl Inventory {
                 rows.sort_by(|left, right| {
                     (&left.label, &left.type_name).cmp(&(&right.label, &right.type_name))
                 });
-                resources
-                    .extend(rows.iter().map(|row| InventoryResource::managed(stack, row, &self.catalog)));
+                resources.extend(self.managed_resources(principal, &project, &record, &rows).await?);
             }
             if authorise::may(principal, &stack_request("stacks:ListStacks", &project, "*")) {
                 let found = self.unmanaged(principal, &project, &query).await?;
@@ -228,6 +238,34 @@ impl Inventory {
             }
             Ok(resources)
         })
+    }
+
+    /// Describes some rows of a stack. Live values need the permission to plan it, as in a drift report.
+    async fn managed_resources(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        stack: &StackRecord,
+        rows: &[Row],
+    ) -> Result<Vec<InventoryResource>, ControlError> {
+        let label = &stack.doc.label;
+        let mut resources: Vec<InventoryResource> =
+            rows.iter().map(|row| InventoryResource::managed(label, row, &self.catalog)).collect();
+        if rows.is_empty() || !authorise::may(principal, &stack_request(PLAN, project, label)) {
+            return Ok(resources);
+        }
+        let known = KnownDrift::load(&*self.reader, &stack.id).await?;
+        for (resource, row) in resources.iter_mut().zip(rows) {
+            let observed = row.current.as_ref().and_then(|object| object.observed.as_ref());
+            resource.read_at = observed.map(|(_, at)| *at).max(known.gone_since(row));
+            resource.drift = self.pipeline.drift.synced_drift(row, &known);
+        }
+        let shown = resources.iter_mut().filter_map(|resource| resource.drift.as_mut()).collect();
+        self.pipeline
+            .observer
+            .conceal_pasted(principal, project, &stack.id, shown, SecretSources::State)
+            .await?;
+        Ok(resources)
     }
 
     /// One of the [resources](Self::resources), by its id.

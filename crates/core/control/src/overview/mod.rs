@@ -16,7 +16,6 @@ use formwork_commands::operations::{CommandView, Operations};
 use formwork_core_model::{ProjectId, Row, StackId, Timestamp, TypeName};
 use formwork_deploy::approval::Requirements;
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
-use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -112,7 +111,8 @@ impl Overview {
             for stack in self.visible(principal, &project).await? {
                 let rows = self.live_rows(&stack).await?;
                 let known = KnownDrift::load(&*self.reader, &stack.id).await?;
-                let drifted = || rows.iter().filter_map(|row| self.drift_of(row, &known)).count();
+                let drifted =
+                    || rows.iter().filter_map(|row| self.pipeline.drift.synced_drift(row, &known)).count();
                 let expiry = stack
                     .record
                     .as_ref()
@@ -171,21 +171,6 @@ impl Overview {
             return Ok(None);
         }
         Ok(Some(KnownDrift::load(&*self.reader, &stack.id).await?))
-    }
-
-    /// The drift that the last sync of a row found.
-    fn drift_of(&self, row: &Row, known: &KnownDrift) -> Option<ResourceDrift> {
-        if let Some(since) = known.gone_since(row) {
-            let drift = self.pipeline.drift.describe_drift(row, DriftFound::Gone, &[])?;
-            return Some(ResourceDrift { first_seen: Some(since), ..drift });
-        }
-        let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
-        if self.pipeline.drift.is_group(&object.type_name) {
-            // Only its plugin can say which of the differences count.
-            let drift = self.pipeline.drift.describe_drift(row, DriftFound::Changed(Vec::new()), &[])?;
-            return Some(ResourceDrift { changed_after: None, ..drift });
-        }
-        self.pipeline.drift.recorded_drift(row)
     }
 
     /// The latest operation on a stack that the caller may follow.

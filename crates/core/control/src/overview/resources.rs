@@ -65,8 +65,9 @@ impl Overview {
                 let first = page.items.len();
                 for row in self.live_rows(&stack).await? {
                     let listed = (stack.name.clone(), row);
-                    let whole_drift =
-                        LazyCell::new(|| known.as_ref().and_then(|known| self.drift_of(&listed.1, known)));
+                    let whole_drift = LazyCell::new(|| {
+                        known.as_ref().and_then(|known| self.pipeline.drift.synced_drift(&listed.1, known))
+                    });
                     let mut entries = vec![(entry(&listed), None)];
                     if filter.objects && stack.may_plan {
                         for object in objects_of(&listed.1, &self.catalog) {

@@ -59,7 +59,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "/resources",
             "listStackResources",
             "List the resources of all stacks",
-            "FormaResource",
+            "SyncedResource",
             get(resources),
         )
         .query(SLICE),
@@ -67,7 +67,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "/resources/summary",
             "summarizeStackResources",
             "List resources without their properties",
-            "FormaResource",
+            "SyncedResource",
             get(summary),
         )
         .query(SLICE),
@@ -79,7 +79,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .permission("stacks:ListStacks")
         .query([PROJECT])
-        .answers(200, reference("FormaResource"))
+        .answers(200, reference("SyncedResource"))
         .refuses(&[400, 401, 403, 404]),
         route("/stats", "getStats", "Count stacks, resources and targets", get(stats))
             .permission("stacks:ListStacks")
@@ -201,7 +201,14 @@ async fn resources(State(app): State<App>, Caller(principal): Caller, query: Que
 /// Lists resources without their properties.
 async fn summary(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let found = sliced_resources(&app, &principal, &query).await?;
-    let view = |resource| wire::FormaResource { properties: None, ..resource_view(resource) };
+    let view = |resource| {
+        let mut brief = resource_view(resource);
+        brief.resource.properties = None;
+        if let Some(drift) = &mut brief.drift {
+            drift.changes.clear();
+        }
+        brief
+    };
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
@@ -215,8 +222,8 @@ async fn resource(
     json(StatusCode::OK, &resource_view(found))
 }
 
-fn resource_view(resource: control::InventoryResource) -> wire::FormaResource {
-    wire::FormaResource {
+fn resource_view(resource: control::InventoryResource) -> wire::SyncedResource {
+    let mut view = wire::SyncedResource::new(wire::FormaResource {
         id: resource.id,
         label: resource.label,
         type_name: resource.type_name.to_string(),
@@ -226,7 +233,10 @@ fn resource_view(resource: control::InventoryResource) -> wire::FormaResource {
         native_id: resource.native_id.map(|id| id.to_string()),
         managed: resource.managed,
         properties: Some(resource.properties).filter(|properties| !properties.is_null()),
-    }
+    });
+    view.drift = resource.drift.map(super::drift::resource);
+    view.read_at = resource.read_at.map(Into::into);
+    view
 }
 
 async fn stats(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {

@@ -96,6 +96,23 @@ async fn every_report_of_drift_is_read() {
 }
 
 #[tokio::test]
+async fn the_inventory_follows_each_sync() {
+    let world = World::new().await;
+    apply(&world, "site", &json!("first")).await;
+    let resources: Vec<FormaResource> = read(world.get("/resources").await);
+    let path = format!("/memories/{}", resources[0].native_id.as_deref().expect("an id"));
+    for (live, expected) in [("by hand", json!("by hand")), ("first", Json::Null)] {
+        world.send("PUT", &path, Some(&json!({ "description": live }))).await;
+        world.post("/admin/synchronize", json!({})).await;
+        let listed = world.get("/resources").await.body;
+        assert_eq!(listed[0]["Drift"]["changes"][0]["is"], expected, "{listed}");
+        assert_eq!(listed[0]["Properties"]["description"], "first");
+        assert!(listed[0]["ReadAt"].is_string(), "{listed}");
+        assert!(!world.get("/resources/summary").await.text.contains("by hand"));
+    }
+}
+
+#[tokio::test]
 async fn the_plan_outcome_and_outputs_of_a_formation_are_read() {
     let world = World::new().await;
     let mut template = memories(1);

@@ -10,7 +10,7 @@ mod terraform;
 pub use terraform::{ExtractTerraform, TerraformObject};
 
 use formwork_access::projects::ProjectRecords;
-use formwork_access::stacks::stack_request;
+use formwork_access::stacks::{PLAN, stack_request};
 use formwork_access::{Authoriser, authorise};
 use formwork_commands::forma::FormaStacks;
 use formwork_commands::forma::plan::api_versions::of_row;
@@ -24,6 +24,8 @@ use formwork_core_model::{
     name_problem, target_stack,
 };
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
+use formwork_deploy::observe::drift::DriftFound;
+use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::extract::{
     ExtractWriter, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Loss, Observed, Report,
@@ -253,6 +255,8 @@ impl Extractor {
             let before = input.resources.len();
             let rows = self.reader.rows(&stack.id).await?;
             let mut known = by_id(&rows);
+            let may_plan = authorise::may(principal, &stack_request(PLAN, project, &label));
+            let synced = KnownDrift::load(&*self.reader, &stack.id).await?;
             for row in &rows {
                 if row.is_live() && query.passes(&SearchableRow { stack: &label, row }) {
                     let properties = self.stacks.properties_of(project, row, &mut known).await?;
@@ -268,7 +272,13 @@ impl Extractor {
                                 ReapedTargets::REASON,
                             ));
                         }
-                        found => input.resources.extend(found),
+                        Some(found) => {
+                            if may_plan && let Some(drift) = self.pipeline.drift.synced_drift(row, &synced) {
+                                input.reports.push(drift_report(&found, &drift.found));
+                            }
+                            input.resources.push(found);
+                        }
+                        None => {}
                     }
                 }
             }
@@ -402,6 +412,16 @@ fn managed(
         lifecycle,
         deletion_policy: object.deletion_policy,
     })
+}
+
+/// Warns that a managed resource is written as it was applied, and not as the last sync found it.
+fn drift_report(resource: &FoundResource, drift: &DriftFound) -> Report {
+    let message = if matches!(drift, DriftFound::Gone) {
+        "the last sync found it deleted, but the code still declares it"
+    } else {
+        "the last sync found it changed, but the code has the applied values. `formwork drift --absorb` writes the live ones"
+    };
+    resource.report(String::new(), Loss::Differs, message)
 }
 
 fn output_left_out(stack: &str, name: &str) -> Report {

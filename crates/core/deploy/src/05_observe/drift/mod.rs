@@ -246,6 +246,21 @@ impl DriftFinder {
         self.describe_drift(row, self.changed(row, seen, &[])?, &[])
     }
 
+    /// Like [`recorded_drift`](Self::recorded_drift), and also for a deleted object or a group.
+    pub fn synced_drift(&self, row: &Row, known: &known_drift::KnownDrift) -> Option<ResourceDrift> {
+        if let Some(since) = known.gone_since(row) {
+            let drift = self.describe_drift(row, DriftFound::Gone, &[])?;
+            return Some(ResourceDrift { first_seen: Some(since), ..drift });
+        }
+        let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
+        if self.is_group(&object.type_name) {
+            // Only its plugin can say which of the differences count.
+            let drift = self.describe_drift(row, DriftFound::Changed(Vec::new()), &[])?;
+            return Some(ResourceDrift { changed_after: None, ..drift });
+        }
+        self.recorded_drift(row)
+    }
+
     /// Builds the drift report for a row's object, with the times between which the drift occurred.
     pub fn describe_drift(
         &self,
