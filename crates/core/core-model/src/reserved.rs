@@ -37,6 +37,8 @@ pub const REMAINS: &str = "$remains";
 
 /// The [address](crate::TargetAddress) in the plugin's variables.
 pub const TARGET_ADDRESS: &str = "$address";
+/// In the declaration of an unmanaged object, repeats the warning that declaring it so would replace the object.
+pub const REPLACEMENT: &str = "$replacement";
 /// Says that a create took over an object.
 pub const EXISTED: &str = "$existed";
 /// The serial of the state that a root was imported from.

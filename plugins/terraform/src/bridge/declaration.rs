@@ -31,6 +31,8 @@ pub(super) struct Declaration {
     pub(super) ignored: Vec<String>,
     /// Set if the declaration does not plan empty.
     pub(super) warning: Option<String>,
+    /// Whether it plans a replacement.
+    pub(super) replaces: bool,
 }
 
 /// Repairs a configuration until it plans no change, and then shortens it.
@@ -59,6 +61,7 @@ pub(super) async fn search(
         choice = next;
     }
     let (mut choice, result) = best.unwrap_or((choice, TrialResult::Differs(Vec::new())));
+    let replaces = matches!(result, TrialResult::Replaces(_));
     let warning = result.warning();
     if warning.is_none() {
         let defaults = defaults(session, &choice, &object.state).await;
@@ -71,7 +74,7 @@ pub(super) async fn search(
         choice = trimmed(session, object, choice, trims).await?;
     }
     let ignored = choice.ignored().cloned().collect();
-    Ok(Declaration { config: choice.config(block, &object.state), ignored, warning })
+    Ok(Declaration { config: choice.config(block, &object.state), ignored, warning, replaces })
 }
 
 /// Tries each trim in turn, and keeps those after which the provider still plans no change.
@@ -119,7 +122,9 @@ enum TrialResult {
     Rejected(Vec<PropertyProblem>),
     /// Declaring these attributes with their own values plans other values.
     Alters(Vec<String>),
-    /// The planned changes, those that force a replacement first; none is success.
+    /// The planned changes that force a replacement.
+    Replaces(Vec<Path>),
+    /// The planned changes; none is success.
     Differs(Vec<Path>),
 }
 
@@ -129,7 +134,7 @@ impl TrialResult {
         match self {
             Self::Rejected(problems) => usize::MAX / 2 + problems.len(),
             Self::Alters(names) => usize::MAX / 4 + names.len(),
-            Self::Differs(paths) => paths.len(),
+            Self::Replaces(paths) | Self::Differs(paths) => paths.len(),
         }
     }
 
@@ -139,19 +144,20 @@ impl TrialResult {
             Self::Rejected(problems) => {
                 Some(format!("the provider rejects the declaration: {}", Failure::Rejected(problems)))
             }
-            Self::Alters(names) => {
-                Some(format!("the declaration still plans a change of `{}`", names.join("`, `")))
-            }
+            Self::Alters(names) => Some(format!("adopting it would change `{}`", names.join("`, `"))),
             Self::Differs(paths) if paths.is_empty() => None,
-            Self::Differs(paths) => {
-                let names: BTreeSet<String> = paths.iter().map(|path| format!("`{path}`")).collect();
-                Some(format!(
-                    "the declaration still plans a change of {}",
-                    names.into_iter().collect::<Vec<_>>().join(", ")
-                ))
-            }
+            Self::Differs(paths) => Some(format!("adopting it would change {}", quoted_paths(&paths))),
+            Self::Replaces(paths) => Some(format!(
+                "it cannot be adopted as written: the provider would replace it because of {}. Correct that value, or leave the resource out",
+                quoted_paths(&paths)
+            )),
         }
     }
+}
+
+fn quoted_paths(paths: &[Path]) -> String {
+    let names: BTreeSet<String> = paths.iter().map(|path| format!("`{path}`")).collect();
+    names.into_iter().collect::<Vec<_>>().join(", ")
 }
 
 /// The strings that are declared as the state has them, and planned as something else.
@@ -193,7 +199,7 @@ async fn try_choice(
     }
     match planned {
         // All else follows from a replacement.
-        Ok(planned) if !planned.replace_paths.is_empty() => Ok(TrialResult::Differs(planned.replace_paths)),
+        Ok(planned) if !planned.replace_paths.is_empty() => Ok(TrialResult::Replaces(planned.replace_paths)),
         Ok(planned) => {
             let found = changes(block, &object.state, &planned.object.state, &SecretPatterns::default());
             // Unknown outputs and respellings follow from the other changes, if there are any.
@@ -321,7 +327,7 @@ impl MemberChoice {
             TrialResult::Alters(names) => {
                 next.0.extend(names.iter().map(|name| (vec![name.clone()], MemberRule::Ignore)));
             }
-            TrialResult::Differs(paths) => {
+            TrialResult::Replaces(paths) | TrialResult::Differs(paths) => {
                 for path in paths {
                     // In order of preference: declare what was left out there, drop the member, or drop its block.
                     let at = member_at(block, path);

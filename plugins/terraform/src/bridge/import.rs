@@ -8,6 +8,7 @@ use crate::object::{ImportKey, StoredObject};
 use crate::state_file::{DELEGATED_KEY, PUBLIC_WORDS_KEY};
 use crate::value::Value;
 use crate::value::properties::{View, render};
+use formwork_core_model::reserved::REPLACEMENT;
 use formwork_model::{Json, Secret};
 use formwork_plugin::{ImportRequest, ImportSource, Imported};
 use formwork_secret::hex;
@@ -67,6 +68,10 @@ impl Bridge {
             }));
             if !found.ignored.is_empty() {
                 rendered.json[LIFECYCLE_KEY] = found.ignored.into();
+            }
+            // Only `extract` asks for an object by its native id alone.
+            if found.replaces && matches!(request.source, ImportSource::Known { private: None, .. }) {
+                rendered.json[REPLACEMENT] = found.warning.clone().into();
             }
             imported = imported.with_declaration(Secret::new(rendered.json), rendered.secret_paths);
             imported.warnings.extend(found.warning);

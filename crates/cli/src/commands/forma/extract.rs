@@ -49,7 +49,12 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
     let message = match target {
         Some(target) => {
             let target = Destination { provider_versions, ..target };
-            text::lines(&target.write(&written, arguments.yes).await?)
+            let is_new_project = target.format == ExtractAs::Pkl && !is_project(target.directory);
+            let summary = target.write(&written, arguments.yes).await?;
+            if is_new_project {
+                project::inherit_state(target.directory)?;
+            }
+            text::lines(&summary)
         }
         None => written.files.iter().map(|file| file.text.as_str()).collect(),
     };
@@ -242,22 +247,28 @@ impl<'a> Destination<'a> {
         made.map(|()| None)
     }
 
-    /// The command line that plans the extracted code.
+    /// The command line that plans the extracted code, and the secrets that it needs.
     fn plan_command(&self, main: &Path, written: &ExtractedForma) -> Option<String> {
         let program = crate::ui::hint::program();
         let project = super::project_flag(self.project_id);
-        let (command, flag) = match self.format {
-            ExtractAs::Pkl => (format!("{program} plan {}{project}", quoted_path(main)), " -p "),
-            ExtractAs::Formation => (
-                format!("{program} plan-formation --template-file {}{project}", quoted_path(main)),
-                " --parameter ",
-            ),
+        let command = match self.format {
+            ExtractAs::Pkl => format!("{program} plan {}{project}", quoted_path(main)),
+            ExtractAs::Formation => {
+                format!("{program} plan-formation --template-file {}{project}", quoted_path(main))
+            }
             ExtractAs::Json | ExtractAs::Yaml => return None,
         };
-        // Add a placeholder for each variable whose value the user must supply.
         let asked: BTreeSet<&str> =
             written.reports.iter().filter_map(|report| report.property.as_deref()).collect();
-        Some(asked.into_iter().fold(command, |command, name| command + flag + name + "=…"))
+        if asked.is_empty() {
+            return Some(command);
+        }
+        // Other users of the machine can see a command line, and the shell's history keeps it.
+        let entries: Vec<String> = asked.into_iter().map(|name| format!("  {name}: \"…\"")).collect();
+        Some(format!(
+            "{command} --var-file secrets.yaml\n\nFirst put these into secrets.yaml, and do not commit that file:\n\n{}",
+            entries.join("\n")
+        ))
     }
 }
 

@@ -135,6 +135,23 @@ pub(super) fn make_remote(directory: &Path, uris: &BTreeMap<String, String>) -> 
     write_new(&directory.join(PROJECT_FILE), &addresses::modernized(&definition::with_packages(uris)))
 }
 
+/// Makes a new project use the state of the command's project. One inside that project does so already.
+///
+/// # Errors
+/// The file cannot be written.
+pub(super) fn inherit_state(directory: &Path) -> Result<(), CommandError> {
+    let context = context();
+    let Some(origin) = context.project()? else { return Ok(()) };
+    let enclosing = formwork_client::project::Project::select(Some(directory), None)?;
+    if enclosing.is_some_and(|enclosing| enclosing.path() == origin.path()) {
+        return Ok(());
+    }
+    match project_id::new_file_like(&project_id::name_of(directory)?, origin) {
+        Some(text) => write_if_missing(&directory.join(project_id::FILE), &text),
+        None => Ok(()),
+    }
+}
+
 /// Loads this machine's plugins, calls `select` with them, and stops them again.
 async fn with_plugins<T>(
     select: impl FnOnce(&[Plugin]) -> Result<T, CommandError>,

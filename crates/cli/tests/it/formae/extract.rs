@@ -72,7 +72,8 @@ fn what_somebody_else_made_is_found_written_and_adopted() {
     world.home.run(&[["extract", "found"].as_slice(), &query].concat()).ok();
     insta::assert_snapshot!("extract_found", shown(&world, "found/main.pkl"));
 
-    let token = ["-p", "secret-here-config-token=token-1"];
+    world.home.write("secrets.yaml", "  secret-here-config-token: \"token-1\"\n");
+    let token = ["--var-file", "secrets.yaml"];
     world.apply("found/main.pkl", &token).ok();
     let again = world.apply("found/main.pkl", &token).ok();
     let told = again.stdout + &again.stderr;

@@ -3,7 +3,9 @@
 use super::definition::is_project;
 use crate::error::FileError;
 use crate::files;
-use crate::project_file::{MAX_BYTES, ProjectFile};
+use crate::named_state::NamedState;
+use crate::project_file::{MAX_BYTES, Project, ProjectFile};
+use serde_json::json;
 use std::path::{Path, PathBuf};
 
 pub use crate::project_file::FILE;
@@ -88,11 +90,40 @@ fn plain_name(name: &str) -> String {
     if name.is_empty() { "main".to_owned() } else { name }
 }
 
-/// The content of [`FILE`] for a new project: its name, so that people recognise the id, and a random part.
+/// The content of [`FILE`] for a new project.
 pub fn new_file(name: &str) -> String {
+    format!("{:#}\n", json!({ "id": new_id(name) }))
+}
+
+/// Like [`new_file`], for a project that uses the state, the tenant and the selected environment of `origin`. `None` if
+/// that names none of them.
+pub fn new_file_like(name: &str, origin: &Project) -> Option<String> {
+    // Either is undecided only if a variable or a profile has chosen the state, as it will for the new project.
+    let state = origin.state().ok().flatten();
+    let tenant = origin.tenant().ok().flatten();
+    if state.is_none() && tenant.is_none() && origin.environment().is_none() {
+        return None;
+    }
+    let mut file = json!({ "project": new_id(name) });
+    match state {
+        Some(NamedState::Server(server)) => file["server"] = server.to_string().into(),
+        Some(NamedState::Database(database)) => file["database"] = database.to_string().into(),
+        None => {}
+    }
+    if let Some(tenant) = tenant {
+        file["tenant"] = tenant.into();
+    }
+    if let Some(environment) = origin.environment() {
+        file["environments"] = json!({ environment: {} });
+        file["defaultEnvironment"] = environment.into();
+    }
+    Some(format!("{file:#}\n"))
+}
+
+/// A project's name, so that people recognise the id, and a random part.
+fn new_id(name: &str) -> String {
     let name = if name.is_ascii() { name } else { "project" };
-    let id = format!("{name}-{}", formwork_secret::hex(&formwork_secret::random_bytes::<6>()));
-    format!("{:#}\n", serde_json::json!({ "id": id }))
+    format!("{name}-{}", formwork_secret::hex(&formwork_secret::random_bytes::<6>()))
 }
 
 #[cfg(test)]
@@ -119,6 +150,24 @@ mod tests {
             assert_eq!(RequestSource::id_problem(file["id"].as_str().expect("an id")), None, "{name}");
         }
         assert_ne!(new_file("site"), new_file("site"));
+    }
+
+    #[test]
+    fn a_project_like_another_has_its_own_id_and_the_state_of_the_selected_environment() {
+        let project = |text: &str, environment: Option<&str>| {
+            let root = tempfile::tempdir().expect("a directory");
+            fs::write(root.path().join(FILE), text).expect("written");
+            Project::select(Some(root.path()), environment).expect("valid").expect("found")
+        };
+        let text = r#"{"project": "shop", "tenant": "team", "environments": {
+            "dev": {"database": "postgres://db/d?sslmode=require"}, "prod": {"server": "https://prod"}}}"#;
+        for environment in ["dev", "prod"] {
+            let origin = project(text, Some(environment));
+            let new = project(&new_file_like("found", &origin).expect("a file"), None);
+            assert!(new.id().starts_with("found-") && new.shares_state_with(&origin), "{new:?}");
+            assert_eq!(new.environment(), Some(environment));
+        }
+        assert_eq!(new_file_like("found", &project(r#"{"id": "shop"}"#, None)), None);
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! properties.
 
 use super::{ExtractInput, Extractor};
+use formwork_core_model::reserved::REPLACEMENT;
 use formwork_core_model::{Catalog as _, Json, Label, ProjectId, RowId, Secret, TypeName, target_stack};
 use formwork_deploy::authorise::{Effects, Purpose};
 use formwork_deploy::shared::secrets::former_secrets;
@@ -84,9 +85,9 @@ impl Extractor {
                             former.recognise(&resource.type_name, declaration.expose(), &self.key);
                         found.answer.secret_paths.extend(recognised.into_iter().map(|(path, _)| path));
                     }
-                    input
-                        .reports
-                        .extend(found.answer.warnings.iter().map(|warning| report(Loss::Differs, warning)));
+                    for (loss, warning) in take_warnings(&mut found.answer) {
+                        input.reports.push(report(loss, &warning));
+                    }
                     let (resources, objects) = by_target.entry(resource.target.clone()).or_default();
                     objects.push(linkable(resource.label.clone(), resource.type_name.clone(), found.answer));
                     resources.push(resource);
@@ -104,6 +105,23 @@ impl Extractor {
     }
 }
 
+/// Takes the plugin's warnings, each with its consequence, and the mark of a replacement out of an answer.
+fn take_warnings(answer: &mut Imported) -> Vec<(Loss, String)> {
+    let mut replacement = Json::Null;
+    if let Some(declaration) = &mut answer.declaration
+        && let Some(mut members) = declaration.expose().as_object().cloned()
+        && let Some(mark) = members.shift_remove(REPLACEMENT)
+    {
+        replacement = mark;
+        *declaration = Secret::new(Json::Object(members));
+    }
+    let with_loss = |warning: String| {
+        let loss = if replacement == warning { Loss::WouldReplace } else { Loss::Differs };
+        (loss, warning)
+    };
+    std::mem::take(&mut answer.warnings).into_iter().map(with_loss).collect()
+}
+
 /// An imported object of which no dependencies are known.
 pub(super) fn linkable(label: Label, type_name: TypeName, imported: Imported) -> Linkable {
     Linkable {
@@ -115,5 +133,21 @@ pub(super) fn linkable(label: Label, type_name: TypeName, imported: Imported) ->
         secrets: Vec::new(),
         public_words: std::collections::BTreeSet::new(),
         dependencies: None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn only_the_marked_warning_is_a_replacement_and_the_mark_is_not_declared() {
+        let declaration = Secret::new(json!({ "name": "a", REPLACEMENT: "replaced" }));
+        let mut answer = Imported::new("a".into(), json!({}), None).with_declaration(declaration, Vec::new());
+        answer.warnings = vec!["deprecated".to_owned(), "replaced".to_owned()];
+        let losses: Vec<Loss> = take_warnings(&mut answer).into_iter().map(|(loss, _)| loss).collect();
+        assert_eq!(losses, [Loss::Differs, Loss::WouldReplace]);
+        assert_eq!(*answer.declaration.expect("kept").expose(), json!({ "name": "a" }));
     }
 }

@@ -221,10 +221,14 @@ impl CheckResult {
             let comparison = Comparison { schema: Some((fields, &schema.hints)), is_read };
             for difference in comparison.differences(&found.properties, &written.properties) {
                 let message = difference.kind.message();
-                if !is_read && is_immutable(schema, &difference.field) {
+                // A value that only one side of an unmanaged resource has may be the provider's default.
+                let is_certain = !is_read || difference.kind == Kind::Changed;
+                if is_certain && is_immutable(schema, &difference.field) {
                     let message = format!("{message}, so applying it would replace the resource");
                     self.reports.push(found.report(difference.path.clone(), Loss::WouldReplace, message));
                 } else if !own.iter().any(|report| is_below(&report.path, &difference.path)) {
+                    let verb = if is_certain { "would" } else { "may" };
+                    let message = format!("{message}, so applying it {verb} change the resource");
                     self.reports.push(found.report(difference.path.clone(), Loss::Differs, message));
                 }
                 // An unmanaged resource has no stored value, and a value that is close is better than none.

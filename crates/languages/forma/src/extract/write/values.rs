@@ -307,7 +307,7 @@ impl ValueWriter<'_, '_> {
             let code = if wraps || embeds { self.formae("value", read).member("opaque") } else { read };
             let code =
                 if embeds { self.formae("embed", Code::Interpolated(vec![Piece::Code(code)])) } else { code };
-            let note = format!("A secret, which is not included: pass it with `-p {flag}=…`.");
+            let note = format!("A secret, which is not included: set `{flag}` in a `--var-file`.");
             (code, Some(flag), note)
         };
         let code = if once && holds { code.member("setOnce") } else { code };
