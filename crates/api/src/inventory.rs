@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[non_exhaustive]
-pub struct SyncedResource {
+pub struct ListedResource {
     /// The resource, as last applied or discovered.
     #[serde(flatten)]
     pub resource: FormaResource,
@@ -23,7 +23,7 @@ pub struct SyncedResource {
     pub read_at: Option<Time>,
 }
 
-impl SyncedResource {
+impl ListedResource {
     /// A resource that no sync has read.
     pub fn new(resource: FormaResource) -> Self {
         Self { resource, drift: None, read_at: None }

@@ -90,7 +90,7 @@ pub use history::{
     SOURCE_HEADER,
 };
 pub use inventory::{
-    ENVIRONMENT_HEADER, InstalledPlugin, PROVIDERS_HEADER, PluginSchema, ProviderUse, Stats, SyncedResource,
+    ENVIRONMENT_HEADER, InstalledPlugin, ListedResource, PROVIDERS_HEADER, PluginSchema, ProviderUse, Stats,
     TargetsReaped,
 };
 pub use known_refusal::KnownRefusal;

@@ -4,13 +4,13 @@ use super::{json, object_id, table, text};
 use crate::ui::style::Styles;
 use formwork_api::view::DriftedResource;
 use formwork_api::{
-    DiscoverAnswer, DriftStatus, FormaGenerator, FormaPolicy, FormaStack, FormaTarget, SyncedResource,
+    DiscoverAnswer, DriftStatus, FormaGenerator, FormaPolicy, FormaStack, FormaTarget, ListedResource,
 };
 use owo_colors::OwoColorize as _;
 use std::io;
 
 /// Prints a table of resources. If a sync has found drift in one, two more columns show the results of syncs.
-pub(crate) fn print_resources(found: Vec<SyncedResource>) -> io::Result<()> {
+pub(crate) fn print_resources(found: Vec<ListedResource>) -> io::Result<()> {
     let has_drift = found.iter().any(|synced| synced.drift.is_some());
     let rows = found.into_iter().map(resource_row);
     let columns = ["Stack", "Type", "Label", "Target", "NativeID", "Drift", "LastRead"];
@@ -20,7 +20,7 @@ pub(crate) fn print_resources(found: Vec<SyncedResource>) -> io::Result<()> {
     json::print_text(&table::uncut(without_sync(columns), rows.map(without_sync), &[], "no resources"))
 }
 
-fn resource_row(SyncedResource { resource, drift, read_at, .. }: SyncedResource) -> [String; 7] {
+fn resource_row(ListedResource { resource, drift, read_at, .. }: ListedResource) -> [String; 7] {
     let mark = match drift.map(|drift| drift.status) {
         None => "",
         Some(DriftStatus::Gone) => "gone",

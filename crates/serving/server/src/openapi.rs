@@ -275,7 +275,7 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     add::<wire::FormaCommand>(&mut all);
     add::<wire::FormaAnswer>(&mut all);
     add::<wire::FormaResource>(&mut all);
-    add::<wire::SyncedResource>(&mut all);
+    add::<wire::ListedResource>(&mut all);
     add::<wire::FormaStack>(&mut all);
     add::<wire::StackOutputs>(&mut all);
     add::<wire::StateCommand>(&mut all);

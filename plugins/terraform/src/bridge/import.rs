@@ -69,7 +69,7 @@ impl Bridge {
             if !found.ignored.is_empty() {
                 rendered.json[LIFECYCLE_KEY] = found.ignored.into();
             }
-            // Only `extract` asks for an object by its native id alone.
+            // The mark is for `extract`, which knows an object only by its native id.
             if found.replaces && matches!(request.source, ImportSource::Known { private: None, .. }) {
                 rendered.json[REPLACEMENT] = found.warning.clone().into();
             }

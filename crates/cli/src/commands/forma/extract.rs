@@ -264,9 +264,15 @@ impl<'a> Destination<'a> {
             return Some(command);
         }
         // Other users of the machine can see a command line, and the shell's history keeps it.
-        let entries: Vec<String> = asked.into_iter().map(|name| format!("  {name}: \"…\"")).collect();
+        let (flags, file, separator) = if self.format == ExtractAs::Pkl {
+            ("--var-file".to_owned(), "secrets.yaml", ": ")
+        } else {
+            let parameters: Vec<String> = asked.iter().map(|name| format!("--parameter {name}")).collect();
+            (format!("{} --env-file", parameters.join(" ")), "secrets.env", "=")
+        };
+        let entries: Vec<String> = asked.iter().map(|name| format!("  {name}{separator}\"…\"")).collect();
         Some(format!(
-            "{command} --var-file secrets.yaml\n\nFirst put these into secrets.yaml, and do not commit that file:\n\n{}",
+            "{command} {flags} {file}\n\nFirst put these into {file}, and do not commit that file:\n\n{}",
             entries.join("\n")
         ))
     }

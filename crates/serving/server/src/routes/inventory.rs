@@ -59,7 +59,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "/resources",
             "listStackResources",
             "List the resources of all stacks",
-            "SyncedResource",
+            "ListedResource",
             get(resources),
         )
         .query(SLICE),
@@ -67,7 +67,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "/resources/summary",
             "summarizeStackResources",
             "List resources without their properties",
-            "SyncedResource",
+            "ListedResource",
             get(summary),
         )
         .query(SLICE),
@@ -79,7 +79,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .permission("stacks:ListStacks")
         .query([PROJECT])
-        .answers(200, reference("SyncedResource"))
+        .answers(200, reference("ListedResource"))
         .refuses(&[400, 401, 403, 404]),
         route("/stats", "getStats", "Count stacks, resources and targets", get(stats))
             .permission("stacks:ListStacks")
@@ -222,8 +222,8 @@ async fn resource(
     json(StatusCode::OK, &resource_view(found))
 }
 
-fn resource_view(resource: control::InventoryResource) -> wire::SyncedResource {
-    let mut view = wire::SyncedResource::new(wire::FormaResource {
+fn resource_view(resource: control::InventoryResource) -> wire::ListedResource {
+    let mut view = wire::ListedResource::new(wire::FormaResource {
         id: resource.id,
         label: resource.label,
         type_name: resource.type_name.to_string(),

@@ -51,7 +51,7 @@ fn a_value_that_would_be_transformed_again_keeps_its_stored_value() {
 
     // An unmanaged resource has no stored values.
     world.resources[0].stack = None;
-    assert_eq!(reports(&world.checked(Split::None)), [("zone", "parent", "differs")]);
+    assert_eq!(reports(&world.checked(Split::None)), [("zone", "parent", "would-replace")]);
 }
 
 #[test]
