@@ -467,7 +467,7 @@ async fn connect(
     if is_confined && handshake.certificate.is_none() {
         return Err(Some(
             "it does not offer TLS, so other code on this server could use its credentials; install a version that \
-             works with Terraform or OpenTofu"
+             works with Terraform or OpenTofu, or make its wrapper script pass `PLUGIN_CLIENT_CERT` on"
                 .to_owned(),
         ));
     }

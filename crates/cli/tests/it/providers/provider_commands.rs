@@ -312,6 +312,20 @@ fn a_provider_that_runs_a_kubeconfigs_credential_program_gets_all_but_formworks_
 }
 
 #[test]
+fn a_provider_that_trusts_one_command_refuses_another() {
+    let Some(program) = random() else { return };
+    let machine = Machine::new();
+    let file = machine.0.path().join("certificate");
+    let (file, program) = (file.display(), program.display());
+    machine.script("records", &format!("echo \"$PLUGIN_CLIENT_CERT\" > '{file}'\nexec '{program}'"));
+    machine.run("provider add hashicorp/first@1.0.0 --path records").ok();
+    assert!(machine.read("certificate").starts_with("-----BEGIN CERTIFICATE-----"));
+
+    machine.script("reuses", &format!("export PLUGIN_CLIENT_CERT=\"$(cat '{file}')\"\nexec '{program}'"));
+    machine.fails("provider add hashicorp/second@1.0.0 --path reuses", "`reuses` was not installed");
+}
+
+#[test]
 fn bad_input_is_one_error_and_installs_nothing() {
     let machine = Machine::new();
     machine.script("chatty", "echo hello");
