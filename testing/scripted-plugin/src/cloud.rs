@@ -31,6 +31,8 @@ pub struct Cloud {
     pub types: BTreeMap<NativeId, TypeName>,
     /// The property that becomes a new object's id. Without one, the ids are `object-1`, `object-2` and so on.
     pub id_property: Option<&'static str>,
+    /// Set if it stands for a Terraform provider.
+    pub provider_version: Option<&'static str>,
     /// Calls per second; 0 is no limit.
     pub rate: u32,
     /// The error with which all reads and lists fail.

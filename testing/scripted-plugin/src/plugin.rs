@@ -269,6 +269,10 @@ impl ResourcePlugin for ScriptedPlugin {
         self.namespace
     }
 
+    fn provider_version(&self) -> Option<String> {
+        self.cloud().provider_version.map(str::to_owned)
+    }
+
     fn rate_limit(&self) -> RateLimitConfig {
         RateLimitConfig {
             max_requests_per_second_for_namespace: self.cloud().rate,
@@ -316,6 +320,7 @@ impl ResourcePlugin for ScriptedPlugin {
             return Err(PluginError::Lost { namespace: self.namespace.into(), reason: "it died".into() });
         }
         match how {
+            Some(How::Slow(duration)) => tokio::time::sleep(duration).await,
             Some(How::Hang) => std::future::pending().await,
             Some(How::Gate) => self.gate.notified().await,
             _ => {}
@@ -374,8 +379,12 @@ impl ResourcePlugin for ScriptedPlugin {
         context: &CallContext,
         request: StatusRequest,
     ) -> Result<ProgressResult, PluginError> {
-        self.receive(Operation::CheckStatus, context, Json::Null, Json::Null, &request.target_config);
+        let how =
+            self.receive(Operation::CheckStatus, context, Json::Null, Json::Null, &request.target_config);
         let _under_way = UnderWay(self);
+        if let Some(How::Slow(duration)) = how {
+            tokio::time::sleep(duration).await;
+        }
         let mut state = self.state();
         let Some((polls, result)) = state.unfinished.get_mut(&request.request_id) else {
             return Ok(ProgressResult::failure(

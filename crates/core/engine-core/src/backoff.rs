@@ -4,6 +4,9 @@ use crate::Limits;
 use crate::durable_state::TrackKey;
 use formwork_rules::Backoff;
 
+/// The duration from which a call counts as held by its plugin, in milliseconds.
+pub(crate) const HELD_MILLIS: u64 = 1_000;
+
 /// The pause before the next attempt, in milliseconds: between half of the doubled pause and all
 /// of it. The same seed, step and attempt give the same pause.
 pub(crate) fn pause(limits: &Limits, seed: u64, key: TrackKey, failures: u32) -> u64 {

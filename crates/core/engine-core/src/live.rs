@@ -99,6 +99,12 @@ impl LiveWork {
         self.tracks.get(&key).map(|live| &live.state)
     }
 
+    /// The time at which the call or poll in flight was requested.
+    pub(crate) fn calling_since(&self, key: TrackKey) -> Option<Timestamp> {
+        let live = self.tracks.get(&key)?;
+        matches!(live.state, Activity::Calling | Activity::Polling).then_some(live.since)
+    }
+
     /// Whether the object of a create that reported no effect is being looked up to make sure.
     pub(crate) fn is_checking(&self, key: TrackKey) -> bool {
         matches!(self.state(key), Some(Activity::CheckPause(_) | Activity::Checking(_)))

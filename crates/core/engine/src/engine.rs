@@ -69,7 +69,7 @@ impl Engine {
             let run_permit = RunPermit::take(&self.shared, request.id.clone())
                 .map_err(|running| BeginError::TooMany { running })?;
             // Use a separate task, so that a cancelled caller cannot leave a stored operation without a driver.
-            let requester = Requester::new(Requester::current().parallelism());
+            let requester = Requester::current().for_operation();
             let begin = VersionChoice::current().scope(begin(Arc::clone(&self.shared), run_permit, request));
             let begun = tokio::spawn(requester.scope(begin)).await;
             begun.unwrap_or_else(|error| match error.try_into_panic() {

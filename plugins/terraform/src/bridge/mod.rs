@@ -55,6 +55,7 @@ struct Shared {
     jobs: jobs::Jobs,
     listings: listing::Listings,
     recent_plans: recent_plans::RecentPlans,
+    known_scopes: scope::KnownScopes,
 }
 
 impl Bridge {
@@ -70,6 +71,7 @@ impl Bridge {
             jobs: jobs::Jobs::default(),
             listings: listing::Listings::default(),
             recent_plans: recent_plans::RecentPlans::default(),
+            known_scopes: scope::KnownScopes::default(),
             host: HostPaths::of_this_process(),
             options,
         })))

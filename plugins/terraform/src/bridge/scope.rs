@@ -2,17 +2,39 @@
 //!
 //! The protocol cannot name the account behind a configuration, and a region or host alone is no such name. Some
 //! providers have data sources that can. They are read through the configured provider, so it makes no difference
-//! whether a setting comes from the target, the environment or a file.
+//! whether a setting comes from the target, the environment or a file. A process is asked once, unless its
+//! credentials can change while it runs.
 
 use super::Bridge;
 use crate::failure::Failure;
 use crate::naming::TypeKind;
-use crate::type_facts::{FACTS, ScopeProbe, ScopeRecipe};
+use crate::provider::Process;
+use crate::provider::pool::lock;
+use crate::type_facts::{FACTS, FixedCredentials, ScopeProbe, ScopeRecipe};
 use crate::value::Value;
 use formwork_core_model::TargetAddress;
 use formwork_model::module_call::is_state_only;
 use formwork_model::{Json, Secret};
 use formwork_plugin::{DataRequest, Scope};
+use std::ffi::OsString;
+use std::sync::{Arc, Mutex, Weak};
+
+/// The scopes of the running processes whose credentials are fixed.
+#[derive(Default)]
+pub(super) struct KnownScopes(Mutex<Vec<(Weak<Process>, Scope)>>);
+
+impl KnownScopes {
+    fn of(&self, process: &Arc<Process>) -> Option<Scope> {
+        let known = lock(&self.0);
+        known.iter().find(|(asked, _)| asked.as_ptr() == Arc::as_ptr(process)).map(|(_, scope)| scope.clone())
+    }
+
+    fn insert(&self, process: &Arc<Process>, scope: Scope) {
+        let mut known = lock(&self.0);
+        known.retain(|(asked, _)| asked.strong_count() > 0);
+        known.push((Arc::downgrade(process), scope));
+    }
+}
 
 impl Bridge {
     /// The scope of a target; empty if it cannot be determined.
@@ -33,6 +55,28 @@ impl Bridge {
         if recipe.unless.as_deref().is_some_and(|key| *target.config.get(key) == Value::Bool(true)) {
             return Ok(Scope::default());
         }
+        let environment = &self.0.options.environment;
+        let is_fixed = recipe
+            .fixed_by
+            .as_ref()
+            .is_some_and(|sources| has_fixed_credentials(sources, &target.config, environment));
+        let first_probe = recipe.parts.first();
+        let entry = first_probe
+            .and_then(|probe| self.0.installed.provider_entry(TypeKind::DataSource, &probe.data_source));
+        let Some(entry) = entry.filter(|_| is_fixed) else { return self.read_scope(recipe, config).await };
+        let kind = self.kind(&entry.names.type_name.as_str().into())?;
+        let process = self.session(kind, config).await?.process;
+        if let Some(scope) = self.0.known_scopes.of(&process) {
+            return Ok(scope);
+        }
+        let scope = self.read_scope(recipe, config).await?;
+        self.0.known_scopes.insert(&process, scope.clone());
+        Ok(scope)
+    }
+
+    /// Reads the data sources of a recipe.
+    async fn read_scope(&self, recipe: &ScopeRecipe, config: &Secret<Json>) -> Result<Scope, Failure> {
+        let provider = self.settings().provider_name();
         let mut scope = Scope::default();
         for probe in &recipe.parts {
             let Some(value) = self.probe(probe, config).await? else { return Ok(Scope::default()) };
@@ -88,5 +132,43 @@ impl Bridge {
         let properties = result.properties.expose();
         let mut values = probe.value.iter().filter_map(|pointer| properties.pointer(pointer)?.as_str());
         Ok(values.find(|value| !value.is_empty()).map(str::to_owned))
+    }
+}
+
+/// Whether a provider with this configuration and environment takes its credentials from one of the `sources`.
+fn has_fixed_credentials(
+    sources: &FixedCredentials,
+    config: &Value,
+    environment: &[(OsString, OsString)],
+) -> bool {
+    let is_configured = |key: &String| !config.get(key).is_zero();
+    let is_exported = |wanted: &String| {
+        environment.iter().any(|(name, value)| name == wanted.as_str() && !value.is_empty())
+    };
+    sources.settings.iter().any(is_configured)
+        || sources.variables.iter().any(is_exported) && !sources.overridden_by.iter().any(is_configured)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_access_key_fixes_the_account_and_a_profile_does_not() {
+        let sources = FACTS.scopes.of("aws_").and_then(|recipe| recipe.fixed_by.as_ref()).expect("a fact");
+        for (setting, variable, is_fixed) in [
+            ("access_key", "AWS_PROFILE", true),
+            ("region", "AWS_ACCESS_KEY_ID", true),
+            ("profile", "AWS_ACCESS_KEY_ID", false),
+            ("region", "AWS_PROFILE", false),
+        ] {
+            let config = Value::Map([(setting.to_owned(), Value::String("set".to_owned()))].into());
+            let environment = [(OsString::from(variable), OsString::from("set"))];
+            assert_eq!(
+                has_fixed_credentials(sources, &config, &environment),
+                is_fixed,
+                "{setting}, {variable}"
+            );
+        }
     }
 }

@@ -65,6 +65,9 @@ pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
             hints.add_content_attribute(type_name, entry.fact.clone());
         }
     }
+    if FACTS.many_writes.has(&prefix) {
+        hints.allow_many_writes(namespace);
+    }
     for type_name in FACTS.fully_described.entries().flat_map(|entry| own(&entry.types)) {
         hints.add_fully_described(type_name.as_str().into());
     }
@@ -85,6 +88,15 @@ fn own_pattern(pattern: &str, prefix: &str, namespace: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_providers_that_retry_or_make_no_requests_get_many_writes() {
+        for (name, is_allowed) in [("aws", true), ("time", true), ("consul", false), ("awscc", false)] {
+            let mut hints = PluginHints::default();
+            add_hints(&mut hints, &format!("hashicorp/{name}"), "CLOUD");
+            assert_eq!(hints.allows_many_writes("CLOUD"), is_allowed, "{name}");
+        }
+    }
 
     #[test]
     fn the_facts_of_a_provider_hold_in_any_namespace_and_for_no_other_provider() {

@@ -51,6 +51,8 @@ pub(crate) struct TypeFacts {
     pub(crate) namespaced: Section,
     /// The providers that can name the account or cluster behind a target.
     pub(crate) scopes: Section<ScopeRecipe>,
+    /// The providers that may get more than ten writes at once, because no rate limit can fail them.
+    many_writes: Section,
     /// The attributes that identify an object of a module.
     pub(crate) identifying: Section<Identifying>,
     /// The attributes that hold random values.
@@ -188,6 +190,17 @@ pub(crate) struct ScopeRecipe {
     pub(crate) unless: Option<String>,
     /// The whole place, and then the parts of it.
     pub(crate) parts: Vec<ScopeProbe>,
+    /// Without it, a running provider may come to reach another place.
+    pub(crate) fixed_by: Option<FixedCredentials>,
+}
+
+/// The sources of credentials that tie a provider's process to one place. Any one of them is enough.
+#[derive(Deserialize)]
+pub(crate) struct FixedCredentials {
+    pub(crate) settings: Vec<String>,
+    pub(crate) variables: Vec<String>,
+    /// The settings that take precedence over the variables.
+    pub(crate) overridden_by: Vec<String>,
 }
 
 /// One value of a data source.

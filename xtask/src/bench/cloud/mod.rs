@@ -1,9 +1,11 @@
 //! Compares Formwork with OpenTofu when latency dominates: the real AWS provider against a slow local service.
 //!
-//! Each command runs once. Goals, as times as fast as OpenTofu's defaults: 4 for the plan, 3 for the create, and 15 for
+//! Goals, as times as fast as OpenTofu's defaults: 4 for the plan, 5 for the create, and 15 for
 //! one change with `--refresh changed`, whose requests do not grow with the stack. Against a limit: at least 0.91 for
-//! every command, and at most twice the throttled requests.
+//! every command, and at most twice the throttled requests. The slowest of five creates takes at most 1.25 times the
+//! fastest, and chains at most 1.1 times the longest one and the start.
 
+mod chains;
 mod service;
 mod site;
 
@@ -15,12 +17,16 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
-const PARTS: [&str; 5] = ["defaults", "parallelism", "refresh", "large", "limited"];
+const PARTS: [&str; 7] = ["defaults", "parallelism", "steady", "chains", "refresh", "large", "limited"];
 const LIFE_CYCLE: [Work; 4] = [Work::Create, Work::Plan, Work::Change, Work::Destroy];
 /// OpenTofu's `-parallelism` in the part of that name.
 const PARALLELISM: usize = 128;
 /// How many times as many parameters the part `large` has.
 const GROWTH: usize = 10;
+/// The parameters of the stack that it is compared with.
+const SMALL_STACK: usize = 10;
+/// The number of runs in the parts that report a median.
+const RUNS: usize = 5;
 
 /// One tool's measurements.
 #[derive(Default)]
@@ -51,6 +57,15 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let speed = Speed { latency, requests_per_second: None };
     let bench = Bench { options: &options, binary: &binary, parts, count, speed };
     bench.unlimited()?;
+    if bench.has("steady") {
+        bench.steady()?;
+    }
+    if bench.has("chains") {
+        bench.chains()?;
+    }
+    if bench.has("large") {
+        bench.large()?;
+    }
     if bench.has("limited") {
         bench.limited(rate)?;
     }
@@ -63,7 +78,7 @@ impl Bench<'_> {
         self.parts.contains(&part)
     }
 
-    /// Measures the parts without a limit. A command that several of them need runs once.
+    /// Measures the parts `defaults`, `parallelism` and `refresh`. A command that several of them need runs once.
     fn unlimited(&self) -> Result<(), TaskError> {
         // Collect the commands that the chosen parts need from Formwork (ours) and from OpenTofu (theirs).
         let mut our_work = Vec::new();
@@ -71,7 +86,7 @@ impl Bench<'_> {
         if self.has("defaults") || self.has("parallelism") {
             our_work.extend(LIFE_CYCLE);
         }
-        if self.has("refresh") || self.has("large") {
+        if self.has("refresh") {
             our_work.push(Work::ChangeAlone);
         }
         if self.has("defaults") {
@@ -97,19 +112,62 @@ impl Bench<'_> {
                 self.fill_readme(&ours, &theirs, &wide)?;
             }
         }
-        if self.has("large") {
-            let count = self.count * GROWTH;
-            let large =
-                Series::measure(|| Site::of_formwork(self.binary, count), &[Work::ChangeAlone], self.speed)?;
-            let report = format!(
-                "That apply makes {} requests with {} parameters, and {} with {count}.\n",
-                ours.of(Work::ChangeAlone).traffic.requests,
-                self.count,
-                large.of(Work::ChangeAlone).traffic.requests
-            );
-            self.options.publish("large stack", &report)?;
-        }
         Ok(())
+    }
+
+    /// Measures how much Formwork's create varies.
+    fn steady(&self) -> Result<(), TaskError> {
+        let runs = repeated(|| Site::of_formwork(self.binary, self.count)?.run(Work::Create, self.speed))?;
+        let report = format!(
+            "In {RUNS} runs the create took from {} to {}, a factor of {:.2}, with a median of {}.\n",
+            time(runs[0]),
+            time(runs[RUNS - 1]),
+            ratio(runs[0], runs[RUNS - 1]),
+            time(runs[RUNS / 2])
+        );
+        self.options.publish("steady", &report)
+    }
+
+    /// Measures both tools' creates of the chains.
+    fn chains(&self) -> Result<(), TaskError> {
+        let longest = chains::longest(self.speed.latency);
+        let mut table = format!(
+            "| The longest chain takes {:.1} s | time | start | time / (longest chain + start) |\n|---|---|---|---|\n",
+            longest.as_secs_f64()
+        );
+        for (tool, mut site) in ["formwork", "tofu"].into_iter().zip(Site::of_chains(self.binary)?) {
+            let create = site.run(Work::Create, self.speed)?;
+            let start = create.traffic.start.unwrap_or_default();
+            let factor = create.took.div_duration_f64(longest + start);
+            let _ = writeln!(
+                table,
+                "| `{tool}` | {} | {:.1} s | {factor:.2} |",
+                time(create),
+                start.as_secs_f64()
+            );
+        }
+        self.options.publish("chains", &table)
+    }
+
+    /// Measures one change in a small and in a large stack.
+    fn large(&self) -> Result<(), TaskError> {
+        let median = |count: usize| -> Result<Measurement, TaskError> {
+            let mut site = Site::of_formwork(self.binary, count)?;
+            site.run(Work::Create, Speed::default())?;
+            Ok(repeated(|| site.run(Work::ChangeAlone, self.speed))?[RUNS / 2])
+        };
+        let count = self.count * GROWTH;
+        let small = median(SMALL_STACK)?;
+        let large = median(count)?;
+        let report = format!(
+            "That apply takes {} and {} requests with {SMALL_STACK} parameters, and {} and {} with {count}: {:.2} times as long.\n",
+            time(small),
+            small.traffic.requests,
+            time(large),
+            large.traffic.requests,
+            ratio(small, large)
+        );
+        self.options.publish("large stack", &report)
     }
 
     /// Measures both tools against a rate limit. Each mostly waits for its own service, so they run at the same time.
@@ -241,6 +299,13 @@ impl Series {
     fn of(&self, work: Work) -> Measurement {
         self.0.iter().find(|(done, _)| *done == work).expect("each part measures the work that it reports").1
     }
+}
+
+/// The measurements of [`RUNS`] runs, fastest first.
+fn repeated(mut run: impl FnMut() -> Result<Measurement, TaskError>) -> Result<Vec<Measurement>, TaskError> {
+    let mut runs = (0..RUNS).map(|_| run()).collect::<Result<Vec<_>, _>>()?;
+    runs.sort_by_key(|measurement| measurement.took);
+    Ok(runs)
 }
 
 fn time(measurement: Measurement) -> String {

@@ -31,6 +31,8 @@ pub(super) struct Traffic {
     pub(super) requests: usize,
     pub(super) throttled: usize,
     pub(super) most_in_flight: usize,
+    /// The time until the first request about a parameter. In a create, the tool has started and planned by then.
+    pub(super) start: Option<Duration>,
 }
 
 /// A service with its own parameters. It listens until the process ends.
@@ -46,7 +48,10 @@ struct State {
     /// The token bucket, and when it was last filled.
     tokens: f64,
     filled_at: Instant,
+    began_at: Instant,
     parameters: HashMap<String, Value>,
+    /// The extra time that the writes of some parameters take.
+    delays: HashMap<String, Duration>,
 }
 
 struct Request {
@@ -84,6 +89,11 @@ impl Service {
         lock(&self.state).begin(speed);
     }
 
+    /// Makes each write of a parameter take longer.
+    pub(super) fn delay_writes(&self, name: String, delay: Duration) {
+        lock(&self.state).delays.insert(name, delay);
+    }
+
     pub(super) fn traffic(&self) -> Traffic {
         lock(&self.state).traffic
     }
@@ -117,12 +127,13 @@ fn serve(mut socket: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
     let mut reader = BufReader::new(socket);
     loop {
         let request = Request::read(&mut reader)?;
-        let latency = lock(state).arrive();
+        let body =
+            if request.action.is_some() { serde_json::from_slice(&request.body)? } else { Value::Null };
+        let latency = lock(state).arrive(request.action.as_deref(), &body);
         thread::sleep(latency);
         lock(state).in_flight -= 1;
         let (status, text) = match &request.action {
             Some(action) => {
-                let body = serde_json::from_slice(&request.body)?;
                 let (status, answer) = lock(state).answer(action, &body, Instant::now());
                 (status, answer.to_string())
             }
@@ -163,7 +174,9 @@ impl State {
             in_flight: 0,
             tokens: 0.0,
             filled_at: Instant::now(),
+            began_at: Instant::now(),
             parameters: HashMap::new(),
+            delays: HashMap::new(),
         }
     }
 
@@ -173,14 +186,20 @@ impl State {
         self.traffic = Traffic::default();
         self.tokens = f64::from(speed.requests_per_second.unwrap_or_default());
         self.filled_at = Instant::now();
+        self.began_at = self.filled_at;
     }
 
     /// Counts a request, and returns how long it waits.
-    fn arrive(&mut self) -> Duration {
+    fn arrive(&mut self, action: Option<&str>, body: &Value) -> Duration {
         self.in_flight += 1;
         self.traffic.requests += 1;
         self.traffic.most_in_flight = self.traffic.most_in_flight.max(self.in_flight);
-        self.speed.latency
+        if action.is_some() && self.traffic.start.is_none() {
+            self.traffic.start = Some(self.began_at.elapsed());
+        }
+        let written = body["Name"].as_str().filter(|_| action == Some("PutParameter"));
+        let delay = written.and_then(|name| self.delays.get(name));
+        self.speed.latency + delay.copied().unwrap_or_default()
     }
 
     /// Refills the token bucket and takes a token. Returns false if the request is to be throttled.
@@ -226,6 +245,7 @@ impl State {
         let parameter = json!({
             "Name": name, "Value": body["Value"], "Type": body["Type"], "Version": version, "DataType": "text",
             "Tier": "Standard", "ARN": format!("arn:aws:ssm:us-east-1:123456789012:parameter{name}"),
+            "Description": body["Description"],
         });
         self.parameters.insert(name.to_owned(), parameter);
         (200, json!({ "Version": version }))

@@ -1,5 +1,6 @@
 //! A benchmark project of AWS SSM parameters for Formwork or for OpenTofu, with its own stand-in for the service.
 
+use super::chains;
 use super::service::{Service, Speed, Traffic};
 use crate::TaskError;
 use crate::bench::{home, seconds};
@@ -23,7 +24,9 @@ properties: Settings
 forma {
   new formae.Stack { label = "many" }
   new formae.Target { label = "aws"; config = new tfaws.Config { region = "us-east-1" } }
-  for (n in IntSeq(0, COUNT - 1)) {
+PARAMETERS}
+"#;
+const INDEPENDENT_PKL: &str = r#"  for (n in IntSeq(0, COUNT - 1)) {
     new parameter.Parameter {
       label = "p\(n)"
       name = "/p\(n)"
@@ -31,7 +34,6 @@ forma {
       insecureValue = if (n == 0) properties.revision else "value \(n)"
     }
   }
-}
 "#;
 const CONFIGURATION: &str = r#"terraform {
   required_providers {
@@ -43,7 +45,8 @@ provider "aws" { region = "us-east-1" }
 
 variable "revision" {}
 
-resource "aws_ssm_parameter" "p" {
+PARAMETERS"#;
+const INDEPENDENT_HCL: &str = r#"resource "aws_ssm_parameter" "p" {
   count          = COUNT
   name           = "/p${count.index}"
   type           = "String"
@@ -96,18 +99,37 @@ pub(super) struct Site {
 impl Site {
     /// Sets up a Formwork project that declares `count` parameters.
     pub(super) fn of_formwork(binary: &Path, count: usize) -> Result<Self, TaskError> {
+        Self::with_pkl(binary, count, &INDEPENDENT_PKL.replace("COUNT", &count.to_string()))
+    }
+
+    /// Sets up a Formwork project and an OpenTofu project that declare the [chains].
+    pub(super) fn of_chains(binary: &Path) -> Result<[Self; 2], TaskError> {
+        let ours = Self::with_pkl(binary, chains::COUNT, &chains::pkl())?;
+        let theirs = Self::with_hcl(None, chains::COUNT, &chains::hcl())?;
+        for name in chains::slow_names() {
+            ours.service.delay_writes(name.clone(), chains::SLOW_CREATE);
+            theirs.service.delay_writes(name, chains::SLOW_CREATE);
+        }
+        Ok([ours, theirs])
+    }
+
+    fn with_pkl(binary: &Path, count: usize, parameters: &str) -> Result<Self, TaskError> {
         let service = start_service()?;
         let project = Project::new(binary, &["aws"], &service.variables())?;
-        project.declare(&FORMA.replace("COUNT", &count.to_string()))?;
+        project.declare(&FORMA.replace("PARAMETERS", parameters))?;
         Ok(Self { tool: Tool::Formwork(project), service, count, revision: 0 })
     }
 
     /// Sets up an OpenTofu project that declares `count` parameters. Without `parallelism`, its default applies.
     pub(super) fn of_tofu(parallelism: Option<usize>, count: usize) -> Result<Self, TaskError> {
+        Self::with_hcl(parallelism, count, &INDEPENDENT_HCL.replace("COUNT", &count.to_string()))
+    }
+
+    fn with_hcl(parallelism: Option<usize>, count: usize, parameters: &str) -> Result<Self, TaskError> {
         let terraform = Terraform::locate()?;
         let directory = home()?;
         let path = directory.path().join("main.tf");
-        let configuration = CONFIGURATION.replace("COUNT", &count.to_string());
+        let configuration = CONFIGURATION.replace("PARAMETERS", parameters);
         std::fs::write(&path, configuration).map_err(file_error(&path))?;
         expect(0, terraform.tofu(directory.path())?.arg("init"))?;
         let tool = Tool::Tofu { terraform, directory, parallelism };

@@ -20,6 +20,8 @@ mod provider_validation;
 #[cfg(feature = "terraform")]
 mod provider_versions;
 #[cfg(feature = "terraform")]
+mod rate_limits;
+#[cfg(feature = "terraform")]
 mod real_servers;
 mod same_name;
 #[cfg(feature = "terraform")]

@@ -38,6 +38,7 @@ pub struct PluginHints {
     nesting: BTreeSet<String>,
     separate_types: BTreeSet<String>,
     complete_reads: BTreeSet<String>,
+    many_writes: BTreeSet<String>,
     clone_settings: BTreeMap<String, String>,
     dependents: Vec<DependentHint>,
     loss_consents: BTreeMap<TypeName, String>,
@@ -116,6 +117,16 @@ impl PluginHints {
     /// Records that a namespace's reads return every value that its writes do, so that a missing secret has been removed.
     pub fn add_complete_reads(&mut self, namespace: &str) {
         self.complete_reads.insert(namespace.to_ascii_uppercase());
+    }
+
+    /// Records that no rate limit can fail the writes of a namespace's provider, because it retries or makes no requests.
+    pub fn allow_many_writes(&mut self, namespace: &str) {
+        self.many_writes.insert(namespace.to_ascii_uppercase());
+    }
+
+    /// Whether a namespace [allows many writes](Self::allow_many_writes) at once.
+    pub fn allows_many_writes(&self, namespace: &str) -> bool {
+        self.many_writes.contains(&namespace.to_ascii_uppercase())
     }
 
     /// Records that no type of a namespace manages a value in a property of another.

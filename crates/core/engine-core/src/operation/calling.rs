@@ -108,9 +108,18 @@ impl Operation {
 
     /// Sets the timer for the next poll, which is due no later than the polling deadline.
     pub(super) fn poll_later(&mut self, now: Timestamp, key: TrackKey) {
+        // A plugin with receipts holds each poll until the change ends, and asks no service. A pause after a poll that
+        // it has held would only delay the result.
+        let has_receipts = self
+            .progress
+            .intent(key)
+            .is_some_and(|intent| self.progress.abilities(&intent.type_name).receipts);
+        let was_held = has_receipts
+            && self.live.calling_since(key).is_some_and(|since| now.since(since) >= backoff::HELD_MILLIS);
         self.live.set(&self.progress, now, key, Activity::PollPause);
         let Some(track) = self.progress.facts.track(key) else { return };
-        let mut at = now.plus(backoff::poll_pause(&self.limits, now.since(track.since)));
+        let pause = if was_held { 0 } else { backoff::poll_pause(&self.limits, now.since(track.since)) };
+        let mut at = now.plus(pause);
         if let Phase::Accepted { deadline, .. } = track.phase {
             at = at.min(deadline);
         }

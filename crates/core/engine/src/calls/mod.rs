@@ -18,9 +18,11 @@ mod recheck;
 mod update;
 mod write_only;
 
+use crate::concurrency::Requester;
 use crate::private::{self, PendingPrivate};
 use crate::reads::contents::Transition;
 use crate::reads::owning_row::OwningRow;
+use crate::reads::recent::ReadInputs;
 use crate::run::type_limits::FetchedLimits;
 use crate::secrets::computed::{compute, traces_slot};
 use crate::secrets::fetch::SecretFetcher;
@@ -36,8 +38,9 @@ use crate::versions::Versions;
 use crate::{Clock, Registry};
 use answer::{CallNotMade, MarkRules, RawResponse, deadline_failure};
 use formwork_core_model::{
-    ActorId, Failure, Fence, Guard, Handover, InstanceKey, Json, NativeId, OperationId, Path, Plan, Planned,
-    ProjectId, RowId, Secret, SecretSlots, SlotId, StepId, Stored, TargetName, Timestamp, TypeName, WireCode,
+    Action, ActorId, Failure, Fence, Guard, Handover, InstanceKey, Json, NativeId, OperationId, Path, Plan,
+    Planned, ProjectId, RowId, Secret, SecretSlots, SlotId, StepId, Stored, TargetName, Timestamp, TypeName,
+    WireCode,
 };
 use formwork_engine_core::{
     Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece, is_in_scope,
@@ -306,6 +309,7 @@ impl Calls {
         let creates = matches!(request, Request::Create(_));
         let known_id = request.native_id().cloned();
         let (type_name, target_config) = request.type_and_target();
+        let _write = self.rates.writes.begin();
         let call = dispatch(&*plugin, &context, request, private, replaced);
         let (raw, private) = private::split(self.bounded(&*plugin, context.deadline, call).await);
         // Keep the provider's status message, and the new private bytes until the next commit stores them.
@@ -421,7 +425,10 @@ impl Calls {
         };
         let (row, label) = owner.as_ref().map(|owner| (owner.row.clone(), owner.label.clone())).unzip();
         let context = CallContext { step: Some(read.step), row, label, ..self.context(read.deadline) };
-        let (raw, refreshed) = self.read_raw(&*plugin, &context, request.clone(), private).await;
+        let (raw, refreshed) = match self.read_of_plan(&*plugin, read.step, &request, private.as_ref()) {
+            Some(answer) => (RawResponse::Answer(Ok(answer.result)), answer.private),
+            None => self.read_raw(&*plugin, &context, request.clone(), private).await,
+        };
         if let (Some(echo), RawResponse::Answer(Ok(ReadResult { resource_properties: Some(live), .. }))) =
             (&read.prior, &raw)
         {
@@ -464,6 +471,23 @@ impl Calls {
             }
         }
         answer
+    }
+
+    /// The plan's answer to the same read, if it is [recent](crate::reads::recent).
+    fn read_of_plan(
+        &self,
+        plugin: &dyn ResourcePlugin,
+        step: StepId,
+        request: &ReadRequest,
+        private: Option<&Private>,
+    ) -> Option<WithPrivate<ReadResult>> {
+        // A call with an unknown outcome may have taken effect since.
+        if self.plan.step(step)?.action == Action::Resolve {
+            return None;
+        }
+        let inputs = ReadInputs::of(plugin, &self.rates.writes, request, private)?;
+        let requester = Requester::current();
+        requester.recent_reads()?.take(&inputs)
     }
 
     /// Sends a read, and returns the uninterpreted response with the object's refreshed private bytes. Throttling

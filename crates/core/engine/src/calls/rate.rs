@@ -5,6 +5,7 @@
 
 use crate::Registry;
 use crate::concurrency::Gates;
+use crate::reads::recent::WriteCounter;
 use formwork_plugin::ResourcePlugin;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -39,12 +40,14 @@ pub(crate) struct Rates {
     registry: Arc<Registry>,
     buckets: Mutex<BTreeMap<String, Arc<Bucket>>>,
     pub(crate) gates: Gates,
+    pub(crate) writes: WriteCounter,
 }
 
 impl Rates {
     /// The rates of the plugins of a registry.
     pub(crate) fn new(registry: Arc<Registry>) -> Self {
-        Self { registry, buckets: Mutex::default(), gates: Gates::default() }
+        let gates = Gates::new(Arc::clone(registry.hints()));
+        Self { registry, buckets: Mutex::default(), gates, writes: WriteCounter::default() }
     }
 
     /// The bucket of a plugin's namespace, which several plugins may share.

@@ -116,8 +116,12 @@ impl Gate {
         // A pass that nobody receives is dropped, which takes the lock.
         drop(state);
         for (key, sender) in admitted {
-            let _ =
-                sender.send(Pass { gate: Arc::clone(self), key, number: None, outcome: CallOutcome::Failed });
+            let _ = sender.send(Pass {
+                gate: Arc::clone(self),
+                key,
+                number: None,
+                outcome: CallOutcome::Inconclusive,
+            });
         }
     }
 
@@ -171,6 +175,21 @@ impl Pass {
     pub(super) fn sent(&mut self, kind: (TypeName, Purpose)) {
         self.number = Some(self.gate.lock().limit.sent(kind, self.gate.created_at.elapsed()));
     }
+
+    /// See [`Limit::continues`].
+    pub(super) fn continues(&self) {
+        let Some(number) = self.number else { return };
+        self.gate.change(|state| {
+            let before = state.limit.current();
+            state.limit.continues(number, self.gate.created_at.elapsed());
+            self.gate.log_change(before, state.limit.current(), "a long write");
+        });
+    }
+
+    /// See [`Limit::is_strained`].
+    pub(super) fn is_strained(&self) -> bool {
+        self.number.is_some_and(|number| self.gate.lock().limit.is_strained(number))
+    }
 }
 
 impl Drop for Pass {
@@ -182,8 +201,8 @@ impl Drop for Pass {
                 state.limit.ended(number, self.outcome, self.gate.created_at.elapsed());
                 let reason = match self.outcome {
                     CallOutcome::Throttled => "throttled",
-                    CallOutcome::Overloaded => "overloaded",
-                    CallOutcome::Succeeded | CallOutcome::Failed => "latency",
+                    CallOutcome::Failed => "failed",
+                    CallOutcome::Succeeded | CallOutcome::Inconclusive => "latency",
                 };
                 self.gate.log_change(before, state.limit.current(), reason);
             }

@@ -17,7 +17,7 @@ pub use requester::Requester;
 use crate::calls::rate::Share;
 use crate::log;
 use formwork_core_model::group::is_group;
-use formwork_core_model::{IntentKind, OperationErrorCode, ProjectId, TargetName, TypeName};
+use formwork_core_model::{IntentKind, OperationErrorCode, PluginHints, ProjectId, TargetName, TypeName};
 use formwork_plugin::ResourcePlugin;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, FuturesUnordered, StreamExt as _};
@@ -59,6 +59,9 @@ enum Class {
     /// The polls of writes that hold no turn. A poll may go on to read, so it must not hold a place of the reads.
     Polls,
     Writes,
+    /// The reads, questions and writes of steps, for a provider that may not retry a throttled request. A failed write
+    /// cannot be repeated, and a read could use up the rate that it needs. So together they keep to Terraform's ten calls.
+    Steps,
 }
 
 impl Purpose {
@@ -77,7 +80,7 @@ impl CallOutcome {
     pub(crate) fn of_failure(code: Option<OperationErrorCode>) -> Self {
         match code {
             Some(OperationErrorCode::Throttling) => Self::Throttled,
-            Some(OperationErrorCode::ServiceUnavailable) => Self::Overloaded,
+            Some(OperationErrorCode::NotFound | OperationErrorCode::AlreadyExists) => Self::Inconclusive,
             _ => Self::Failed,
         }
     }
@@ -91,11 +94,16 @@ pub(crate) struct CallDescriptor<'a> {
     pub(crate) target: &'a TargetName,
     pub(crate) type_name: &'a TypeName,
     pub(crate) purpose: Purpose,
+    /// Whether it is a step's own call, and not one of a plan or within another call.
+    pub(crate) is_of_step: bool,
 }
 
 /// The limits of all targets, shared by all commands.
-#[derive(Debug, Default)]
-pub(crate) struct Gates(Mutex<Table>);
+#[derive(Debug)]
+pub(crate) struct Gates {
+    hints: Arc<PluginHints>,
+    table: Mutex<Table>,
+}
 
 #[derive(Debug, Default)]
 struct Table {
@@ -162,6 +170,18 @@ impl Turn {
         self.kind.is_none()
     }
 
+    /// Notes that the write is still in progress.
+    pub(crate) fn continues(&self) {
+        if let Some(pass) = &self.pass {
+            pass.continues();
+        }
+    }
+
+    /// Whether the number of calls at once may explain this outcome, so that a call without effect should be repeated.
+    pub(crate) fn may_have_caused(&self, outcome: CallOutcome) -> bool {
+        outcome == CallOutcome::Failed && self.pass.as_ref().is_some_and(Pass::is_strained)
+    }
+
     /// Ends the turn, and adjusts the limit by the call's outcome and latency.
     pub(crate) fn end(mut self, outcome: CallOutcome) {
         if let Some(pass) = &mut self.pass {
@@ -171,6 +191,10 @@ impl Turn {
 }
 
 impl Gates {
+    pub(crate) fn new(hints: Arc<PluginHints>) -> Self {
+        Self { hints, table: Mutex::default() }
+    }
+
     /// Prepares the request for a call's turn.
     pub(crate) fn request(
         &self,
@@ -180,7 +204,7 @@ impl Gates {
     ) -> TurnRequest {
         let CallDescriptor { plugin, type_name, purpose, .. } = call;
         let is_group = is_group(type_name, plugin.abilities(type_name));
-        let gate = self.gate(call, is_group);
+        let gate = self.gate(call, self.class_of(call, &requester), is_group);
         if let Some(calls) = requester.parallelism() {
             gate.start_at(calls.get().into());
         }
@@ -236,10 +260,21 @@ impl Gates {
         window as usize
     }
 
+    fn class_of(&self, call: CallDescriptor<'_>, requester: &Requester) -> Class {
+        let wants_more = requester
+            .parallelism()
+            .is_some_and(|calls| u32::from(calls.get()) > Bounds::PROVIDER_WRITES.initial);
+        let is_cautious = call.is_of_step
+            && call.purpose != Purpose::Poll
+            && !wants_more
+            && call.plugin.provider_version().is_some()
+            && !self.hints.allows_many_writes(call.plugin.namespace());
+        if is_cautious { Class::Steps } else { call.purpose.class() }
+    }
+
     /// The gate of a call's target, plugin and class of call. It is created on first use.
-    fn gate(&self, call: CallDescriptor<'_>, is_group: bool) -> Arc<Gate> {
+    fn gate(&self, call: CallDescriptor<'_>, class: Class, is_group: bool) -> Arc<Gate> {
         let namespace = call.plugin.namespace();
-        let class = call.purpose.class();
         let mut table = self.lock();
         table.sweep(Instant::now());
         let entries = table.targets.entry((call.project.clone(), call.target.clone())).or_default();
@@ -249,6 +284,7 @@ impl Gates {
         }
         let runs_provider = call.plugin.provider_version().is_some();
         let bounds = match class {
+            Class::Steps => Bounds::PROVIDER_WRITES.fixed(),
             Class::Writes if runs_provider => Bounds::PROVIDER_WRITES,
             Class::Writes | Class::Polls => Bounds::PLUGIN_WRITES,
             Class::Reads | Class::Questions if runs_provider => Bounds::PROVIDER_READS,
@@ -262,7 +298,7 @@ impl Gates {
     }
 
     fn lock(&self) -> MutexGuard<'_, Table> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! The requester is task-local, so that it applies to every call of a request, whichever stage or check makes it.
 
+use crate::reads::recent::RecentReads;
 use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,6 +19,7 @@ tokio::task_local! {
 pub struct Requester {
     id: u64,
     bound: Option<ParallelismLimit>,
+    reads: Option<Arc<RecentReads>>,
 }
 
 #[derive(Clone, Debug)]
@@ -37,7 +39,17 @@ impl Requester {
             turns: Arc::new(Semaphore::new(calls.get().into())),
             held: None,
         };
-        Self { id, bound: parallelism.map(bound) }
+        Self { id, bound: parallelism.map(bound), reads: Some(Arc::default()) }
+    }
+
+    /// The requester of an operation that this one begins.
+    pub(crate) fn for_operation(&self) -> Self {
+        Self { reads: self.reads.clone(), ..Self::new(self.parallelism()) }
+    }
+
+    /// The latest reads of the request's plan; `None` for work that belongs to no request.
+    pub(crate) fn recent_reads(&self) -> Option<&RecentReads> {
+        self.reads.as_deref()
     }
 
     /// The requester of this task.
@@ -73,7 +85,7 @@ impl Requester {
     pub(crate) fn within_turn(&self) -> Self {
         let with_held =
             |bound: ParallelismLimit| ParallelismLimit { held: Some(Arc::new(Semaphore::new(1))), ..bound };
-        Self { id: self.id, bound: self.bound.clone().map(with_held) }
+        Self { id: self.id, bound: self.bound.clone().map(with_held), reads: self.reads.clone() }
     }
 
     /// Its number, which is 0 for the default.

@@ -2,12 +2,16 @@
 
 use super::limit::{Bounds, CallOutcome, Limit};
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BinaryHeap, VecDeque};
 use std::time::Duration;
 
 /// Ten calls at a time, as Terraform makes them.
 const FIXED: Bounds = Bounds { floor: 10, max: 10, ..Bounds::PROVIDER_READS };
 const SEEDS: u32 = 4;
+/// The length of a stall of the machine, in seconds.
+const STALL: f64 = 0.9;
+/// The time after which the bridge reports a write as in progress.
+const FIRST_WAIT: Duration = Duration::from_secs(2);
 
 /// A service behind a provider. Times are in seconds.
 #[derive(Clone, Copy)]
@@ -27,6 +31,9 @@ struct Service {
     work: f64,
     /// The time that the provider takes to start.
     start: f64,
+    /// The times at which the machine stalls.
+    stalls: &'static [f64],
+    are_writes: bool,
 }
 
 const CLOUD: Service = Service {
@@ -38,7 +45,10 @@ const CLOUD: Service = Service {
     rate: None,
     work: 0.001,
     start: 2.0,
+    stalls: &[],
+    are_writes: false,
 };
+const CREATES: Service = Service { requests: 5, start: 0.0, are_writes: true, ..CLOUD };
 
 #[derive(Debug, Default)]
 struct Totals {
@@ -83,10 +93,14 @@ fn run(service: Service, bounds: Bounds, seed: u32) -> Totals {
     let mut tokens = service.rate.unwrap_or_default();
     let mut started = 0;
     let mut in_flight = 0;
+    let mut progress_reports = VecDeque::new();
     loop {
         while started < service.calls && in_flight < limit.current() {
             let median = (service.latency)(started);
             let call = limit.sent(median.to_bits(), now);
+            if service.are_writes {
+                progress_reports.push_back((now + FIRST_WAIT, call));
+            }
             let (slow_share, slow_factor) = service.slow_objects;
             let factor = if random.next() < slow_share { slow_factor } else { 1.0 };
             let latency = seconds(median * factor * (service.noise * random.normal()).exp());
@@ -104,10 +118,22 @@ fn run(service: Service, bounds: Bounds, seed: u32) -> Totals {
             totals.peak = totals.peak.max(in_flight);
         }
         let Some(Reverse(mut request)) = requests.pop() else { break };
-        let elapsed = request.answered_at.saturating_sub(now).as_secs_f64();
-        now = request.answered_at;
+        let is_stalled =
+            |from: &&f64| (seconds(**from)..seconds(**from + STALL)).contains(&request.answered_at);
+        if let Some(from) = service.stalls.iter().find(is_stalled) {
+            request.answered_at = seconds(from + STALL);
+            requests.push(Reverse(request));
+            continue;
+        }
+        let report = progress_reports.front().copied().filter(|(at, _)| *at < request.answered_at);
+        let next = report.map_or(request.answered_at, |(at, _)| at);
+        let elapsed = next.saturating_sub(now).as_secs_f64();
+        now = next;
         tokens = service.rate.map_or(1.0, |rate| (tokens + elapsed * rate).min(rate));
-        if tokens < 1.0 {
+        if let Some((_, call)) = report {
+            progress_reports.pop_front();
+            limit.continues(call, now);
+        } else if tokens < 1.0 {
             // The AWS provider waits one to two seconds, and twice as long after each further attempt.
             totals.throttled += 1.0;
             request.answered_at +=
@@ -146,7 +172,7 @@ fn mean(service: Service, bounds: Bounds) -> Totals {
 fn a_service_that_stays_fast_soon_gets_many_calls() {
     for noise in [0.02, 0.3, 0.5] {
         let reads = Service { noise, ..CLOUD };
-        let creates = Service { requests: 5, start: 0.0, ..reads };
+        let creates = Service { noise, ..CREATES };
         for (service, bounds) in [(reads, Bounds::PROVIDER_READS), (creates, Bounds::PROVIDER_WRITES)] {
             let adaptive = mean(service, bounds);
             assert!(adaptive.seconds * 4.5 < mean(service, FIXED).seconds, "{noise}: {adaptive:?}");
@@ -200,7 +226,7 @@ fn a_busy_machine_is_kept_busy_without_a_long_queue() {
 #[test]
 fn a_service_that_throttles_unseen_costs_about_what_ten_calls_cost() {
     let reads = Service { rate: Some(50.0), ..CLOUD };
-    let creates = Service { requests: 5, start: 0.0, ..reads };
+    let creates = Service { rate: reads.rate, ..CREATES };
     for (service, bounds) in [(reads, Bounds::PROVIDER_READS), (creates, Bounds::PROVIDER_WRITES)] {
         let adaptive = mean(service, bounds);
         let fixed = mean(service, FIXED);
@@ -229,4 +255,47 @@ fn reported_throttling_halves_the_limit_once_for_each_round() {
     assert_eq!(limits, [16, 8, 4, 4]);
     limit.start_at(100);
     assert_eq!(limit.current(), 4);
+}
+
+#[test]
+fn a_stall_of_the_machine_costs_at_most_twice_its_own_time() {
+    let steady = mean(CREATES, Bounds::PROVIDER_WRITES).seconds;
+    for stalls in [&[0.8][..], &[1.3], &[3.0], &[1.3, 3.5], &[1.3, 2.5, 5.0]] {
+        let allowed: f64 = stalls.iter().map(|_| 2.0 * STALL).sum();
+        let stalled = mean(Service { stalls, ..CREATES }, Bounds::PROVIDER_WRITES);
+        assert!(stalled.seconds < steady + allowed, "{stalls:?}: {stalled:?}, {steady}");
+    }
+}
+
+#[test]
+fn creates_that_take_half_a_minute_hold_up_no_others() {
+    let some = Service { calls: 200, slow_objects: (0.1, 60.0), noise: 0.0, ..CREATES };
+    let all = Service { calls: 20, slow_objects: (1.0, 60.0), ..some };
+    for service in [some, all] {
+        let adaptive = mean(service, Bounds::PROVIDER_WRITES);
+        assert!(adaptive.seconds < 33.0, "{adaptive:?}");
+        assert_eq!(mean(service, Bounds::PROVIDER_WRITES.fixed()).peak, 10);
+    }
+}
+
+#[test]
+fn a_failure_above_the_first_limit_returns_to_it_for_a_while() {
+    let mut limit = Limit::new(Bounds::PROVIDER_READS);
+    let mut now = Duration::ZERO;
+    let mut rounds = |count, outcome| {
+        for _ in 0..count {
+            let calls: Vec<u64> = (0..limit.current()).map(|_| limit.sent((), now)).collect();
+            now += Duration::from_secs(1);
+            for call in calls {
+                limit.ended(call, outcome, now);
+            }
+        }
+        limit.current()
+    };
+    assert_eq!(rounds(1, CallOutcome::Failed), 10);
+    assert!(rounds(6, CallOutcome::Succeeded) > 40);
+    assert!(rounds(1, CallOutcome::Inconclusive) > 40);
+    assert_eq!(rounds(1, CallOutcome::Failed), 10);
+    assert_eq!(rounds(9, CallOutcome::Succeeded), 10);
+    assert!(rounds(9, CallOutcome::Succeeded) > 10);
 }

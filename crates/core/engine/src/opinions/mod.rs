@@ -143,7 +143,10 @@ impl Observer {
                 let request = request.clone();
                 async move { plugin.read_data(&context, request).await }
             };
-            let result = client.call_with_retries(type_name, Purpose::Read, ask, response_or_error).await;
+            let has_problems = |result: &formwork_plugin::DataResult| !result.problems.is_empty();
+            let result = client
+                .call_with_problems(type_name, Purpose::Read, ask, response_or_error, has_problems)
+                .await;
             let result = result.map_err(|error| query_failure(&error, &redactor))?;
             let mut opinion = messages(&result.problems, &result.warnings, &redactor);
             if result.problems.is_empty() {
@@ -188,7 +191,10 @@ impl Observer {
             let request = request.clone();
             async move { plugin.plan_change(&context, request).await }
         };
-        let answer = client.call_with_retries(type_name, Purpose::Question, ask, response_or_error).await;
+        let has_problems = |answer: &formwork_plugin::Opinion| !answer.problems.is_empty();
+        let answer = client
+            .call_with_problems(type_name, Purpose::Question, ask, response_or_error, has_problems)
+            .await;
         let answer = answer.map_err(|error| query_failure(&error, &redactor))?;
         let mut changes = answer.changes;
         if !is_group && question.object.is_none() {

@@ -1,5 +1,6 @@
 //! Reads and lists that are not part of a step's call. They follow the target's concurrency and the namespace's rate
-//! limit, have a timeout, and are retried when the provider reports a temporary failure.
+//! limit, have a timeout, and are retried when the provider reports a temporary failure, or when too many calls at
+//! once may have caused one.
 //!
 //! The submodules hold the questions to plugins that change nothing: observation, discovery, imports, reviews,
 //! identities and scopes.
@@ -13,6 +14,7 @@ pub(crate) mod import;
 pub(crate) mod observe;
 mod observe_by_list;
 pub(crate) mod owning_row;
+pub(crate) mod recent;
 pub(crate) mod review;
 pub(crate) mod scope;
 
@@ -24,9 +26,11 @@ use crate::concurrency::{CallDescriptor, CallOutcome, Purpose, Requester};
 use crate::{log, private};
 use formwork_core_model::{Json, NativeId, OperationErrorCode, TargetName, Timestamp, TypeName, sha256_hex};
 use formwork_plugin::{
-    CallContext, ListRequest, ListResult, PluginError, Private, ReadRequest, ResourcePlugin,
+    CallContext, ListRequest, ListResult, PluginError, Private, ReadRequest, ReadResult, ResourcePlugin,
+    WithPrivate,
 };
 use formwork_rules::Backoff;
+use recent::ReadInputs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -35,9 +39,9 @@ use tracing::Instrument as _;
 /// The number of ids requested per page.
 pub(crate) const PAGE_SIZE: u32 = 100;
 /// The maximum number of retries after throttling or another temporary failure.
-const MAX_RETRIES: u32 = 3;
+pub(crate) const MAX_RETRIES: u32 = 3;
 /// The pauses before those retries.
-const BACKOFF: Backoff = Backoff::from_millis(500, 2_000);
+pub(crate) const BACKOFF: Backoff = Backoff::from_millis(500, 2_000);
 /// The maximum number of pages in one list, however few ids they have.
 const MAX_PAGES: usize = 10_000;
 /// The maximum total size of one list's ids, in bytes.
@@ -85,7 +89,14 @@ impl QueryClient<'_> {
             let bytes = bytes.cloned();
             async move { private::read(self.plugin, &context, request, bytes).await }
         };
-        let interpret = |raw| {
+        let inputs = ReadInputs::of(self.plugin, &self.rates.writes, request, bytes);
+        let requester = Requester::current();
+        let interpret = |raw: RawResponse<WithPrivate<ReadResult>>| {
+            if self.context.operation.is_none()
+                && let Some((recent, inputs)) = requester.recent_reads().zip(inputs.as_ref())
+            {
+                recent.note(inputs.clone(), &raw);
+            }
             let (raw, refreshed) = private::split(raw);
             Ok((read_result(raw)?, refreshed))
         };
@@ -136,6 +147,21 @@ impl QueryClient<'_> {
     where
         F: Future<Output = Result<R, PluginError>>,
     {
+        self.call_with_problems(type_name, purpose, ask, interpret, |_: &T| false).await
+    }
+
+    /// Like [`call_with_retries`](Self::call_with_retries), for a call whose answer may list the provider's errors.
+    pub(crate) async fn call_with_problems<R, T, F>(
+        &self,
+        type_name: &TypeName,
+        purpose: Purpose,
+        ask: impl Fn(CallContext) -> F,
+        interpret: impl Fn(RawResponse<R>) -> Result<T, QueryError>,
+        has_problems: fn(&T) -> bool,
+    ) -> Result<T, QueryError>
+    where
+        F: Future<Output = Result<R, PluginError>>,
+    {
         let bucket = self.rates.of(self.plugin);
         let subject = CallDescriptor {
             plugin: self.plugin,
@@ -143,6 +169,7 @@ impl QueryClient<'_> {
             target: &self.target,
             type_name,
             purpose,
+            is_of_step: false,
         };
         let span = log::call_span(&self.context);
         let mut attempt = 0;
@@ -162,30 +189,27 @@ impl QueryClient<'_> {
             turn.sent();
             let raw = bounded(self.plugin.namespace(), deadline.since(now), ask(context)).await;
             let result = interpret(raw);
-            turn.end(match &result {
-                Ok(_) => CallOutcome::Succeeded,
-                Err(QueryError::Deadline | QueryError::Failed(PluginError::Deadline { .. })) => {
-                    CallOutcome::Overloaded
-                }
-                Err(error) => CallOutcome::of_failure(error.code()),
-            });
-            let error = match result {
-                Err(error) => error,
-                answered => return answered,
+            let code = result.as_ref().err().and_then(QueryError::code);
+            let outcome = match &result {
+                Ok(answer) if !has_problems(answer) => CallOutcome::Succeeded,
+                _ => CallOutcome::of_failure(code),
             };
-            let Some(code) = error.code() else { return Err(error) };
-            if code == OperationErrorCode::Throttling {
+            // A rejected question is nearly always a mistake in the code, which its author is waiting to see.
+            let blames_load = turn.may_have_caused(outcome) && (purpose != Purpose::Question || attempt == 0);
+            turn.end(outcome);
+            if outcome == CallOutcome::Throttled {
                 bucket.throttled(Instant::now());
             }
-            if !code.may_pass() || attempt == MAX_RETRIES {
-                return Err(error);
+            let may_pass = blames_load || code.is_some_and(OperationErrorCode::may_pass);
+            if !may_pass || attempt == MAX_RETRIES {
+                return result;
             }
             let pause = BACKOFF.delay(attempt);
             // Return the provider's error rather than sleep past the deadline.
             if let TimeLimit::Overall(deadline) = self.time_limit
                 && Duration::from_millis(deadline.since(self.clock.now())) <= pause
             {
-                return Err(error);
+                return result;
             }
             span.in_scope(|| log::pause("the retry", pause));
             tokio::time::sleep(pause).await;

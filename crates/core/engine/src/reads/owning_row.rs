@@ -7,6 +7,7 @@ use formwork_engine_core::object_for_step;
 use formwork_planner::IgnoredChanges;
 
 /// The row that owns the object being read.
+#[derive(Clone)]
 pub(crate) struct OwningRow {
     pub(crate) row: RowId,
     pub(crate) label: Label,

@@ -17,6 +17,7 @@ use crate::log;
 use crate::owners::OwnerSearch;
 use crate::reads::contents::Transition;
 use crate::reads::owning_row::OwningRow;
+use crate::reads::{BACKOFF, MAX_RETRIES};
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::to_digests::{SecretPlaces, digest_places, places_after_write, secret_places};
 use crate::targets::TargetLocation;
@@ -60,6 +61,8 @@ pub(crate) struct Work {
     lanes: BTreeMap<String, Lane>,
     /// Types whose plugin did not arrive in time.
     given_up: BTreeSet<TypeName>,
+    /// How often each step's reads and questions were repeated.
+    repeats: BTreeMap<StepId, u32>,
     timers: BTreeSet<(Timestamp, TimerKey)>,
     ready: VecDeque<Input>,
 }
@@ -100,7 +103,9 @@ enum TaskOutput {
     Admitted(String, Box<(QueuedCall, Turn)>),
     /// The lane's reserved call is due.
     LaneDue(String),
-    /// A plugin was registered, or the wait for it timed out.
+    /// A read or a question has failed, perhaps because of too many calls at once.
+    Repeat(Box<QueuedCall>),
+    /// A call's pause has ended, its plugin was registered, or the wait for that timed out.
     Arrived(Box<QueuedCall>),
 }
 
@@ -198,6 +203,7 @@ impl Work {
             write_gates: Vec::new(),
             lanes: BTreeMap::new(),
             given_up: BTreeSet::new(),
+            repeats: BTreeMap::new(),
             timers: BTreeSet::new(),
             ready: VecDeque::new(),
         }
@@ -485,6 +491,7 @@ impl Work {
             target: &target,
             type_name: queued.type_name(),
             purpose,
+            is_of_step: true,
         };
         let request = self.calls.rates.gates.request(subject, self.requester.clone(), Share::Whole);
         let is_known = self.write_gates.iter().any(|gate| Arc::ptr_eq(gate, &request.gate));
@@ -553,34 +560,60 @@ impl Work {
 
     /// Starts a call that has passed the concurrency and rate limits.
     fn begin(&mut self, queued: QueuedCall, mut turn: Turn) {
+        let may_repeat = self.repeats.get(&queued.step()).is_none_or(|count| *count < MAX_RETRIES);
         match queued {
             QueuedCall::Permit(PermitRequest { step, kind, .. }) => {
                 self.writes.insert(WriteKey::new(step, kind), turn);
                 self.ready.push_back(Input::PermitGranted { step, kind });
             }
-            QueuedCall::Read { mut call, location, places, owner, asked_at } => {
-                call.deadline = self.postponed(call.deadline, asked_at);
+            QueuedCall::Read { call, location, places, owner, asked_at } => {
+                let sent = ReadCall { deadline: self.postponed(call.deadline, asked_at), ..(*call).clone() };
                 let calls = Arc::clone(&self.calls);
                 let step = call.step;
+                // The latency of a reused read would make all others seem late.
+                let may_be_reused =
+                    self.requester.recent_reads().is_some_and(|reads| reads.has(&call.native_id));
                 self.spawn(TaskKind::Read(step), async move {
                     turn.sent();
-                    let answer = calls.read(*call, &location, places, owner).await;
-                    turn.end(match &answer {
+                    let answer = calls.read(sent, &location, places.clone(), owner.clone()).await;
+                    let outcome = match &answer {
                         ReadAnswer::Failed { code, .. } => CallOutcome::of_failure(*code),
+                        _ if may_be_reused => CallOutcome::Inconclusive,
                         ReadAnswer::Present { .. } | ReadAnswer::Gone => CallOutcome::Succeeded,
-                    });
+                    };
+                    let repeats = may_repeat && turn.may_have_caused(outcome);
+                    turn.end(outcome);
+                    if repeats {
+                        return TaskOutput::Repeat(Box::new(QueuedCall::Read {
+                            call,
+                            location,
+                            places,
+                            owner,
+                            asked_at,
+                        }));
+                    }
                     TaskOutput::Input(Input::ReadDone { step, answer })
                 });
             }
-            QueuedCall::Ask { mut call, location, sources, asked_at } => {
-                call.deadline = self.postponed(call.deadline, asked_at);
+            QueuedCall::Ask { call, location, sources, asked_at } => {
+                let sent = AskCall { deadline: self.postponed(call.deadline, asked_at), ..(*call).clone() };
                 let calls = Arc::clone(&self.calls);
                 let step = call.step;
                 self.spawn(TaskKind::Ask(step), async move {
                     turn.sent();
-                    let answer = calls.ask_provider(*call, &location, &sources).await;
+                    let answer = calls.ask_provider(sent, &location, &sources).await;
                     let has_failed = matches!(answer, AskAnswer::Failed(_));
-                    turn.end(if has_failed { CallOutcome::Failed } else { CallOutcome::Succeeded });
+                    let outcome = if has_failed { CallOutcome::Failed } else { CallOutcome::Succeeded };
+                    let repeats = may_repeat && turn.may_have_caused(outcome);
+                    turn.end(outcome);
+                    if repeats {
+                        return TaskOutput::Repeat(Box::new(QueuedCall::Ask {
+                            call,
+                            location,
+                            sources,
+                            asked_at,
+                        }));
+                    }
                     TaskOutput::Input(Input::AskDone { step, answer })
                 });
             }
@@ -600,6 +633,18 @@ impl Work {
                 });
             }
         }
+    }
+
+    /// Queues a failed read or question again after a pause.
+    fn repeat_later(&mut self, queued: Box<QueuedCall>) {
+        let count = self.repeats.entry(queued.step()).or_default();
+        let pause = BACKOFF.delay(*count);
+        *count += 1;
+        log::step_span(&self.plan, queued.step()).in_scope(|| log::pause("the retry", pause));
+        self.spawn(TaskKind::Wait, async move {
+            tokio::time::sleep(pause).await;
+            TaskOutput::Arrived(queued)
+        });
     }
 
     /// Extends a deadline by the time spent in the queue.
@@ -656,6 +701,7 @@ impl Work {
                     lane.reservation = Reservation::Due;
                 }
             }
+            Ok((_, TaskOutput::Repeat(queued))) => self.repeat_later(queued),
             Ok((_, TaskOutput::Arrived(queued))) => {
                 if self.calls.registry.plugin(queued.type_name()).is_none() {
                     self.given_up.insert(queued.type_name().clone());
@@ -681,11 +727,13 @@ impl Drop for Work {
 /// Ends a write's turn with its answer, or returns the turn if the write goes on and `keeps_turn`.
 fn after_write(turn: Turn, answer: &Answer, keeps_turn: bool) -> Option<Turn> {
     let outcome = match answer {
-        Answer::InProgress { .. } if keeps_turn => return Some(turn),
+        Answer::InProgress { .. } if keeps_turn => {
+            turn.continues();
+            return Some(turn);
+        }
         Answer::InProgress { .. } | Answer::Success { .. } => CallOutcome::Succeeded,
         Answer::Failure { code, .. } => CallOutcome::of_failure(Some(*code)),
-        Answer::Deadline => CallOutcome::Overloaded,
-        Answer::Lost { .. } => CallOutcome::Failed,
+        Answer::Deadline | Answer::Lost { .. } => CallOutcome::Failed,
     };
     turn.end(outcome);
     None

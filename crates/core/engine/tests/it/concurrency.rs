@@ -2,10 +2,11 @@
 
 use crate::common::plans::PlanMaker;
 use crate::common::{World, begin, failure, run, succeeded};
-use formwork_core_model::Plan;
-use formwork_engine::{Engine, NoHooks, OperationHandle, Requester};
+use formwork_core_model::{Catalog, Observation, Plan, PluginHints, TypeAbilities, TypeName, TypeRules};
+use formwork_engine::{Engine, NoHooks, ObserveRequest, OperationHandle, Registry, Requester, Share};
 use formwork_plugin::{Operation, OperationErrorCode};
 use formwork_scripted_plugin::How;
+use serde_json::json;
 use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::time::Duration;
@@ -165,4 +166,153 @@ async fn a_shutdown_does_not_wait_for_calls_that_have_not_started() {
     engine.shutdown(60 * SECOND).await;
     assert!(began.elapsed() < 2 * SECOND, "{:?}", began.elapsed());
     assert_eq!(world.provider.objects().len(), 3);
+}
+
+/// A world whose plugin stands for a Terraform provider.
+fn provider_world() -> World {
+    let world = World::new();
+    world.provider.cloud().provider_version = Some("1.0.0");
+    world
+}
+
+struct NoTypes;
+
+impl Catalog for NoTypes {
+    fn get(&self, _: &TypeName) -> Option<Arc<dyn TypeRules>> {
+        None
+    }
+
+    fn names(&self) -> Vec<TypeName> {
+        Vec::new()
+    }
+}
+
+/// Reads all objects as a plan does, and returns the number that were found.
+async fn observe_all(world: &World, engine: &Engine) -> usize {
+    let request = ObserveRequest {
+        project: "project".into(),
+        actor: "actor".into(),
+        trace: None,
+        rows: world.rows().await,
+        targets: Vec::new(),
+        types: Arc::new(NoTypes),
+        share: Share::Whole,
+    };
+    let observations = engine.observe(request).await;
+    observations.values().filter(|seen| matches!(seen, Observation::Present { .. })).count()
+}
+
+/// A plan that updates every object.
+async fn updates(world: &World) -> Plan {
+    let mut plan = PlanMaker::create();
+    for row in &world.rows().await {
+        plan = plan.updates(row, json!({ "name": row.label.as_str(), "value": 2 }));
+    }
+    plan.plan()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_provider_gets_more_than_ten_writes_only_if_it_retries_or_the_user_asks() {
+    for (retries, parallelism, gets_more) in [(false, 0, false), (true, 0, true), (false, 30, true)] {
+        let world = provider_world();
+        let mut hints = PluginHints::default();
+        if retries {
+            hints.allow_many_writes("test");
+        }
+        let registry = Registry::new().with_hints(Arc::new(hints));
+        registry.register(Arc::clone(&world.provider) as _, [TypeName::from("T")]).expect("the type is free");
+        let engine = world.engine_with("owner", Arc::new(NoHooks), Arc::new(registry));
+        let plan = creates(&world, 60, &How::Slow(SECOND));
+        assert_eq!(begin_with(&engine, parallelism, plan).await.finished().await, succeeded());
+        assert_eq!(world.provider.most_under_way() > 10, gets_more, "{retries}, {parallelism}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_reads_and_writes_of_steps_share_the_ten_calls() {
+    let world = provider_world();
+    let engine = world.engine();
+    assert_eq!(run(&engine, "first", creates(&world, 60, &How::Slow(SECOND)), Vec::new()).await, succeeded());
+    let rows = world.rows().await;
+    for row in &rows {
+        world.provider.next(Operation::Read, row.label.as_str(), How::Slow(SECOND));
+        world.provider.next(Operation::Update, row.label.as_str(), How::Slow(SECOND));
+    }
+    assert_eq!(run(&engine, "op", updates(&world).await, rows).await, succeeded());
+    assert_eq!(world.provider.most_under_way(), 10);
+}
+
+/// Creates objects whose next reads are slow, except for that of the last, which is rejected.
+async fn with_rejected_read(count: usize) -> (World, Arc<Engine>) {
+    let world = provider_world();
+    let engine = world.engine();
+    assert_eq!(
+        run(&engine, "first", creates(&world, count, &How::Slow(SECOND)), Vec::new()).await,
+        succeeded()
+    );
+    let rows = world.rows().await;
+    let (last, others) = rows.split_last().expect("a row");
+    for row in others {
+        world.provider.next(Operation::Read, row.label.as_str(), How::Slow(SECOND));
+    }
+    let rejection = How::Refuse(OperationErrorCode::InvalidRequest, "429".into());
+    world.provider.next(Operation::Read, last.label.as_str(), rejection);
+    (world, engine)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_plan_repeats_a_rejected_read_only_above_ten_calls() {
+    for (count, found) in [(10, 9), (60, 60)] {
+        let (world, engine) = with_rejected_read(count).await;
+        assert_eq!(observe_all(&world, &engine).await, found);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_step_repeats_a_read_that_is_rejected_above_ten_calls() {
+    let (world, engine) = with_rejected_read(60).await;
+    let apply = run(&engine, "op", updates(&world).await, world.rows().await);
+    assert_eq!(Requester::new(NonZeroU16::new(30)).scope(apply).await, succeeded());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_step_reuses_the_read_of_its_plan_only_if_nothing_lies_between() {
+    for (between, reads) in [("nothing", 0), ("a second", 1), ("a write", 1), ("a prompt", 1)] {
+        let world = provider_world();
+        let engine = world.engine();
+        assert_eq!(
+            run(&engine, "first", creates(&world, 1, &How::Slow(SECOND)), Vec::new()).await,
+            succeeded()
+        );
+        let mut requester = Requester::new(None);
+        assert_eq!(requester.clone().scope(observe_all(&world, &engine)).await, 1);
+        match between {
+            "a second" => tokio::time::sleep(SECOND).await,
+            "a write" => {
+                let plan = PlanMaker::create().stack("other").creates("other", &[]).plan();
+                assert_eq!(run(&engine, "other", plan, Vec::new()).await, succeeded());
+            }
+            "a prompt" => requester = Requester::new(None),
+            _ => {}
+        }
+        let earlier = world.provider.received().len();
+        let apply = run(&engine, "op", updates(&world).await, world.rows().await);
+        assert_eq!(requester.scope(apply).await, succeeded());
+        let received = world.provider.received();
+        let before_update = received[earlier..].iter().position(|call| call.operation == Operation::Update);
+        assert_eq!(before_update, Some(reads), "{between}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_pause_follows_a_poll_that_the_plugin_has_held() {
+    let world = provider_world();
+    let mut plan = creates(&world, 1, &How::Polls(3));
+    plan.types.get_mut("T").expect("a known type").abilities = TypeAbilities::default().with_receipts();
+    for _ in 0..4 {
+        world.provider.next(Operation::CheckStatus, "", How::Slow(9 * SECOND));
+    }
+    let began = Instant::now();
+    assert_eq!(run(&world.engine(), "op", plan, Vec::new()).await, succeeded());
+    assert_eq!(began.elapsed().as_secs(), 36);
 }
