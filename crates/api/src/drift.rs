@@ -211,6 +211,46 @@ pub struct ResourceDrift {
     pub place: Option<SourcePlace>,
 }
 
+/// The member that a resource in a stack's drift report has if it was patched. It is sent in the same object.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct DriftOrigin {
+    /// The patches that the stack's source lacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub patch: Option<PatchOrigin>,
+}
+
+/// The part of a resource's drift that patches have made.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct PatchOrigin {
+    /// Whether a patch created or adopted the object.
+    pub created: bool,
+    /// The patched properties. Their changes come first in `changes`.
+    pub properties: Vec<String>,
+    /// The patches, oldest first, without those that were pruned from the history.
+    pub applied: Vec<AppliedPatch>,
+}
+
+/// The operation of a patch.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct AppliedPatch {
+    /// Its id.
+    pub operation_id: String,
+    /// The person or job that applied it.
+    pub author: String,
+    /// When it started.
+    pub at: Time,
+}
+
+impl AppliedPatch {
+    /// The patch that an author applied at a time.
+    pub fn new(operation_id: String, author: String, at: Time) -> Self {
+        Self { operation_id, author, at }
+    }
+}
+
 /// The result of reading an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]

@@ -69,9 +69,9 @@ pub use credentials::{
     UserDetails,
 };
 pub use drift::{
-    ComputedChanges, Coverage, Divergence, DriftChange, DriftStatus, FormationDrift, LastSync, PolicyActed,
-    ProjectDrift, ResourceDrift, StackDrift, StackReconciled, StackResourceDrift, Synchronize, Synchronized,
-    Unseen,
+    AppliedPatch, ComputedChanges, Coverage, Divergence, DriftChange, DriftOrigin, DriftStatus,
+    FormationDrift, LastSync, PatchOrigin, PolicyActed, ProjectDrift, ResourceDrift, StackDrift,
+    StackReconciled, StackResourceDrift, Synchronize, Synchronized, Unseen,
 };
 pub use error::{ErrorBody, ErrorDetail};
 pub use event::{EventPage, OperationEnd, OperationEvent, WaitingFor};

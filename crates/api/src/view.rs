@@ -234,6 +234,8 @@ pub struct DriftedResource {
     pub changes: Vec<DriftedProperty>,
     /// Why it could not be read.
     pub reason: Option<String>,
+    /// The patches that the stack's source lacks.
+    pub patch: Option<crate::PatchOrigin>,
     /// When it was last seen unchanged.
     pub changed_after: Option<Time>,
     /// When it was first seen changed.

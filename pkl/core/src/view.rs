@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use pkl_parser::Span;
+use pkl_parser::ast::ModifierKind;
 
 use crate::detail::DetailedError;
 use crate::ir::{IrId, MemberSource};
@@ -195,6 +196,18 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
         let key = crate::heap::PropertyKey::Named(self.vm().store.symbol(name));
         let index = self.vm().heap.find_property(object, key)?;
         self.code_of(MemberRef::Property(index))
+    }
+
+    /// Whether a property of an object could be set, but has the default from its declaration in a class.
+    pub fn has_class_default(&mut self, value: Handle, name: &str) -> bool {
+        let Value::Object(object) = value.0 else { return false };
+        let vm = self.vm();
+        let key = crate::heap::PropertyKey::Named(vm.store.symbol(name));
+        let Some(index) = vm.heap.find_property(object, key) else { return false };
+        let definition = vm.slot_at(MemberRef::Property(index)).member;
+        definition.ty.is_some()
+            && !definition.modifiers.contains(ModifierKind::Fixed)
+            && !definition.modifiers.contains(ModifierKind::Const)
     }
 
     /// The class of a value.

@@ -454,6 +454,10 @@ pub(crate) struct FormaEval {
 }
 
 impl FormaEval {
+    pub(crate) fn is_patch(&self) -> bool {
+        matches!(self.mode, Some(Mode::Patch))
+    }
+
     /// The mode as the forma reads it.
     pub(crate) fn mode(&self) -> &'static str {
         match self.mode {

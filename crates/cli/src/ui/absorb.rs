@@ -65,13 +65,16 @@ fn format_outcome(outcome: &ChangeOutcome<'_>, style: Styles) -> String {
     let ChangeOutcome { change, place, refusal } = outcome;
     let symbol = match (refusal, change.property) {
         (Some(_), _) => "!".style(style.error),
+        _ if change.is_addition() => "+".style(style.warning),
         (None, Some(_)) => "~".style(style.warning),
         (None, None) => "-".style(style.error),
     };
     let label = &change.resource.label;
-    let name = change
-        .property
-        .map_or_else(|| format!("{label} (gone)"), |property| format!("{label}.{}", property.name));
+    let name = match change.property {
+        None => format!("{label} (gone)"),
+        Some(_) if change.is_addition() => format!("{label} (added by a patch)"),
+        Some(property) => format!("{label}.{}", property.name),
+    };
     let place = place.as_ref().map(|place| format!("   {}:{}", place.file, place.line)).unwrap_or_default();
     let mut text = format!("  {symbol} {}{}\n", clean(&name), clean(&place).style(style.quiet));
     if let Some(refusal) = refusal {
@@ -89,6 +92,7 @@ fn advice(ChangeOutcome { change, .. }: &ChangeOutcome<'_>, refusal: &Refusal) -
     let stays = change.property.is_some_and(|property| change.wanted(&Path::of([&property.name])).is_some());
     match refusal.fragment {
         Some(_) => "the live value is:",
+        None if change.is_addition() => "add it by hand",
         None if refusal.obstacle == Obstacle::Mixed => "no declaration matches that",
         None if refusal.obstacle == Obstacle::OfCheckout => "keep it only if you edited it",
         None if stays

@@ -7,8 +7,8 @@ use super::partial_text::Marked;
 use super::value_diff::{self, Entry, Line, Tone};
 use crate::ui::style::Styles;
 use crate::ui::text::columns;
-use formwork_api::SourcePlace;
 use formwork_api::view::{DriftReport, DriftedProperty, DriftedResource};
+use formwork_api::{PatchOrigin, SourcePlace};
 use formwork_core_model::mask;
 use formwork_diagnostics::clean;
 use owo_colors::OwoColorize as _;
@@ -76,6 +76,21 @@ fn since(resource: &DriftedResource) -> Option<String> {
     }
 }
 
+/// A line for each patch of an object.
+fn patches(origin: &PatchOrigin) -> Vec<String> {
+    let mut lines = Vec::new();
+    if origin.created {
+        lines.push("added by a patch".to_owned());
+    }
+    for patch in &origin.applied {
+        lines.push(format!("patched by {} at {} ({})", patch.author, patch.at, patch.operation_id));
+    }
+    if lines.is_empty() {
+        lines.push("patched".to_owned());
+    }
+    lines
+}
+
 /// Lists the drifted objects with their details.
 pub(super) fn listed(resources: &[DriftedResource], values: Values, style: Styles) -> String {
     let mut text = String::new();
@@ -92,13 +107,25 @@ pub(super) fn listed(resources: &[DriftedResource], values: Values, style: Style
         let id =
             clean(&super::object_id::short(&resource.physical_resource_id)) + &place(resource.place.as_ref());
         let _ = writeln!(text, "  {} {kind}  {label}   {}", symbol.style(tone), id.style(style.quiet));
+        let mut by_hand = resource.changes.as_slice();
+        if let Some(origin) = &resource.patch {
+            for line in patches(origin) {
+                let _ = writeln!(text, "      {}", clean(&line).style(style.quiet));
+            }
+            let (own, rest) = by_hand.split_at(origin.properties.len().min(by_hand.len()));
+            changes(&mut text, own, values, style);
+            if rest.is_empty() {
+                continue;
+            }
+            by_hand = rest;
+        }
         if let Some(reason) = &resource.reason {
             let _ = writeln!(text, "      unreadable: {}", clean(reason));
         } else if let Some(since) = since(resource) {
             let _ =
                 writeln!(text, "      {}", format!("{} {since}", clean(&resource.status)).style(style.quiet));
         }
-        changes(&mut text, &resource.changes, values, style);
+        changes(&mut text, by_hand, values, style);
     }
     text
 }
@@ -284,6 +311,24 @@ mod tests {
           ~ server  web   i-1
               state  "running" → "stopped"
         "#);
+    }
+
+    #[test]
+    fn a_patch_is_shown_with_its_author_and_apart_from_manual_changes() {
+        let at = "2027-01-02T03:04:05.678Z";
+        let applied = json!([{"operation_id": "op_1", "author": "ada", "at": at}]);
+        let role = json!({"logical_id": "app", "resource_type": "role", "physical_resource_id": "1", "status": "changed",
+            "changed_after": at, "patch": {"created": false, "properties": ["limit"], "applied": applied},
+            "changes": [{"path": "/limit", "was": 20, "is": 50}, {"path": "/login", "was": true, "is": false}]});
+        insta::assert_snapshot!(plain(&json!({ "drifted": true, "checked": 1, "resources": [role] })), @r"
+        Drift   1 changed (of 1 checked)
+
+          ~ role  app   1
+              patched by ada at 2027-01-02T03:04:05.678Z (op_1)
+              limit  20 → 50
+              changed after 2027-01-02T03:04:05.678Z
+              login  true → false
+        ");
     }
 
     #[test]

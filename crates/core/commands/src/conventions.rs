@@ -132,6 +132,7 @@ impl StackConventions for FrontEndConventions {
         if is_forma_stack(stack) {
             let members = metadata.as_object_mut()?;
             members.shift_remove("Values");
+            members.shift_remove(formwork_core_model::reserved::PATCH);
             return (!members.is_empty()).then_some(metadata);
         }
         Some(metadata)

@@ -51,6 +51,17 @@ impl Metadata {
         Self { texts_digest: self.texts_digest.clone(), ..Self::new(self.annotations.clone(), lifecycle) }
     }
 
+    /// Sets or removes one member of the annotations.
+    pub fn set_annotation(&mut self, key: &str, value: Option<Json>) {
+        let annotations = self.annotations.get_or_insert_with(|| json!({}));
+        let Some(members) = annotations.as_object_mut() else { return };
+        members.shift_remove(key);
+        members.extend(value.map(|value| (key.to_owned(), value)));
+        if members.is_empty() {
+            self.annotations = None;
+        }
+    }
+
     /// The value that a template's author wrote, or that the forma front end keeps about a declaration.
     pub fn annotations(&self) -> Option<&Json> {
         self.annotations.as_ref()

@@ -80,6 +80,8 @@ pub const DEPENDS_ON: &str = "$depends_on";
 pub const IGNORE_CHANGES: &str = "$ignore_changes";
 /// In metadata: the option `distinct`.
 pub const DISTINCT: &str = "$distinct";
+/// In metadata: the changes that patches have made since the source was last applied.
+pub const PATCH: &str = "$patch";
 /// In a row's metadata: its first target.
 pub const FIRST_TARGET: &str = "$first_target";
 /// In a row's metadata: the row is provisional.

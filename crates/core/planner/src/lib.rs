@@ -48,6 +48,7 @@ pub use change::{
     with_fixed_secrecy, with_values,
 };
 pub use change::{ContentChange, WrittenValues, changed_attributes, keep_applied_content};
+pub use change::{PatchMark, PatchedProperty, without_defaults};
 pub use change::{appeared, shared_elements, unset_properties, with_appeared, without_shared};
 pub use change::{with_foreign, without_foreign, without_system_members};
 pub use check::{PlanFault, check};

@@ -49,6 +49,20 @@ pub struct Change<'d> {
 }
 
 impl<'d> Change<'d> {
+    /// Whether it adds a whole resource, which a patch has created. A plan reports that as a property without a name.
+    pub fn is_addition(self) -> bool {
+        self.property.is_some_and(|property| property.name.is_empty())
+    }
+
+    /// The target and the properties of the resource that it adds, if they are literals.
+    pub fn addition(self) -> Option<(&'d str, &'d Json)> {
+        let [Amendment { op: Amend::Add(resource), .. }] = self.amendments() else { return None };
+        if !self.is_addition() || has_mask(resource) {
+            return None;
+        }
+        Some((resource["target"].as_str()?, &resource["properties"]))
+    }
+
     /// Its amendments to the resource's properties.
     pub fn amendments(self) -> &'d [Amendment] {
         self.property.map_or(&[], |property| &property.amendments)
@@ -98,6 +112,9 @@ impl<'d> Change<'d> {
     /// The obstacle that applies whatever the source's language, if there is one.
     pub(crate) fn obstacle(self) -> Option<Obstacle> {
         let property = self.property?;
+        if self.is_addition() {
+            return self.addition().is_none().then_some(Obstacle::NotLiteral);
+        }
         if self.resource.type_name == formwork_model::MODULE_TYPE {
             return Some(Obstacle::InModule);
         }

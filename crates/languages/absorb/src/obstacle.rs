@@ -67,6 +67,12 @@ pub enum Obstacle {
     /// A forma leaves a stack alone if it declares no resource in it.
     #[error("it is the last resource of its stack, which only `destroy` can remove")]
     LastOfStack,
+    /// A patch has added a resource that literals cannot declare.
+    #[error("it has references, secrets or options")]
+    NotLiteral,
+    /// A patch has added a resource whose class has no name in the forma.
+    #[error("the forma does not import the module of its class")]
+    NotImported,
     /// The language or the schema cannot express the value, for this reason.
     #[error("the value can't be written: {0}")]
     Unwritable(String),

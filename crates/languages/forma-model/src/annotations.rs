@@ -30,6 +30,9 @@ pub struct Annotations {
     /// See [`Metadata::is_distinct`].
     #[serde(rename = "$distinct", skip_serializing_if = "std::ops::Not::not")]
     pub is_distinct: bool,
+    /// The mark of earlier patches, which only a declaration from the stack's source removes.
+    #[serde(rename = "$patch", skip_serializing_if = "Option::is_none")]
+    pub(crate) patch_mark: Option<Json>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) values: Vec<(Vec<Step>, Form)>,
 }
@@ -89,13 +92,13 @@ impl Annotations {
         let is_named = |key: &Arc<str>| patch.properties.child(&Segment::Key(Arc::clone(key))).is_some();
         self.values.retain(|(steps, _)| !matches!(steps.first(), Some(Step::Key(key)) if is_named(key)));
         self.values.extend(own.values);
-        let group = own.group.or(self.group);
+        let group = own.group.or(self.group.take());
         let replace_order = own.replace_order.or(self.replace_order);
         let is_distinct = own.is_distinct || self.is_distinct;
         patch.handling.order = replace_order;
-        let holds_only_secret = own.holds_only_secret.or(self.holds_only_secret);
-        patch.metadata = Self { group, replace_order, holds_only_secret, is_distinct, values: self.values }
-            .into_metadata();
+        let holds_only_secret = own.holds_only_secret.or(self.holds_only_secret.take());
+        patch.metadata =
+            Self { group, replace_order, holds_only_secret, is_distinct, ..self }.into_metadata();
     }
 
     /// Removes the text of each string with references that a declaration, rebuilt from a row, has made secret since.

@@ -15,6 +15,9 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+/// For the [path](Resource::path) of each resource, the paths of the values that are only defaults of its classes.
+pub type ClassDefaults = BTreeMap<Path, Vec<Path>>;
+
 /// The declarations of a forma.
 ///
 /// [`source_map`](Self::source_map) is indexed by the paths of the forma's JSON form, such as
@@ -33,6 +36,8 @@ pub struct Forma {
     pub policies: Vec<Policy>,
     /// The resources, in the order of their declaration.
     pub resources: Vec<Resource>,
+    /// The values that the source does not write. A patch gives them only to new objects.
+    pub defaults: ClassDefaults,
     /// Stacks that must exist already, by label.
     pub known_stacks: Vec<Named>,
     /// Targets that must exist already, by label.

@@ -43,7 +43,8 @@ pub mod wire;
 pub use annotations::Annotations;
 pub use desire::{DesireRequest, desired, is_forma_stack, properties_path, stack_id};
 pub use forma::{
-    Adoption, Description, Forma, Named, Output, Policy, Resource, Selection, Stack, Target, TypeSchema,
+    Adoption, ClassDefaults, Description, Forma, Named, Output, Policy, Resource, Selection, Stack, Target,
+    TypeSchema,
 };
 pub use implied::secret;
 pub use inputs::SourceInputs;

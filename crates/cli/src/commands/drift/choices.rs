@@ -54,6 +54,7 @@ impl<'a> Choices<'a> {
         }
         let ignore = format!("add `ignoreChanges {{ {} }}` to the resource", ignored_paths(*change));
         let keep = match &refusal.obstacle {
+            _ if change.is_addition() => "copy its declaration from the patch".to_owned(),
             Obstacle::Variable { name, value } => {
                 format!("apply with `-p {}`", shell_word(&format!("{name}={value}")))
             }
@@ -92,7 +93,7 @@ fn is_of_secret(change: Change<'_>) -> bool {
 
 /// The word that names a resource in a flag: its label or, if another has it too, its address.
 fn name(forma: &Forma, Drifted { stack, type_name, label, .. }: &Drifted) -> String {
-    if forma.resources.iter().filter(|resource| resource.label.as_str() == label).count() == 1 {
+    if forma.resources.iter().filter(|resource| resource.label.as_str() == label).count() <= 1 {
         return shell_word(label);
     }
     shell_word(&format!("{}/{type_name}/{label}", stack.as_deref().unwrap_or_default()))

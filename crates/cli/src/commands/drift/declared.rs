@@ -75,14 +75,16 @@ fn declared_in<'f>(forma: &'f Forma, stack: &str) -> DeclaredLabels<'f> {
     declared
 }
 
-/// A stack's report without the resources that the forma does not declare, such as those added with `--mode patch`.
+/// A stack's report without the resources that the forma does not declare. Those that a patch has added stay.
 fn without_undeclared(mut report: Value, declared: &DeclaredLabels<'_>) -> Value {
     let is_declared = |resource: &Value| {
         let [type_name, label] = ["resource_type", "logical_id"].map(|member| resource[member].as_str());
         type_name.zip(label).is_some_and(|key| declared.contains(&key))
     };
-    let resources: Vec<Value> =
-        items(&mut report, "resources").map(Value::take).filter(is_declared).collect();
+    let resources: Vec<Value> = items(&mut report, "resources")
+        .map(Value::take)
+        .filter(|resource| is_declared(resource) || resource["patch"]["created"] == true)
+        .collect();
     if let Some(Value::Array(computed)) = report.get_mut("computed") {
         computed.retain(is_declared);
     }

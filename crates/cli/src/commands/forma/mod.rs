@@ -129,7 +129,10 @@ pub(crate) fn eval(global: &Global, arguments: &FormaEval) -> Result<Exit, Comma
     };
     let Evaluated { forma, .. } = lookups::on_demand(global, load)?;
     forma::check_versions(&context(), &forma)?;
-    let document = wire::masked(&forma);
+    let mut document = wire::masked(&forma);
+    if arguments.is_patch() {
+        wire::add_defaults(&mut document, &forma);
+    }
     let schema = match arguments.output.output_consumer {
         Consumer::Machine => arguments.output.output_schema,
         // YAML is the most readable format for nested data.
@@ -199,8 +202,12 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     super::root::check_backends(session, arguments, file, &forma).await?;
     #[cfg(feature = "terraform")]
     sent_code::send(session, &forma, arguments.project_id.as_deref()).await?;
+    let mut document = wire::write(&forma);
+    if arguments.mode() == formwork_api::FormaMode::Patch {
+        wire::add_defaults(&mut document, &forma);
+    }
     let request = FormaCommand {
-        forma: Some(wire::write(&forma)),
+        forma: Some(document),
         places: Some(Places::of(&forma.source_map).to_json()),
         mode: Some(arguments.mode()),
         force: arguments.forces_all(),

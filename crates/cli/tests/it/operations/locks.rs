@@ -162,8 +162,10 @@ fn the_drift_of_a_file_is_that_of_its_own_resources() {
     world.write("mine.pkl", "mine", &world.target("a", "token-1"), &resource("one", "value = \"x\""));
     world.write("theirs.pkl", "theirs", ELSEWHERE, &resource("two", "value = \"x\""));
     world.write("patch.pkl", "mine", ELSEWHERE, &resource("three", "value = \"x\""));
+    let both = resource("one", "value = \"x\"") + &resource("three", "value = \"x\"");
+    world.write("both.pkl", "mine", &world.target("a", "token-1"), &both);
     world.write("new.pkl", "new", ELSEWHERE, &resource("four", ""));
-    for line in ["apply mine.pkl --yes", "apply theirs.pkl --yes", "apply patch.pkl --mode patch --yes"] {
+    for line in ["apply both.pkl --yes", "apply theirs.pkl --yes"] {
         run(&world.home, line).ok();
     }
     let edit = json!({ "value": "by hand" });

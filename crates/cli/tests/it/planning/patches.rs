@@ -1,4 +1,4 @@
-//! A patch leaves everything that it does not declare unchanged.
+//! A patch leaves everything that it does not declare unchanged, and is drift until the source has it.
 
 use crate::planning::reach::{ELSEWHERE, World, resource};
 use formwork_plugin_fake_cloud::RESOURCE;
@@ -31,4 +31,34 @@ fn a_patch_that_adopts_keeps_what_the_object_has() {
     insta::assert_snapshot!("adoption_by_label", apply(&[]).exits(1).stderr.replace(&id.to_string(), "[id]"));
     apply(&["--update-adopted"]).ok();
     assert_eq!(["tier", "value"].map(|name| world.value("a", "stray", name)), ["gold", "its own"]);
+}
+
+#[test]
+fn a_default_of_a_class_is_patched_only_if_it_is_written() {
+    let world = world();
+    let schema = std::fs::read_to_string(world.home.path().join("generic.pkl")).expect("the schema");
+    world.home.write("generic.pkl", schema.replacen("region: String?", "region: String = \"north\"", 1));
+    for (written, expected) in
+        [("region = \"south\"", "south"), ("tier = \"gold\"", "south"), ("region = \"north\"", "north")]
+    {
+        world.write("patch.pkl", "net", ELSEWHERE, &resource("one", written));
+        world.home.run(&["apply", "patch.pkl", "--mode", "patch", "--yes"]).ok();
+        assert_eq!(world.value("a", "one", "region"), expected, "{written}");
+    }
+}
+
+#[test]
+fn a_patch_stops_an_apply_until_it_is_absorbed() {
+    let world = world();
+    let urgent = "value = \"urgent\"";
+    world.write("patch.pkl", "net", ELSEWHERE, &(resource("one", urgent) + &resource("two", urgent)));
+    world.home.run(&["apply", "patch.pkl", "--mode", "patch", "--yes"]).ok();
+    let report = world.home.run(&["drift", "--file", "net.pkl", "--detailed-exitcode"]).exits(10).stderr;
+    assert_eq!(report.matches("patched by ").count(), 2, "{report}");
+    world.apply("net.pkl", &[]).exits(3);
+
+    world.home.run(&["drift", "--absorb", "--file", "net.pkl", "--yes"]).ok();
+    world.apply("net.pkl", &[]).ok();
+    assert_eq!(["one", "two"].map(|name| world.value("a", name, "value")), ["urgent"; 2]);
+    world.home.run(&["drift", "--detailed-exitcode"]).ok();
 }

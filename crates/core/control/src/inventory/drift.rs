@@ -7,9 +7,10 @@ use formwork_commands::forma::state::reaped::ReapedTargets;
 use formwork_commands::forma::{FormaStacks, Formae};
 use formwork_commands::formation::FormationRecords;
 use formwork_core_model::{
-    Action, Observation, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack,
+    Action, Observation, OperationStatus, ProjectId, Row, RowId, StackId, WireCode, target_stack,
 };
 use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose};
+use formwork_deploy::observe::drift::patches::add_patches;
 use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
 use formwork_deploy::observe::pasted::SecretSources;
 use formwork_deploy::pipeline::Pipeline;
@@ -17,6 +18,7 @@ use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::Principal;
+use formwork_planner::PatchMark;
 use formwork_rules::Law;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
@@ -256,6 +258,9 @@ impl DriftReports {
         let computed_in =
             |row: &Row| self.pipeline.drift.computed_changes(row, observed.get(&row.id)?, drift.get(&row.id));
         let mut computed: Vec<_> = rows.iter().filter_map(computed_in).collect();
+        if is_forma_stack(id) {
+            self.add_patched(&rows, &mut drift).await?;
+        }
         let mut resources: Vec<_> = rows.iter().filter_map(|row| drift.remove(&row.id)).collect();
         let shown = resources.iter_mut().chain(&mut computed).collect();
         self.pipeline
@@ -271,6 +276,30 @@ impl DriftReports {
         self.add_history(id, &mut resources).await?;
         let formation = (!is_forma_stack(id)).then(|| id.clone());
         Ok(StackDrift { stack: name.to_owned(), formation, checked: observed.len(), resources, computed })
+    }
+
+    /// Adds the patches that were applied since the stack's source.
+    async fn add_patched(
+        &self,
+        rows: &[Row],
+        drift: &mut BTreeMap<RowId, ResourceDrift>,
+    ) -> Result<(), ControlError> {
+        for row in rows {
+            let (Some(object), Some(mark)) = (&row.current, PatchMark::of(row.declared_metadata())) else {
+                continue;
+            };
+            let patched = mark.properties(&object.sent);
+            if patched.is_empty() && !mark.is_created {
+                continue;
+            }
+            let Some(empty) = self.pipeline.drift.describe_drift(row, DriftFound::Changed(Vec::new()), &[])
+            else {
+                continue;
+            };
+            let found = drift.entry(row.id.clone()).or_insert(empty);
+            add_patches(&*self.reader, row, &mark, patched, found).await?;
+        }
+        Ok(())
     }
 
     /// The stored resources of a stack. Fails while an operation holds it.

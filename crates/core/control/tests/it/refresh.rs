@@ -223,6 +223,15 @@ async fn a_saved_plan_keeps_its_account_of_the_unread_resources() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_patch_reads_only_its_own_resources() {
+    let world = applied().await;
+    let patch = ApplyForma { mode: Mode::Patch, ..request(&world, forma("a", 1), Refresh::All) };
+    let (result, reads) = reading(&world, run(&world, patch)).await;
+    result.unwrap();
+    assert_eq!(reads, ["a0"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_patch_keeps_the_live_value_of_a_property_that_it_omits() {
     let world = applied().await;
     world.cloud().objects.get_mut(&NativeId::from("a0")).unwrap()["uses"] = "by hand".into();

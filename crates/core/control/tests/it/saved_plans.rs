@@ -99,7 +99,9 @@ async fn an_update_is_outdated_only_by_an_apply_that_declares_its_resource() {
     patch(&world).await;
     apply_saved(&world, &update, false).await.unwrap();
 
-    world.apply(valued(3, NEW)).await.unwrap();
+    let mut without_patch = valued(3, NEW);
+    without_patch["Selection"] = json!({ "Force": ["extra"] });
+    world.apply(without_patch).await.unwrap();
     let reverted = save(&world, valued(3, "newer")).await;
     world.apply(valued(4, NEW)).await.unwrap();
     assert_outdated(&world, &reverted).await;

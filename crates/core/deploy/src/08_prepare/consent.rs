@@ -34,6 +34,8 @@ impl RequestScope {
 pub struct OverwriteConsent {
     /// Whether the request is a patch, which sets exactly what it declares, whatever the live value is.
     pub is_patch: bool,
+    /// Whether the request applies its stacks' source, so that the patches which it lacks are drift.
+    pub is_reconcile: bool,
     /// The resources of `--force=LABEL`.
     pub forced: BTreeSet<ResourceKey>,
     /// The resources of `--replace`, which may be created again if they were deleted.

@@ -4,13 +4,14 @@
 
 use super::Assessor;
 use super::overwrite::Overwrite;
+use super::overwrite::patches::missing_in;
 use crate::authorise::Clearance;
 use crate::describe::changes::PlanChange;
 use crate::observe::drift::{DriftChange, DriftFound};
 use crate::observe::pasted::texts::has_ignored_text;
 use crate::observe::pasted::{SecretSources, StackSecrets, has_new_text};
 use crate::prepare::PreparedPlan;
-use formwork_core_model::{Amend, Amendment, DriftedProperty, InstanceKey, Row, Segment, Unabsorbed};
+use formwork_core_model::{Amend, Amendment, DriftedProperty, InstanceKey, Row, Segment, Step, Unabsorbed};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,8 +78,26 @@ impl Assessor {
             }
             conceal_change(&prepared.stack_secrets, change, &self.key);
         }
+        for patch in missing_in(prepared).values() {
+            if let Some(change) = changes.iter_mut().rfind(|change| shows(change, patch.step)) {
+                patch.add_edits(&mut change.drift, &prepared.rows);
+                if let Some(drift) = &mut change.drift {
+                    prepared.stack_secrets.conceal_amendments(drift);
+                }
+            }
+        }
         Ok(changes)
     }
+}
+
+/// Whether a change stands for a step. One that does nothing names no step.
+fn shows(change: &PlanChange, step: &Step) -> bool {
+    if step.action.has_effect() {
+        return change.details.steps.contains(&step.id);
+    }
+    change.logical_id == step.label.as_str()
+        && change.resource_type == step.type_name
+        && change.stack == step.stack
 }
 
 /// The rows whose objects may have had a secret pasted into them, whether or not the plan overwrites it.

@@ -10,8 +10,9 @@ use crate::shared::history::{
 };
 use crate::shared::request::emergency::EmergencyReason;
 use crate::shared::steps::changes_state;
-use formwork_core_model::{Action, InstanceKey, Row, RowId, Step};
+use formwork_core_model::{Action, InstanceKey, Metadata, Row, RowId, Step};
 use formwork_identity::Principal;
+use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
 use formwork_store_core::HistoryEntry;
 use std::collections::{BTreeMap, HashMap};
@@ -48,6 +49,7 @@ impl Starter {
         for row in &touched {
             let is_recreated = row.steps.iter().any(|step| recreated.contains(&step.id));
             add_entries(row, is_recreated, prepared, &self.locator.key, &mut entries);
+            entries.extend(patch_entry(row));
         }
         Ok(entries)
     }
@@ -63,6 +65,15 @@ fn touched<'a>(prepared: &'a PreparedPlan, minted: &'a [RowId]) -> Vec<ChangedRo
         all.entry(id).or_insert_with(new).steps.push(step);
     }
     all.into_values().collect()
+}
+
+/// The entry that leads from a row's new patch to its author. The mark cannot name the author, who would then be part of
+/// the plan's hash.
+fn patch_entry(row: &ChangedRow<'_>) -> Option<HistoryEntry> {
+    let latest = |metadata: &Metadata| PatchMark::of(metadata)?.numbers().pop_last();
+    let number = row.steps.iter().filter_map(|step| latest(&step.metadata)).max()?;
+    let stored = row.row.filter(|row| row.current.is_some()).and_then(|row| latest(row.declared_metadata()));
+    (Some(number) > stored).then(|| HistoryEntry::mark(HistorySubject::Patched(row.id, number).key()))
 }
 
 /// Adds the entries for a row. `is_recreated` means that its object was deleted outside Formwork.

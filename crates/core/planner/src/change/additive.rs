@@ -38,7 +38,7 @@ pub(crate) fn lift<L: Lifted>(stored: &Stored) -> Tree<L> {
 /// The rules for merging one value.
 #[derive(Clone, Copy)]
 pub(crate) struct MergeRules<'s> {
-    method: &'s UpdateMethod,
+    pub(super) method: &'s UpdateMethod,
     hints: Option<Hints<'s>>,
 }
 
@@ -50,7 +50,7 @@ impl<'s> MergeRules<'s> {
     }
 
     /// The rules for a member of the value.
-    fn key(self, name: &str) -> Self {
+    pub(super) fn key(self, name: &str) -> Self {
         match self.hints.map(|hints| hints.key(name)) {
             Some(hints) => Self { method: &hints.hint.update_method, hints: Some(hints) },
             None => Self { method: &UpdateMethod::Array, hints: None },
@@ -58,7 +58,7 @@ impl<'s> MergeRules<'s> {
     }
 
     /// The rules for an element of the value.
-    fn element(self) -> Self {
+    pub(super) fn element(self) -> Self {
         if self.hints.is_some() { self } else { Self { method: &UpdateMethod::Array, hints: None } }
     }
 }
@@ -73,7 +73,9 @@ pub(crate) fn merge<L: Lifted>(
     declared: &Tree<L>,
     rules: MergeRules<'_>,
 ) -> Tree<L> {
-    if *rules.method == UpdateMethod::Atomic {
+    // A value that stays as it is keeps its references and secrets.
+    let stays = || declared.as_plain().is_none() && desired.comparable() == Some(base.comparable());
+    if *rules.method == UpdateMethod::Atomic || stays() {
         return declared.clone();
     }
     if let (Some(base), Some(desired), Some(declared)) =
@@ -151,7 +153,7 @@ fn is_same_element(item: &Stored, wanted: &Planned, rules: MergeRules<'_>) -> bo
 }
 
 /// The elements of an array, whether it is plain data or contains leaves.
-fn items<L: Leaf>(tree: &Tree<L>) -> Option<Vec<Tree<L>>> {
+pub(super) fn items<L: Leaf>(tree: &Tree<L>) -> Option<Vec<Tree<L>>> {
     match tree {
         Tree::Plain(value) => Some(value.as_array()?.iter().cloned().map(Tree::Plain).collect()),
         Tree::Array(items) => Some(items.clone()),

@@ -15,6 +15,7 @@ mod kept;
 mod marking;
 pub(crate) mod newest;
 mod omitted;
+mod patches;
 mod precondition;
 mod properties;
 pub(crate) mod provider;
@@ -37,6 +38,7 @@ pub use ignored::IgnoredChanges;
 pub use ignored::co_owned::{with_foreign, without_foreign, without_system_members};
 pub use marking::{is_create_only, newly_secret, with_declared_secrecy, with_fixed_secrecy, with_values};
 pub use omitted::{appeared, shared_elements, unset_properties, with_appeared};
+pub use patches::{PatchMark, PatchedProperty, without_defaults};
 pub use precondition::{Reread, baseline};
 pub use recipe::{Derivation, DerivationOperand};
 pub use reverted::{UndeclaredChanges, changed_attributes};
@@ -45,6 +47,7 @@ pub use side_effects::WrittenValues;
 pub use unready::until_ready;
 
 pub(crate) use additive::{Lifted, MergeRules, lift, merge};
+pub(crate) use patches::as_configured;
 pub(crate) use properties::{DeclaredProperties, Member};
 pub(crate) use rule::{
     ExistingObject, decide, hint, is_always_sent, is_private, merge_base, merged_into_existing,

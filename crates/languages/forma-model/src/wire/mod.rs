@@ -6,13 +6,13 @@ mod write;
 
 pub use places::{Malformed, Places};
 pub(crate) use write::MASK;
-pub use write::{masked, write, write_value};
+pub use write::{add_defaults, masked, write, write_value};
 
 use crate::extract::{FieldHint, Schema};
 use crate::forma::{Description, Forma, Named, Policy, Resource, Stack, Target, TypeSchema};
 use crate::implied::changed_at;
 use crate::references::{self, Envelope};
-use crate::{Safeguards, Selection, secret};
+use crate::{ClassDefaults, Safeguards, Selection, secret};
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Lifecycle, Path, PathPattern, ProjectId, Ref, ReplaceOrder, TypeName,
 };
@@ -158,6 +158,8 @@ struct DeclaredResource {
     depends_on: Vec<Json>,
     #[serde(default)]
     ignore_changes: Vec<String>,
+    #[serde(default)]
+    defaults: Vec<Path>,
     schema: Option<Schema>,
     #[serde(default)]
     properties: Json,
@@ -209,6 +211,12 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
     let known_stacks = known(document.known_stacks, 0);
     let known_targets = known(document.known_targets, known_stacks.len());
     let mut reader = Reader { project, shared: document.schemas.by_type, known: HashMap::new() };
+    let mut defaults = ClassDefaults::new();
+    for (index, resource) in document.resources.iter().enumerate() {
+        if !resource.defaults.is_empty() {
+            defaults.insert(Path::of(["Resources"]).index(index), resource.defaults.clone());
+        }
+    }
     let resources = document.resources.into_iter().enumerate();
     let targets = document.targets.into_iter().enumerate();
     let policies = document.policies.into_iter().enumerate();
@@ -233,6 +241,7 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
         resources: resources
             .map(|(index, resource)| reader.resource(index, resource))
             .collect::<Result<_, _>>()?,
+        defaults,
         known_stacks,
         known_targets,
         source_map: Arc::default(),

@@ -20,6 +20,16 @@ pub fn masked(forma: &Forma) -> Json {
     write_forma(forma, Secrets::Masked)
 }
 
+/// Adds a forma's [defaults](Forma::defaults) to its JSON. Only a patch needs them.
+pub fn add_defaults(document: &mut Json, forma: &Forma) {
+    let written = document["Resources"].as_array_mut().into_iter().flatten();
+    for (entry, declared) in written.zip(&forma.resources) {
+        if let Some(paths) = forma.defaults.get(&declared.path) {
+            entry["Defaults"] = json!(paths);
+        }
+    }
+}
+
 /// One value in JSON, with its secrets in the clear.
 pub fn write_value(expr: &Expr) -> Json {
     value(expr, Secrets::Clear)

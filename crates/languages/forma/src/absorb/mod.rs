@@ -1,5 +1,6 @@
 //! Absorbs drift (changes made outside Formwork) by editing the Pkl modules of a forma, which declares the resources.
 
+mod additions;
 mod documents;
 mod drafts;
 mod edits;
@@ -163,6 +164,9 @@ impl Modules<'_> {
 
     /// Edits the body that declares the resource, or removes the declaration if the object is gone.
     fn edits_of(&self, change: Change<'_>, overrides: bool) -> Result<Vec<Edit>, Obstacle> {
+        if change.is_addition() {
+            return self.addition(change).map(|edit| vec![edit]);
+        }
         let BodyMember { syntax, body, .. } = self.label(change.resource).ok_or(Obstacle::Foreign)?;
         if change.property.is_none() {
             return syntax.removal_edits(body);
@@ -260,19 +264,21 @@ impl Source for Modules<'_> {
     /// Evaluates the forma with the edited modules as drafts, and compares it with the original plus the changes.
     fn verify(&self, edited: &[SourceFile], changes: &[Change<'_>]) -> Result<(), Obstacle> {
         let Editable { forma, request, evaluator, drafts } = self.editable;
-        let changes =
+        let of_declared =
             changes.iter().filter_map(|change| Some((self.resource(change.resource)?.0, *change))).collect();
-        let intended = IntendedChanges { forma, changes };
+        let intended = IntendedChanges { forma, changes: of_declared };
         intended.ensure_removable()?;
         drafts.set(edited.iter().filter_map(|file| Some((request.file_uri(&file.name)?, file.text.clone()))));
         let evaluated = evaluate(evaluator, &request);
         drafts.set(std::iter::empty());
-        intended.ensure_only_intended_changes(&self.before, &evaluated.map_err(|_| Obstacle::Invalid)?.0)
+        let (mut result, _) = evaluated.map_err(|_| Obstacle::Invalid)?;
+        additions::take_added(&mut result, changes)?;
+        intended.ensure_only_intended_changes(&self.before, &result)
     }
 
     /// Writes the new value as a Pkl property, for a person to paste; `None` if it is removed or holds a secret.
     fn fragment(&self, change: Change<'_>) -> Option<String> {
-        let key = &change.property?.name;
+        let key = &change.property.filter(|_| !change.is_addition())?.name;
         let wanted = change.wanted(&Path::of([key])).filter(|wanted| !has_mask(wanted))?;
         let segment = Segment::Key(key.clone());
         let typed = self.label(change.resource).and_then(|label| {

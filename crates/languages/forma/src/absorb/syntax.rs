@@ -82,6 +82,16 @@ impl Syntax {
         named.collect()
     }
 
+    /// The body of the module's property `forma`.
+    pub(super) fn forma(&self) -> Option<&Body> {
+        self.ast[self.module.members].iter().find_map(|member| match member {
+            ModuleMember::Property(id) if self.ast[*id].name.span.text(&self.text) == "forma" => {
+                self.body(value_of_property(&self.ast[*id])?)
+            }
+            _ => None,
+        })
+    }
+
     /// The members of a body, as a list that edits can add to and remove from.
     pub(super) fn list(&self, body: &Body) -> Rc<List> {
         let items = self.ast[body.members].iter().map(|member| bytes(member.span)).collect();

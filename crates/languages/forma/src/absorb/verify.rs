@@ -25,7 +25,7 @@ pub(super) fn declared(forma: &Forma) -> Json {
 }
 
 /// The index of the resource that a change is about.
-fn index_in(forma: &Forma, Change { resource: drifted, .. }: Change<'_>) -> Option<usize> {
+pub(super) fn index_in(forma: &Forma, Change { resource: drifted, .. }: Change<'_>) -> Option<usize> {
     forma.resources.iter().position(|resource| {
         drifted.is(&resource.stack, resource.type_name.as_str(), resource.label.as_str())
     })

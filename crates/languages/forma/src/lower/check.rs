@@ -190,7 +190,7 @@ impl Walk<'_, '_, '_> {
     ) {
         let DeclaredLabels { what, reference, declared } = places;
         let message = format!(
-            "The {what} `{used}` isn't in the forma: add it to `forma {{ }}`, or name an existing one with a `formae.{reference}`"
+            "The {what} `{used}` isn't in the forma: add it to `forma {{ }}`, as a `formae.{reference}` if it exists already"
         );
         let mut diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path.clone(), message);
         if let Some(near) = suggest.nearest(used, sorted(declared.iter().copied())) {

@@ -47,6 +47,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             has_unexpanded_source: false,
             has_failed_item: false,
             nodes: Nodes::default(),
+            defaults: formwork_forma_model::ClassDefaults::new(),
             hints: Hints::default(),
         };
         let forma = walk.forma().map_err(|stop| walk.explain_stop(stop))?;
@@ -54,7 +55,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         let secrets = walk.unread_secrets();
         let files = walk.sources.into_files().into_iter().map(|file| secrets.mask(file)).collect();
         let source_map = SourceMap { files, root: walk.nodes.into_root() };
-        Ok((Forma { source_map: Arc::new(source_map), ..forma }, walk.found))
+        Ok((Forma { source_map: Arc::new(source_map), defaults: walk.defaults, ..forma }, walk.found))
     }
 
     /// Reads all declarations, and then checks them.

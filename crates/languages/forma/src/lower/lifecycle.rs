@@ -122,7 +122,7 @@ impl Walk<'_, '_, '_> {
             values.extend(lowered);
         }
         let node = SourceNode { span: at.span, key: None, children: Children::Array(nodes) };
-        Ok(Some(Lowered { value: Expr::array(values), node }))
+        Ok(Some(Lowered { value: Expr::array(values), node, defaults: Vec::new() }))
     }
 
     /// Collects the values in lists and mappings. Each has the location of its outermost entry.

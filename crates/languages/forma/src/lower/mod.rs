@@ -221,6 +221,7 @@ struct Walk<'w, 's, 'ir> {
     /// Whether an item of the listing has an error that keeps its label from being known.
     has_failed_item: bool,
     nodes: Nodes,
+    defaults: formwork_forma_model::ClassDefaults,
     hints: hints::Hints,
 }
 

@@ -78,7 +78,8 @@ impl Walk<'_, '_, '_> {
         let plan = self.classes.plan(self.session, found.class)?;
         let at = ValueLocation::new(found.span);
         let (members, _) = self.fields(found.value, &plan, at)?;
-        let Lowered { value: properties, node: properties_node } = values::object(members, found.span);
+        let Lowered { value: properties, node: properties_node, defaults } =
+            values::object(members, found.span);
         let mut nodes = vec![("Properties", properties_node)];
         for (key, name) in [("Label", "label"), ("Stack", "stack"), ("Target", "target"), ("Alias", "alias")]
         {
@@ -117,6 +118,10 @@ impl Walk<'_, '_, '_> {
             self.nodes.resources.pop();
             return Ok(None);
         };
+        let path = Path::of(["Resources"]).index(index);
+        if !defaults.is_empty() {
+            self.defaults.insert(path.clone(), defaults);
+        }
         Ok(Some(Resource {
             label: found.label.as_ref().into(),
             type_name: schema.type_name.clone(),
@@ -136,7 +141,7 @@ impl Walk<'_, '_, '_> {
             lifecycle,
             properties,
             schema,
-            path: Path::of(["Resources"]).index(index),
+            path,
         }))
     }
 }

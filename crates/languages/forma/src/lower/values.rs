@@ -2,7 +2,7 @@
 
 use super::classes::{ClassPlan, ClassRole, Shaping, text};
 use super::{Stop, Walk};
-use formwork_core_model::{Children, DiagnosticCode, Expr, ExprLeaf, Json, Members, SourceNode, Span};
+use formwork_core_model::{Children, DiagnosticCode, Expr, ExprLeaf, Json, Members, Path, SourceNode, Span};
 use formwork_forma_model::{references, secret};
 use indexmap::IndexMap;
 use pkl_core::{CodeSpan, Handle, Key, Member, Members as Kind, ObjectView, View};
@@ -15,6 +15,8 @@ pub(crate) const KEEP_STORED: &str = "keepStored";
 pub(super) struct Lowered {
     pub(super) value: Expr,
     pub(super) node: SourceNode,
+    /// The paths of the parts that the source leaves to the defaults of their classes.
+    pub(super) defaults: Vec<Path>,
 }
 
 impl Lowered {
@@ -23,7 +25,7 @@ impl Lowered {
     }
 
     fn new(value: Expr, span: Span) -> Self {
-        Self { value, node: SourceNode { span, ..SourceNode::default() } }
+        Self { value, node: SourceNode { span, ..SourceNode::default() }, defaults: Vec::new() }
     }
 
     fn null(span: Span) -> Self {
@@ -221,13 +223,13 @@ impl Walk<'_, '_, '_> {
                 if object.members.is_empty() {
                     self.check_empty_list(value);
                 }
-                self.data(object, at)
+                self.data(value, object, at)
             }
         }
     }
 
     /// Lowers an object whose class has no special role.
-    fn data(&mut self, object: &ObjectView, at: ValueLocation) -> Result<Lowered, Stop> {
+    fn data(&mut self, value: Handle, object: &ObjectView, at: ValueLocation) -> Result<Lowered, Stop> {
         let elements = object.members.iter().filter(|member| matches!(member.key, Key::Element(_))).count();
         let is_array = object.kind == Kind::Elements || (elements > 0 && elements == object.members.len());
         if elements > 0 && !is_array {
@@ -245,7 +247,13 @@ impl Walk<'_, '_, '_> {
                     None => continue,
                 },
             };
-            let lowered = self.member(member, at)?;
+            let mut lowered = self.member(member, at)?;
+            if let (Key::Property(name), None) = (&member.key, member.place)
+                && !lowered.is_null()
+                && self.session.has_class_default(value, name)
+            {
+                lowered.defaults = vec![Path::root()];
+            }
             // A null property counts as not declared.
             if keeps_null || !lowered.is_null() {
                 members.push((key, lowered));
@@ -312,6 +320,9 @@ impl Walk<'_, '_, '_> {
                 }
                 continue;
             };
+            if code.is_none() && self.session.has_class_default(object, &field.name) {
+                lowered.defaults = vec![Path::root()];
+            }
             if field.opaque {
                 self.check_secret(value, within.span);
                 lowered.value = secret(lowered.value);
@@ -440,21 +451,28 @@ fn leaf(leaf: ExprLeaf, span: Span) -> Lowered {
 }
 
 fn array(items: Vec<Lowered>, span: Span) -> Lowered {
+    let mut defaults = Vec::new();
+    for (index, item) in items.iter().enumerate() {
+        defaults.extend(item.defaults.iter().map(|path| Path::root().index(index).join(path)));
+    }
     let (values, nodes) = items.into_iter().map(|item| (item.value, item.node)).unzip();
     let node = SourceNode { span, key: None, children: Children::Array(nodes) };
-    Lowered { value: Expr::array(values), node }
+    Lowered { value: Expr::array(values), node, defaults }
 }
 
 /// Builds an object from its members. If a key is repeated, the last value wins.
 pub(super) fn object(members: Vec<(Arc<str>, Lowered)>, span: Span) -> Lowered {
     let mut values = IndexMap::with_capacity(members.len());
     let mut nodes = Vec::with_capacity(members.len());
+    let mut defaults: Vec<Path> = Vec::new();
     for (key, lowered) in members {
         if values.insert(Arc::clone(&key), lowered.value).is_some() {
             nodes.retain(|(known, _)| *known != key);
+            defaults.retain(|path| !Path::of([&key]).contains(path));
         }
+        defaults.extend(lowered.defaults.iter().map(|path| Path::root().key(Arc::clone(&key)).join(path)));
         nodes.push((key, lowered.node));
     }
     let node = SourceNode { span, key: None, children: Children::Object(Members::from(nodes)) };
-    Lowered { value: Expr::object(values), node }
+    Lowered { value: Expr::object(values), node, defaults }
 }

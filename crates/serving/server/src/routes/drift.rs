@@ -106,6 +106,7 @@ pub(super) fn covering(report: &impl Serialize, is_incomplete: bool) -> Json {
 
 fn stack_view(drift: control::StackDrift) -> Json {
     let is_incomplete = drift.is_incomplete();
+    let origins: Vec<_> = drift.resources.iter().map(origin).collect();
     let view = wire::StackDrift {
         drifted: is_incomplete || drift.has_drifted(),
         checked: drift.checked as u64,
@@ -113,7 +114,25 @@ fn stack_view(drift: control::StackDrift) -> Json {
         stack: drift.stack,
         formation_id: drift.formation.map(|id| id.to_string()),
     };
-    with_computed(covering(&view, is_incomplete), drift.computed)
+    let mut report = with_computed(covering(&view, is_incomplete), drift.computed);
+    for (entry, added) in report["resources"].as_array_mut().into_iter().flatten().zip(&origins) {
+        crate::plan_views::merge(entry, added);
+    }
+    report
+}
+
+fn origin(drift: &control::ResourceDrift) -> wire::DriftOrigin {
+    let mut view = wire::DriftOrigin::default();
+    if let Some(found) = &drift.patch {
+        let patch = view.patch.insert(wire::PatchOrigin::default());
+        patch.created = found.is_created;
+        patch.properties = found.properties.iter().map(ToString::to_string).collect();
+        for applied in &found.applied {
+            let id = applied.operation.to_string();
+            patch.applied.push(wire::AppliedPatch::new(id, applied.author.clone(), applied.at.into()));
+        }
+    }
+    view
 }
 
 fn view(drift: control::FormationDrift) -> Json {

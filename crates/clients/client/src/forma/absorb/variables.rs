@@ -173,6 +173,9 @@ impl Source for VariableFiles<'_> {
 
     /// Fails with `Computed` unless variables cause the whole change.
     fn edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle> {
+        if change.is_addition() {
+            return Err(Obstacle::Computed);
+        }
         let mut causes: BTreeMap<Arc<str>, Vec<Amendment>> = BTreeMap::new();
         for wanted in &change.property.ok_or(Obstacle::Computed)?.amendments {
             let (name, amendment) = self.cause_of(change, wanted).ok_or(Obstacle::Computed)?;

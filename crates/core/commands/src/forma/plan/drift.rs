@@ -92,13 +92,16 @@ fn error_with_hints(
     for (overwrite, name) in unforced.iter().zip(&names) {
         let drift = &overwrite.drift;
         let at = declared_at(forma, &prepared.plan, &prepared.rows, drift);
-        for (path, message) in drift_messages(drift) {
+        for (path, message) in drift_messages(drift, at.is_root()) {
             let is_omitted = path.is_some_and(|path| is_unset(&prepared.rows, drift, path));
             let path = path.map_or_else(|| at.clone(), |path| at.key("Properties").join(path));
             let place = forma.source_map.place(&path);
             let mut error = Diagnostic::error(DiagnosticCode::Drifted, path, message).at(place);
             if !at.is_root() {
                 error.notes.extend(notes_on_renaming(&prepared.plan, overwrite, name));
+            }
+            for patch in drift.patch.iter().flat_map(|origin| &origin.applied) {
+                error.notes.push(format!("patched by {} in `{}`", patch.author, patch.operation));
             }
             if overwrite.may_be_stale {
                 let note = "this checkout's copy may only be older than the last apply: overwrite it unless you edited it";
@@ -163,8 +166,11 @@ fn declared_at(forma: &Forma, plan: &Plan, rows: &[Row], drift: &ResourceDrift) 
 }
 
 /// The messages for an object's drift, each with its property's path if it has one.
-fn drift_messages(drift: &ResourceDrift) -> Vec<(Option<&Path>, String)> {
+fn drift_messages(drift: &ResourceDrift, is_undeclared: bool) -> Vec<(Option<&Path>, String)> {
     let label = &drift.logical_id;
+    if is_undeclared && drift.patch.as_ref().is_some_and(|origin| origin.is_created) {
+        return vec![(None, format!("`{label}` was added by a patch, and the forma does not declare it"))];
+    }
     match &drift.found {
         DriftFound::Changed(changes) => changes.iter().map(|change| change_message(label, change)).collect(),
         DriftFound::Gone => vec![(None, format!("`{label}` was deleted since it was last applied"))],

@@ -36,6 +36,11 @@ impl Exclusion {
         }
     }
 
+    /// Excludes one more row.
+    pub(super) fn add(&mut self, row: Row) {
+        self.rows.insert(row.id.clone(), row);
+    }
+
     /// The excluded rows.
     pub(in crate::forma) fn rows(&self) -> impl Iterator<Item = &Row> {
         self.rows.values()

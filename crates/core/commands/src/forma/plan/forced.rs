@@ -20,7 +20,8 @@ pub(super) fn consent(command: &Command<'_>, plan: &Plan) -> Result<OverwriteCon
         Command::Apply(apply) => {
             let Forma { resources, selection, .. } = &*apply.request.forma;
             let named = by_names(resources, plan, &selection.force, &selection.replace)?;
-            Ok(OverwriteConsent { is_patch: apply.request.mode == Mode::Patch, ..named })
+            let is_patch = apply.request.mode == Mode::Patch;
+            Ok(OverwriteConsent { is_patch, is_reconcile: !is_patch, ..named })
         }
         Command::RollBack(request) => by_names(&[], plan, &request.force, &[]),
         Command::Restore(_) | Command::Rotate(_) | Command::Policy => Ok(OverwriteConsent::default()),
@@ -28,7 +29,7 @@ pub(super) fn consent(command: &Command<'_>, plan: &Plan) -> Result<OverwriteCon
 }
 
 /// The consent that the names of `--force` and `--replace` give.
-fn by_names(
+pub(super) fn by_names(
     declared: &[Resource],
     plan: &Plan,
     force: &[String],

@@ -1,10 +1,11 @@
 //! Loads the rows that a plan needs, and reads their objects.
 
+use super::selection::referred_by;
 use super::{FormaPlanInput, referred};
 use crate::forma::FormaPlanner;
 use crate::forma::state::reaped::ReapedTargets;
 use crate::planning::ObjectReader;
-use formwork_core_model::{Desired, Mode, Row, RowId, StackId};
+use formwork_core_model::{Desired, Label, Mode, Ownership, Row, RowId, StackId, is_target_stack};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::observe::relocation::RelocationReads;
 use formwork_engine::progress;
@@ -49,9 +50,11 @@ impl FormaPlanner {
             let reaped = ReapedTargets::among(
                 rows.iter().filter(|row| row.is_reaped() && !declares_target(desired, row)),
             );
+            let unpatched = unpatched_rows(desired, &rows);
             let to_see = |row: &&Row| {
-                let may_change =
-                    declares.contains(&row.stack) || input.cascade.has(&row.id) || moved.contains(&row.id);
+                let may_change = declares.contains(&row.stack) && !unpatched.contains(&row.id)
+                    || input.cascade.has(&row.id)
+                    || moved.contains(&row.id);
                 may_change
                     && self.pipeline.locator.can_be_read(row)
                     && !reaped.hides(row)
@@ -113,6 +116,29 @@ impl FormaPlanner {
         observed.extend(reader.read_deferred(wanted, consultation).await?);
         Ok(())
     }
+}
+
+/// The rows of patched stacks that the patch neither declares nor refers to, and so need not read.
+fn unpatched_rows(desired: &Desired, rows: &[Row]) -> BTreeSet<RowId> {
+    let stacks = desired.stacks.iter().filter(|stack| stack.ownership == Ownership::Additive);
+    let patched: BTreeSet<&StackId> = stacks.map(|stack| &stack.id).collect();
+    // A change of a target concerns all of its objects.
+    if patched.is_empty() || desired.stacks.iter().any(|stack| is_target_stack(&stack.id)) {
+        return BTreeSet::new();
+    }
+    let mut labels: BTreeSet<Label> = BTreeSet::new();
+    for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+        labels.insert(resource.label.clone());
+        labels.extend(resource.alias.clone());
+        referred_by(&resource.properties, &mut |_, _, label| {
+            labels.insert(label.clone());
+        });
+    }
+    let is_unpatched = |row: &&Row| {
+        let is_settled = row.intent.is_none() && row.deposed.is_empty();
+        patched.contains(&row.stack) && is_settled && !labels.contains(&row.label)
+    };
+    rows.iter().filter(is_unpatched).map(|row| row.id.clone()).collect()
 }
 
 /// Whether `desired` declares this target.

@@ -6,12 +6,12 @@ use crate::forma::state::from_rows::{Rows, expression};
 use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::{
     Catalog as _, Diagnostic, DiagnosticCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
-    Ownership, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,
+    Ownership, Path, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::pipeline::Pipeline;
-use formwork_forma_model::{Annotations, stack_id};
-use formwork_planner::{IgnoredChanges, Import, ImportKey, appeared, matched_rows};
+use formwork_forma_model::{Annotations, ClassDefaults, stack_id};
+use formwork_planner::{IgnoredChanges, Import, ImportKey, appeared, matched_rows, without_defaults};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
@@ -46,6 +46,7 @@ impl PatchCompleter {
     pub(in crate::forma) async fn read_partly_declared(
         &self,
         clearance: &Clearance,
+        defaults: &ClassDefaults,
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
         if !input.consultation.may_read_more() {
@@ -56,7 +57,9 @@ impl PatchCompleter {
         for (resource, at) in resources.zip(matched_rows(&input.request(&self.planner))) {
             let Some(row) = at.map(|at| &input.rows[at]) else { continue };
             let sent = row.current.as_ref().and_then(|object| object.sent.members()).unwrap_or_default();
-            if sent.into_iter().any(|(name, _)| resource.properties.child(&Segment::Key(name)).is_none()) {
+            if defaults.contains_key(&resource.path)
+                || sent.into_iter().any(|(name, _)| resource.properties.child(&Segment::Key(name)).is_none())
+            {
                 wanted.insert(row.id.clone());
             }
         }
@@ -68,6 +71,7 @@ impl PatchCompleter {
     /// drifted property that is kept.
     pub(in crate::forma) async fn complete_patch(
         &self,
+        defaults: &ClassDefaults,
         input: &mut FormaPlanInput,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let FormaPlanInput { desired, rows, observed, imports, relocations, sources, .. } = input;
@@ -113,6 +117,9 @@ impl PatchCompleter {
                     .map(|seen| self.pipeline.drift.without_ignored_changes(ignored.as_ref(), row, seen));
                 let unshared =
                     seen.as_ref().map(|seen| self.pipeline.drift.without_shared_values(row, seen, rows));
+                if let Some(paths) = defaults.get(&resource.path) {
+                    self.drop_defaults(resource, paths, row, seen.as_deref());
+                }
                 for name in
                     self.fill_in(resource, unshared.as_deref().unwrap_or(row), &before, seen.as_deref())
                 {
@@ -124,6 +131,22 @@ impl PatchCompleter {
             }
         }
         Ok(warnings)
+    }
+
+    /// Removes the values that the patch has only from its classes, so that they count as omitted.
+    fn drop_defaults(
+        &self,
+        patch: &mut ResourceDesired,
+        paths: &[Path],
+        row: &Row,
+        seen: Option<&Observation>,
+    ) {
+        let (Some(rules), Some(object)) = (self.catalog.get(&patch.type_name), &row.current) else { return };
+        let live = match seen {
+            Some(Observation::Present { properties, .. }) => Some(properties),
+            _ => None,
+        };
+        patch.properties = without_defaults(rules.schema(), &patch.properties, paths, &object.sent, live);
     }
 
     /// Adds the properties that a patch omits: the value declared `before`, or the live value if it has drifted.
@@ -142,6 +165,13 @@ impl PatchCompleter {
         };
         Annotations::of_row(row).patch(patch);
         let mut members: IndexMap<_, _> = named.into_iter().collect();
+        let declarable = match (&row.current, seen) {
+            (Some(object), Some(Observation::Present { properties, .. })) if rules.abilities().plans => {
+                Some(formwork_planner::observed_as_declared(object, properties))
+            }
+            (_, Some(Observation::Present { properties, .. })) => Some(properties.clone()),
+            _ => None,
+        };
         // Nested write-only members cannot be read back, so they come from the previous declaration.
         let follows_hints = !rules.abilities().plans && rules.tier(&|_| None).is_none();
         for (name, property) in &rules.schema().properties {
@@ -158,7 +188,8 @@ impl PatchCompleter {
             let Some(declared) = before.child(&key) else { continue };
             // References are preserved. A secret is never taken from a read, which hides it.
             let is_literal = declared.as_plain().is_some() && !property.hint.write_only;
-            let live = if is_literal { changed(rules.schema(), row, seen, &key) } else { None };
+            let live =
+                if is_literal { changed(rules.schema(), row, declarable.as_ref(), &key) } else { None };
             match live {
                 None => drop(members.insert(name.clone(), declared)),
                 Some(now) => {
@@ -214,13 +245,12 @@ fn keep_write_only(own: &mut Expr, before: &Expr, hint: &FieldHint, within: &Nes
 }
 
 /// The live value of a property, if it differs from the provider's last response; null if it was removed.
-fn changed(schema: &Schema, row: &Row, seen: Option<&Observation>, key: &Segment) -> Option<Json> {
-    let Observation::Present { properties, .. } = seen? else { return None };
+fn changed(schema: &Schema, row: &Row, live: Option<&Stored>, key: &Segment) -> Option<Json> {
     let object = row.current.as_ref()?;
     let own = |properties: &Stored| {
         formwork_planner::without_foreign(schema, properties, &[&object.sent]).child(key)
     };
-    let now = own(properties);
+    let now = own(live?);
     if now == own(&object.echo) {
         return None;
     }
@@ -229,7 +259,7 @@ fn changed(schema: &Schema, row: &Row, seen: Option<&Observation>, key: &Segment
 
 fn kept_drift_warning(resource: &ResourceDesired, name: &str) -> Diagnostic {
     let message = format!(
-        "`{}.{name}` was changed out of band; this patch keeps the change, so it no longer counts as drift",
+        "`{}.{name}` was changed out of band; this patch keeps the change, which stays drift until the source has it",
         resource.label
     );
     Diagnostic::warning(DiagnosticCode::Drifted, resource.path.clone(), message)

@@ -11,8 +11,8 @@ use super::patch::PatchCompleter;
 use super::targets::{TargetComparer, TargetReplacements, mark, still_replaced};
 use super::validate::FormaValidator;
 use super::{
-    FormaPlanInput, adoption, create_options, delete_first, forced, moves, safeguards, selection,
-    stack_labels, validate,
+    FormaPlanInput, adoption, create_options, delete_first, forced, kept_patches, moves, patch_marks,
+    safeguards, selection, stack_labels, validate,
 };
 use crate::forma::effects::PolicyEdits;
 use crate::forma::generators::{RotationChoice, RotationFinder};
@@ -261,8 +261,8 @@ impl ApplyPlanner {
         safeguards::extend_gained(request, stacks, &mut input)?;
         warnings.extend(safeguards::inherit(request, stacks, &mut input));
         if request.mode == Mode::Patch {
-            self.patches.read_partly_declared(clearance, &mut input).await?;
-            warnings.extend(self.patches.complete_patch(&mut input).await?);
+            self.patches.read_partly_declared(clearance, &whole.forma.defaults, &mut input).await?;
+            warnings.extend(self.patches.complete_patch(&whole.forma.defaults, &mut input).await?);
             self.planner.load(clearance, &mut input).await?;
         }
         create_options::drop_spent(&self.catalog, &mut input);
@@ -271,7 +271,7 @@ impl ApplyPlanner {
         }
         // A patch that adopts an object takes its omitted properties from that object.
         if self.adopter.read_imports(clearance, &mut input, instances).await? {
-            self.patches.complete_patch(&mut input).await?;
+            self.patches.complete_patch(&whole.forma.defaults, &mut input).await?;
         }
         // A partial apply or an import starts no rotation of generated secrets.
         let is_whole = whole.forma.selection.only.is_empty() && whole.forma.selection.exclude.is_empty();
@@ -289,7 +289,11 @@ impl ApplyPlanner {
         completed: Completed,
     ) -> Result<Planned<'a>, ControlError> {
         let Selected { whole, request, .. } = selected;
-        let Completed { input, findings } = completed;
+        let Completed { mut input, mut findings } = completed;
+        if whole.mode == Mode::Reconcile && whole.forma.selection.keep_drift && !whole.options.force {
+            let keeping = kept_patches::keep(&self.planner, clearance, &whole.forma, &mut input);
+            findings.warnings.extend(Box::pin(keeping).await);
+        }
         let apply = Apply { request: whole, selected: Arc::clone(&request.forma) };
         let mut open = self.planner.begin_plan(clearance, input, Command::Apply(apply)).await?;
         let first =
@@ -306,6 +310,9 @@ impl ApplyPlanner {
         lookups::check_no_loss_by_guess(&request.forma, plan, &input.rows)?;
         lookups::check_no_loss_by_sight(&request.forma, plan, &input.rows)?;
         self.check_computable_outputs(clearance, &whole.forma, plan).await?;
+        if request.mode == Mode::Patch {
+            patch_marks::mark(input, plan);
+        }
         requests::hand_over(&input.desired, plan, &mut state.output.handover)?;
         Ok(Planned { state, findings })
     }
@@ -329,6 +336,9 @@ impl ApplyPlanner {
         warnings.extend(self.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
         warnings.extend(self.stacks.earlier_versions(project, &stacks).await?);
         warnings.extend(paused::warnings(&request.forma, &stacks));
+        if request.mode == Mode::Patch {
+            warnings.extend(patch_marks::policy_warnings(&self.stacks, &stacks, plan).await?);
+        }
         // A takeover has no step, and a review needs a change.
         if self.pipeline.approvals.guards_takeover(plan, &input.relocations.places).await? {
             settings.extend(SettingChange::of_takeovers(plan, &input.relocations.places));

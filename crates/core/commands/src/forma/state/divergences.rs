@@ -11,6 +11,7 @@ use formwork_deploy::authorise::{Clearance, Purpose};
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_deploy::observe::pasted::SecretSources;
+use formwork_deploy::prepare::consent::OverwriteConsent;
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_identity::Principal;
 use formwork_planner::{Opinions, Question, Round, plan_with};
@@ -135,6 +136,8 @@ impl Formae {
         let mut prepared = self.pipeline.preparer.prepare(output, input.rows.clone()).await?;
         prepared.observed.clone_from(&input.observed);
         if is_live {
+            prepared.overwrite_consent =
+                Some(OverwriteConsent { is_reconcile: true, ..OverwriteConsent::default() });
             prepared.remains = observer
                 .remains(clearance, &input.desired, &input.relocations, &input.rows, &input.observed)
                 .await?;

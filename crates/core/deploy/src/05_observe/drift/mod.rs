@@ -4,6 +4,7 @@
 
 mod computed;
 pub mod known_drift;
+pub mod patches;
 pub mod read_marks;
 mod undeclared;
 
@@ -43,6 +44,8 @@ pub struct ResourceDrift {
     pub first_seen: Option<Timestamp>,
     /// Where it was declared when it was last applied.
     pub place: Option<SourceRange>,
+    /// The patches that account for some or all of it.
+    pub patch: Option<patches::PatchOrigin>,
 }
 
 impl ResourceDrift {
@@ -280,6 +283,7 @@ impl DriftFinder {
             changed_after: as_applied.map(|(_, at)| *at),
             first_seen: if matches!(found, DriftFound::Changed(_)) { object.drifted_since } else { None },
             place: None,
+            patch: None,
             found,
         })
     }

@@ -5,6 +5,7 @@
 
 mod attempts;
 mod lost;
+pub mod patches;
 
 use crate::observe::drift::read_marks::{has_declared_checksum, is_unwritten, may_be_stale, mixed_parts};
 use crate::observe::drift::{DriftChange, DriftFinder, DriftFound, ResourceDrift};
@@ -87,6 +88,7 @@ impl OverwriteFinder {
         let drift = found.iter().map(|overwrite| &overwrite.drift).collect();
         let own = self.awaiting_repair(&prepared.plan.project, &prepared.rows, drift).await?;
         found.retain(|overwrite| !own.contains(&overwrite.drift.row));
+        self.add_undone_patches(prepared, &mut found).await?;
         Ok(found)
     }
 

@@ -43,6 +43,8 @@ pub enum HistorySubject<'a> {
     Created(&'a RowId),
     /// An empty mark for any other change of a row.
     Changed(&'a RowId),
+    /// An empty mark for the patch that has this number in a row's `PatchMark`.
+    Patched(&'a RowId, u32),
     /// A [`PropertyEntry`].
     Property(&'a RowId, &'a Path),
 }
@@ -57,6 +59,7 @@ impl HistorySubject<'_> {
             Self::Secrets(stack) => HistoryKey::new("secrets", stack.as_str(), ""),
             Self::Created(row) => HistoryKey::new("created", row.as_str(), ""),
             Self::Changed(row) => HistoryKey::new("changed", row.as_str(), ""),
+            Self::Patched(row, number) => HistoryKey::new("patched", row.as_str(), &number.to_string()),
             Self::Property(row, path) => HistoryKey::new("property", row.as_str(), &path.pointer()),
         }
     }

@@ -204,7 +204,9 @@ impl<'w, 'a> Consultation<'w, 'a> {
         if !is_known && !opinion.changes.is_empty() && !opinion.replaces_for_stand_in {
             let (present, _) = self.resolve_quietly(draft, case.index, previous, ReferenceValues::Present);
             let present = if existing.ownership == Ownership::Additive {
-                merged_into_existing(existing, present)
+                let configured =
+                    existing.observed.map(|seen| crate::change::as_configured(existing.object, seen));
+                merged_into_existing(&ExistingObject { observed: configured.as_ref(), ..*existing }, present)
             } else {
                 present
             };

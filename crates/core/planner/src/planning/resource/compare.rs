@@ -4,7 +4,8 @@
 
 use super::{PendingChange, ResourcePlanner, kept_paths};
 use crate::change::{
-    ChangeDecision, DeclaredProperties, ExistingObject, MergeRules, merge, merge_base, merged_into_existing,
+    ChangeDecision, DeclaredProperties, ExistingObject, MergeRules, as_configured, merge, merge_base,
+    merged_into_existing,
 };
 use crate::planning::case::DeclaredResource;
 use crate::planning::cause::setting_links;
@@ -35,10 +36,14 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             certainty: case.certainty(),
             adopts: case.adopts,
         };
+        let is_provider_patch = existing.ownership == Ownership::Additive && case.node.abilities.plans;
+        let configured =
+            existing.observed.filter(|_| is_provider_patch).map(|seen| as_configured(object, seen));
+        let patched = ExistingObject { observed: configured.as_ref().or(existing.observed), ..existing };
         // With additive ownership, compare the declaration merged into the existing values, and keep the unmerged
         // one for the inputs.
         let owned = |declared: DeclaredProperties<'a>| match existing.ownership {
-            Ownership::Additive => (merged_into_existing(&existing, declared.clone()), Some(declared)),
+            Ownership::Additive => (merged_into_existing(&patched, declared.clone()), Some(declared)),
             _ => (declared, None),
         };
         let errors = self.found.error_count();
@@ -105,7 +110,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         }
         let mut inputs = self.bind(case, Some(&object.sent), case.secret_source());
         if let Some(plain) = plain {
-            inputs = merged_inputs(&existing, &plain, inputs);
+            inputs = merged_inputs(&patched, &plain, inputs);
         }
         let change = PendingChange { row, object, properties, declared, inputs };
         if !case.resource().handling.fixed.is_empty() {

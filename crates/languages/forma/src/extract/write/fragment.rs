@@ -60,6 +60,14 @@ impl<'a> Fragments<'a> {
         Self { imported, index: Index::new(&imported.package) }
     }
 
+    /// The name by which the module knows the class of a resource type.
+    pub(crate) fn class_of(&self, type_name: &str) -> Option<String> {
+        self.index.of_type(type_name).iter().find_map(|class| {
+            let alias = self.imported.aliases.get(class.shape.module.as_deref()?)?;
+            Some(format!("{}.{}", super::print::quoted(alias), class.shape.name))
+        })
+    }
+
     /// The slot of a member or an element of `value`, which is in `slot`.
     pub(crate) fn within(&self, slot: Slot<'a>, value: &Json, segment: &Segment) -> Slot<'a> {
         let (mut classes, shape): (Vec<Class<'a>>, _) = match slot {

@@ -16,8 +16,9 @@ pub(super) fn warnings(
 ) -> Vec<Diagnostic> {
     // For each suspect namespace: whether one of its objects is gone.
     let mut causes = BTreeMap::new();
-    for Overwrite { drift, .. } in
-        overwrites.iter().filter(|overwrite| overwrite.drift.changed_after.is_none())
+    for Overwrite { drift, .. } in overwrites
+        .iter()
+        .filter(|overwrite| overwrite.drift.changed_after.is_none() && overwrite.drift.patch.is_none())
     {
         let Some(rules) = catalog.get(&drift.resource_type) else { continue };
         let Some(namespace) = rules.target_namespace() else { continue };

@@ -1,0 +1,105 @@
+//! A patch changes only what it writes, and is drift until the stack's source has it.
+
+use crate::world::{Cloud, World, forma};
+use formwork_control::{ApplyForma, PlannedForma, ResourceDrift};
+use formwork_core_model::{Json, Mode, NativeId, WireCode};
+use serde_json::json;
+
+/// The stack `a`, with this value in its first resource.
+fn valued(count: usize, value: &str) -> Json {
+    let mut declared = forma("a", count);
+    declared["Resources"][0]["Properties"]["value"] = value.into();
+    declared
+}
+
+fn selecting(mut declared: Json, selection: Json) -> Json {
+    declared["Selection"] = selection;
+    declared
+}
+
+async fn patch(world: &World, declared: Json) -> PlannedForma {
+    let request = ApplyForma { mode: Mode::Patch, ..world.request(declared) };
+    let applied = world.control.formae().apply(&world.admin, request).await.unwrap();
+    world.succeeds(&applied.operation.unwrap()).await;
+    applied.planned
+}
+
+/// A stack with one resource, to which this patch was applied.
+async fn patched(declared: Json) -> World {
+    let world = World::with(Cloud::default(), forma("a", 1)).await;
+    patch(&world, declared).await;
+    world
+}
+
+async fn drift(world: &World) -> Vec<ResourceDrift> {
+    world.control.drift_reports().stack(&world.admin, None, "a").await.unwrap().resources
+}
+
+fn live(world: &World, name: &str) -> Json {
+    world.cloud().objects[&NativeId::from(name)]["value"].clone()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_default_applies_only_to_a_new_object() {
+    let mut declared = forma("a", 2);
+    for resource in declared["Resources"].as_array_mut().unwrap() {
+        resource["Properties"]["value"] = "default".into();
+        resource["Defaults"] = json!([["value"]]);
+    }
+    let world = patched(declared).await;
+    assert_eq!([live(&world, "a0"), live(&world, "a1")], ["declared", "default"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_patch_is_drift_until_the_applied_source_has_it() {
+    let world = patched(valued(1, "urgent")).await;
+    let origin = drift(&world).await.remove(0).patch.unwrap();
+    assert_eq!((&*origin.properties[0], origin.applied.len()), ("value", 1));
+    assert_eq!(world.apply(forma("a", 1)).await.unwrap_err().code, WireCode::Drifted);
+
+    world.apply(valued(1, "urgent")).await.unwrap();
+    assert!(drift(&world).await.is_empty());
+    world.apply(forma("a", 1)).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_patch_that_is_taken_back_is_no_drift() {
+    let world = patched(valued(1, "urgent")).await;
+    patch(&world, forma("a", 1)).await;
+    assert!(drift(&world).await.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_object_that_a_patch_created_is_deleted_only_by_force() {
+    let world = patched(forma("a", 2)).await;
+    let refused = world.apply(forma("a", 1)).await.unwrap_err();
+    assert_eq!(
+        refused.diagnostics[0].message,
+        "`a1` was added by a patch, and the forma does not declare it"
+    );
+    world.apply(selecting(forma("a", 1), json!({ "Force": ["a1"] }))).await.unwrap();
+    assert_eq!(world.cloud().objects.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_kept_patch_stays_drift() {
+    let world = patched(valued(2, "urgent")).await;
+    world.apply(selecting(forma("a", 1), json!({ "KeepDrift": true }))).await.unwrap();
+    assert_eq!([live(&world, "a0"), live(&world, "a1")], ["urgent", "declared"]);
+    assert_eq!(drift(&world).await.len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn auto_reconcile_restores_a_patch_as_its_plan_says() {
+    let mut declared = forma("a", 1);
+    declared["Stacks"][0]["Policies"] = json!([{ "Type": "auto-reconcile", "IntervalSeconds": 1 }]);
+    let world = World::with(Cloud::default(), declared).await;
+    let planned = patch(&world, valued(1, "urgent")).await;
+    assert!(planned.warnings.iter().any(|warning| warning.message.contains("keeps this patch")));
+
+    world.put("a0", "by hand");
+    let operation = world.control.stack_policies().reconcile(&world.admin, None, "a").await.unwrap();
+    world.succeeds(&operation.unwrap()).await;
+    assert_eq!(live(&world, "a0"), "urgent");
+    assert!(drift(&world).await[0].patch.is_some());
+}
