@@ -1,11 +1,13 @@
 //! The environment, the directory and the limits with which a bridge runs its provider.
 
+use formwork_core_model::provider_work::ON_SERVER;
 use formwork_sandbox::Sandbox;
 use rustix::process::{Resource, getrlimit};
 use serde::Deserialize;
 use std::ffi::OsString;
 use std::num::{NonZeroU16, NonZeroU32};
 use std::path::PathBuf;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 /// The default of [`Limits::call_timeout_seconds`]. The host is told no less, so that lowering it does not change a type's
@@ -14,6 +16,10 @@ const DEFAULT_CALL_TIMEOUT: Duration = Duration::from_secs(300);
 const LONGEST_CALL: Duration = Duration::from_secs(6 * 60 * 60);
 /// An hour less than the host follows a change, so that it sees the provider stop.
 const LONGEST_CHANGE: Duration = Duration::from_secs((7 * 24 - 1) * 60 * 60);
+/// The default caps on a server: of each provider's processes, and of those that modules' reads and plans share. One of the
+/// AWS provider has about 130 MB of private memory.
+const PROCESSES_OF_PROVIDER: usize = 8;
+const PROCESSES_OF_MODULES: usize = 4;
 
 /// The surroundings and limits of a bridge.
 #[derive(Clone, Default)]
@@ -57,8 +63,10 @@ pub struct Limits {
     pub apply_timeout_seconds: Option<NonZeroU32>,
     /// How long an unused provider keeps running.
     pub idle_seconds: NonZeroU32,
-    /// How long a provider process gets new work before another is started, which logs in again.
+    /// How long a provider process gets new work before another is started, which logs in again. An operation keeps its own.
     pub renew_seconds: NonZeroU32,
+    /// How many processes the provider has, unless operations and requests are using more. By default only a server has a cap.
+    pub max_processes: Option<NonZeroU16>,
     /// How many changes one provider process applies at once, and how many other calls it gets at once. Below this,
     /// the host adapts to the service.
     pub parallelism: NonZeroU16,
@@ -73,12 +81,17 @@ impl Default for Limits {
             apply_timeout_seconds: None,
             idle_seconds: seconds(300),
             renew_seconds: seconds(300),
+            max_processes: None,
             parallelism: default_parallelism(),
         }
     }
 }
 
 impl Limits {
+    pub(crate) fn process_cap(&self) -> usize {
+        process_cap(self.max_processes, PROCESSES_OF_PROVIDER)
+    }
+
     /// The time limit of a call other than an apply.
     pub(crate) fn call(&self) -> Duration {
         duration(self.call_timeout_seconds).min(LONGEST_CALL)
@@ -101,6 +114,29 @@ impl Limits {
 pub(crate) struct ModuleLimits {
     /// How long a module's read or plan may take.
     pub(crate) call_timeout_seconds: Option<NonZeroU32>,
+    /// How many providers' processes the reads and plans have, unless they are using more.
+    max_processes: Option<NonZeroU16>,
+}
+
+impl ModuleLimits {
+    pub(crate) fn process_cap(self) -> usize {
+        process_cap(self.max_processes, PROCESSES_OF_MODULES)
+    }
+}
+
+/// Whether a server runs this plugin, and not a single command.
+pub(crate) fn is_on_server() -> bool {
+    static IS_SET: LazyLock<bool> = LazyLock::new(|| std::env::var_os(ON_SERVER).is_some());
+    *IS_SET
+}
+
+/// A command has no cap by default: it would start and log in to the same providers again for each of its phases.
+fn process_cap(setting: Option<NonZeroU16>, on_server: usize) -> usize {
+    match setting {
+        Some(count) => count.get().into(),
+        None if is_on_server() => on_server,
+        None => usize::MAX,
+    }
 }
 
 /// As many calls as the host makes at most, unless the provider could not open their connections.

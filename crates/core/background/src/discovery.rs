@@ -9,6 +9,7 @@ use formwork_access::stacks::stack_request;
 use formwork_access::{Authoriser, authorise};
 use formwork_commands::forma::state::reaped::ReapedTargets;
 use formwork_commands::forma::state::unmanaged::{UnmanagedDoc, records, withhold_content};
+use formwork_core_model::provider_work::DISCOVERY_ACTOR;
 use formwork_core_model::{
     Failure, Generation, Json, NativeId, ProjectId, Row, RowId, TargetName, Timestamp, TypeName, WireCode,
     target_stack,
@@ -29,9 +30,6 @@ use formwork_store_core::{DomainTx, NewObject, Reader, Record as _, Store, encod
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// The actor of scheduled discovery.
-const DISCOVERER: &str = "agent:discovery";
 
 /// The delay before the first scan of a new or changed target, in milliseconds.
 const FIRST_SCAN_DELAY: u64 = 10_000;
@@ -187,7 +185,7 @@ impl Discovery {
                     let mut due =
                         timers.0.get(&key).copied().unwrap_or(now.plus(FIRST_SCAN_DELAY.min(interval)));
                     if due <= now {
-                        let principal = system_principal(DISCOVERER, &project);
+                        let principal = system_principal(DISCOVERY_ACTOR, &project);
                         let scan =
                             self.discover_at(&principal, &project, &target, all.get_or_insert_default());
                         if let Err(error) = VersionChoice::default().scope(scan).await {

@@ -12,6 +12,7 @@ use formwork_access::stacks::{PLAN, stack_request};
 use formwork_access::{Authoriser, authorise};
 use formwork_commands::forma::FormaStacks;
 use formwork_commands::forma::state::reaped::ReapedTargets;
+use formwork_core_model::provider_work::SYNC_ACTOR;
 use formwork_core_model::{Observation, ProjectId, Row, RowId, StackId, TargetName, target_stack};
 use formwork_deploy::authorise::{Clearance, Effects, Purpose};
 use formwork_deploy::observe::drift::DriftFound;
@@ -32,18 +33,20 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
+use tokio::sync::Semaphore;
 
 /// How many stacks, and how many targets per stack, are read concurrently.
 const CONCURRENT_STACKS: usize = 4;
 const CONCURRENT_TARGETS: usize = 4;
+/// How many of those targets may be providers', each of which needs a process. It is below a server's default cap on
+/// processes, since a call's timeout runs while it waits for one.
+const CONCURRENT_PROVIDERS: usize = 6;
 /// How many objects are read before the observations are stored.
 const CHUNK_SIZE: usize = 128;
 /// How many objects of a target are read first. If all of these fail, the rest are not read.
 const PROBE_SIZE: usize = 4;
 /// The maximum number of objects in one scheduled round.
 const MAX_PER_ROUND: usize = 2_000;
-/// The actor of scheduled syncs.
-const SYNC_ACTOR: &str = "agent:sync";
 
 /// A request to sync.
 #[derive(Clone, Debug, Default)]
@@ -66,6 +69,7 @@ struct SyncContext<'a> {
     reaped: ReapedTargets,
     /// The groups in which no read succeeded, with the reason.
     outages: Mutex<BTreeMap<GroupKey, String>>,
+    provider_turns: Semaphore,
 }
 
 /// Identifies objects that are read through one connection: the stack of their target, its name, and their
@@ -260,6 +264,7 @@ impl Syncer {
             reaped: ReapedTargets::among(&targets),
             targets,
             outages: Mutex::default(),
+            provider_turns: Semaphore::new(CONCURRENT_PROVIDERS),
         };
         // The stacks are read side by side, each with its own versions of providers.
         let syncs: Vec<_> = (stacks.iter())
@@ -349,6 +354,11 @@ impl Syncer {
         group: Group<'_>,
         rows: Vec<Row>,
     ) -> Result<Synchronized, ControlError> {
+        let needs_provider = rows.first().and_then(|row| row.current.as_ref()).is_some_and(|object| {
+            let plugin = self.registry.plugin(&object.type_name);
+            plugin.is_some_and(|plugin| plugin.abilities(&object.type_name).plans)
+        });
+        let _turn = if needs_provider { sync.provider_turns.acquire().await.ok() } else { None };
         let request =
             self.pipeline.locator.observing(sync.clearance, sync.project, rows, group.targets, Share::Spare);
         let _forecast = formwork_engine::progress::forecast_reads(&request.rows, &*request.types);

@@ -36,6 +36,7 @@ mod moves;
 mod omitted_secrets;
 mod pinned_type;
 mod plan;
+pub mod provider_work;
 mod recorded;
 pub mod reserved;
 mod resource_kind;

@@ -3,6 +3,7 @@
 use crate::{Monitor, Neighbours};
 use formwork_core_model::OwnerId;
 use formwork_engine_core::Limits;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// Settings that are fixed when an engine is created.
@@ -27,6 +28,8 @@ pub struct EngineOptions {
     pub shares_store: bool,
     /// The processes of the same data directory. Without this, only a lease shows whether its holder still runs.
     pub neighbours: Option<Arc<dyn Neighbours>>,
+    /// The directory in which running operations are marked, for the plugins that keep providers until they end.
+    pub running_marks: Option<PathBuf>,
 }
 
 impl EngineOptions {
@@ -42,6 +45,7 @@ impl EngineOptions {
             monitor: None,
             shares_store: false,
             neighbours: None,
+            running_marks: None,
         }
     }
 }

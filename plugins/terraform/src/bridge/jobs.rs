@@ -10,6 +10,7 @@ use crate::calls::{Applied, Planned, ProviderSession};
 use crate::failure::Failure;
 use crate::object::{ImportKey, Object};
 use crate::provider::ChangeRegistration;
+use crate::provider::caller::Caller;
 use crate::provider::pool::lock;
 use crate::receipts::{ChangeOutcome, ChangeStart, Receipt, ReceiptState, Receipts};
 use formwork_model::{ClientToken, Json, OperationErrorCode as Code, OperationId, Secret, TypeName};
@@ -121,11 +122,19 @@ impl Job {
         let process = Arc::clone(&session.process);
         let mut canceled = self.canceled.subscribe();
         let mut closing = self.bridge.0.jobs.closing.subscribe();
-        let _permit = tokio::select! {
+        let target = self.bridge.target(&self.target_config)?;
+        let address = &self.bridge.settings().address;
+        let write_lock =
+            Caller::current().operation().and_then(|operation| target.write_lock(&operation, address));
+        let turn = async {
+            let permit = process.apply_permit().await;
+            process.write_turns.take(write_lock.as_ref()).await.map(|turn| (permit, turn))
+        };
+        let _turn = tokio::select! {
             biased;
             _ = canceled.wait_for(|canceled| *canceled) => return Err(Failure::rejected("canceled before it was sent")),
             _ = closing.wait_for(|closing| *closing) => return Err(Failure::rejected("Formwork stopped before it was sent")),
-            permit = process.apply_permit() => permit,
+            turn = turn => turn?,
         };
         if let Some(identity) = start.absent.take() {
             // A session of its own, so that the probe's warnings are not shown.
@@ -304,7 +313,7 @@ impl Bridge {
         let progress = job.progress.subscribe();
         lock(&self.0.jobs.running)
             .insert(token, JobHandle { progress: progress.clone(), canceled: job.canceled.clone() });
-        tokio::spawn(job.run(change));
+        tokio::spawn(self.caller(context).scope(job.run(change)));
         progress
     }
 

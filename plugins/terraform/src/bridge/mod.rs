@@ -10,6 +10,7 @@ pub(crate) mod expiry;
 mod identity;
 mod import;
 mod jobs;
+mod lending;
 mod listing;
 mod new_parents;
 mod opinion;
@@ -26,13 +27,15 @@ use crate::failure::Failure;
 use crate::installed::{Installed, InstalledError, Settings};
 use crate::kinds::{LoadedType, LoadedTypes};
 use crate::options::{Options, duration};
-use crate::provider::Launch;
-use crate::provider::pool::{Pool, lock};
+use crate::provider::caller::{Caller, CommonDirectory};
+use crate::provider::loans::Lender;
+use crate::provider::pool::{Pool, PoolLimits, lock};
+use crate::provider::{Launch, Process};
 use crate::receipts::Receipts;
 use crate::schema::Block;
 use crate::secrets::Secrets;
 use formwork_model::{Json, Secret, TypeName};
-use formwork_plugin::HostPaths;
+use formwork_plugin::{CallContext, HostPaths};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -51,6 +54,9 @@ struct Shared {
     provider_block: OnceLock<Result<Arc<Block>, Failure>>,
     targets: Mutex<Vec<(Secret<Json>, Arc<Target>)>>,
     pool: Pool,
+    /// Set once the host has given a directory for receipts.
+    common: OnceLock<CommonDirectory>,
+    lender: Mutex<Option<Lender>>,
     receipts: OnceLock<Arc<Receipts>>,
     jobs: jobs::Jobs,
     listings: listing::Listings,
@@ -66,7 +72,13 @@ impl Bridge {
             kinds: LoadedTypes::default(),
             provider_block: OnceLock::new(),
             targets: Mutex::default(),
-            pool: Pool::new(duration(options.limits.idle_seconds), duration(options.limits.renew_seconds)),
+            pool: Pool::new(PoolLimits {
+                idle: duration(options.limits.idle_seconds),
+                renew_after: duration(options.limits.renew_seconds),
+                max_processes: options.limits.process_cap(),
+            }),
+            common: OnceLock::new(),
+            lender: Mutex::default(),
             receipts: OnceLock::new(),
             jobs: jobs::Jobs::default(),
             listings: listing::Listings::default(),
@@ -138,12 +150,7 @@ impl Bridge {
         let target = self.target(target_config)?;
         let limit = self.0.options.limits.call();
         let installed = Arc::clone(&self.0.installed);
-        let start = || {
-            let installed = Arc::clone(&installed);
-            let withheld = self.0.options.withheld.clone();
-            Arc::clone(&target).start(self.launch(target.directory.as_ref()), installed, withheld, limit)
-        };
-        let process = self.0.pool.get(target.key, start).await?;
+        let process = self.process(&target).await?;
         let directory = self.directory(&target);
         Ok(ProviderSession {
             installed,
@@ -155,6 +162,21 @@ impl Bridge {
             secrets: target.secrets.clone(),
             warnings: Vec::new(),
         })
+    }
+
+    /// The caller's process for a target, which is started and configured if necessary.
+    async fn process(&self, target: &Arc<Target>) -> Result<Arc<Process>, Failure> {
+        let start = || {
+            let launch = self.launch(target.directory.as_ref());
+            let installed = Arc::clone(&self.0.installed);
+            let withheld = self.0.options.withheld.clone();
+            Arc::clone(target).start(launch, installed, withheld, self.0.options.limits.call())
+        };
+        self.0.pool.get(target.key, start).await
+    }
+
+    fn caller(&self, context: &CallContext) -> Caller {
+        Caller::of(context, self.0.common.get().cloned())
     }
 
     /// How to start the provider. `own` is a target's working directory.

@@ -1,10 +1,12 @@
 //! Implements [`ResourcePlugin`] for the [`Bridge`], by passing each call to the module that handles it.
 
 use super::change::Change;
-use super::{Bridge, process_records};
+use super::{Bridge, lending, process_records};
 use crate::failure::Failure;
 use crate::naming::TypeKind;
+use crate::provider::caller::CommonDirectory;
 use crate::provider::orphans;
+use crate::provider::pool::lock;
 use crate::receipts::{self, ChangeOutcome};
 use async_trait::async_trait;
 use formwork_model::{ClientToken, LookupRule, OperationErrorCode, RetryRule, TypeCapabilities, TypeName};
@@ -97,8 +99,8 @@ impl ResourcePlugin for Bridge {
     }
 
     /// Identifies the account or cluster behind a target.
-    async fn scope(&self, _: &CallContext, request: ScopeRequest) -> PluginResult<Scope> {
-        Ok(self.scope_of(&request.target_config).await?)
+    async fn scope(&self, context: &CallContext, request: ScopeRequest) -> PluginResult<Scope> {
+        Ok(self.caller(context).scope(self.scope_of(&request.target_config)).await?)
     }
 
     /// Lists the managed objects inside each deleted container, such as a bucket.
@@ -145,11 +147,11 @@ impl ResourcePlugin for Bridge {
 
     async fn read_with_private(
         &self,
-        _: &CallContext,
+        context: &CallContext,
         request: ReadRequest,
         private: Option<Private>,
     ) -> PluginResult<WithPrivate<ReadResult>> {
-        let found = self.read_object(&request, private.as_ref()).await;
+        let found = self.caller(context).scope(self.read_object(&request, private.as_ref())).await;
         let ReadRequest { resource_type, native_id, target_config, .. } = request;
         Ok(match found {
             Ok(Some((properties, private))) => {
@@ -186,20 +188,20 @@ impl ResourcePlugin for Bridge {
 
     async fn status_with_private(
         &self,
-        _: &CallContext,
+        context: &CallContext,
         request: StatusRequest,
     ) -> PluginResult<WithPrivate<ProgressResult>> {
-        Ok(self.poll(&request).await.into())
+        Ok(self.caller(context).scope(self.poll(&request)).await.into())
     }
 
-    async fn list(&self, _: &CallContext, request: ListRequest) -> PluginResult<ListResult> {
-        let page = self.list_page(&request).await;
+    async fn list(&self, context: &CallContext, request: ListRequest) -> PluginResult<ListResult> {
+        let page = self.caller(context).scope(self.list_page(&request)).await;
         Ok(page.unwrap_or_else(|failure| ListResult::failure(failure.code(), failure.to_string())))
     }
 
     /// Has the provider plan a declaration. Its rejections are part of the result, and not an error.
-    async fn plan_change(&self, _: &CallContext, request: PlanChangeRequest) -> PluginResult<Opinion> {
-        match self.opinion(&request).await {
+    async fn plan_change(&self, context: &CallContext, request: PlanChangeRequest) -> PluginResult<Opinion> {
+        match self.caller(context).scope(self.opinion(&request)).await {
             Err(Failure::Rejected(problems)) => Ok(problems
                 .into_iter()
                 .fold(Opinion::default(), |opinion, problem| opinion.reject(problem.path, problem.message))),
@@ -215,12 +217,12 @@ impl ResourcePlugin for Bridge {
         }
     }
 
-    async fn import(&self, _: &CallContext, request: ImportRequest) -> PluginResult<Option<Imported>> {
-        Ok(self.import_object(&request).await?)
+    async fn import(&self, context: &CallContext, request: ImportRequest) -> PluginResult<Option<Imported>> {
+        Ok(self.caller(context).scope(self.import_object(&request)).await?)
     }
 
-    async fn read_data(&self, _: &CallContext, request: DataRequest) -> PluginResult<DataResult> {
-        match self.read_data_source(&request).await {
+    async fn read_data(&self, context: &CallContext, request: DataRequest) -> PluginResult<DataResult> {
+        match self.caller(context).scope(self.read_data_source(&request)).await {
             Err(Failure::Rejected(problems)) => Ok(DataResult::rejected(problems)),
             other => Ok(other?),
         }
@@ -234,6 +236,9 @@ impl ResourcePlugin for Bridge {
         orphans::end_all(&process_records(&opened)).await;
         opened.prune();
         self.0.receipts.get_or_init(|| Arc::new(opened));
+        let common = self.0.common.get_or_init(|| CommonDirectory::above(&given.directory));
+        orphans::end_all(&common.lenders()).await;
+        lending::start(self, common);
         Ok(())
     }
 
@@ -252,9 +257,13 @@ impl ResourcePlugin for Bridge {
         }
     }
 
-    /// Waits for the changes that have started, and then stops all provider processes.
+    /// Waits for the changes and the modules' runs that have started, and then stops all provider processes.
     async fn shut_down(&self) {
         self.0.jobs.finish().await;
+        let lender = lock(&self.0.lender).take();
+        if let Some(lender) = lender {
+            lender.finish().await;
+        }
         self.0.pool.shut_down().await;
     }
 }

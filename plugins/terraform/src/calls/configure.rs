@@ -6,7 +6,9 @@ use crate::failure::Failure;
 use crate::generate::camel_case;
 use crate::installed::Installed;
 use crate::naming::WORKING_DIRECTORY_KEY;
+use crate::provider::caller::HostOperation;
 use crate::provider::pool::Key;
+use crate::provider::writers::WriteLock;
 use crate::provider::{Launch, Process, printable};
 use crate::schema::{Block, Capabilities, Nesting};
 use crate::secrets::Secrets;
@@ -69,6 +71,16 @@ impl Target {
             .chain_update(directory.unwrap_or_default())
             .finalize();
         Ok(Self { key: key.into(), config, directory: directory.map(PathBuf::from), secrets, block, encoded })
+    }
+
+    /// The configuration as the provider gets it.
+    pub(crate) fn encoded(&self) -> &[u8] {
+        &self.encoded.msgpack
+    }
+
+    /// The lock on an operation's writes here; `None` for a provider without settings, which reaches no service.
+    pub(crate) fn write_lock(&self, operation: &HostOperation, address: &str) -> Option<WriteLock> {
+        (!self.block.attributes.is_empty()).then(|| WriteLock::new(operation, address, self.encoded()))
     }
 
     /// Starts the provider and configures it. `withheld` names the variables that it does not get.

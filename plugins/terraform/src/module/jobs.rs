@@ -14,7 +14,7 @@ use super::journal::{Journal, Lock, Record};
 use super::left_files::LeftFiles;
 use super::on_destroy::{OnDestroy, SetAside};
 use super::program::Invocation;
-use super::proxy::Sharing;
+use super::proxy::{Sharing, lock_targets};
 use super::reads::Recorder;
 use super::root::{Module, Root};
 use super::runner::{QUIET, ResolvedCall, Runner};
@@ -45,8 +45,10 @@ const LOCK_WAIT: Duration = Duration::from_secs(150);
 const FIRST_POLL_WAIT: Duration = Duration::from_secs(600);
 /// How many earlier runs a record names.
 const MAX_CONTINUED: usize = 64;
-/// How many runs change objects at once. Each has its own providers, and the program alone would make ten changes at once.
+/// How many runs change objects at once. Each may have its own providers, and the program alone would make ten changes at once.
 const MAX_CONCURRENT_RUNS: usize = 16;
+
+const NOT_BEGUN: &str = "the command ended before the module's run began, so nothing was touched";
 
 type RunProgress = WithPrivate<ProgressResult>;
 
@@ -63,6 +65,11 @@ fn signal_if_waiting(switch: &watch::Sender<RunSignal>, order: RunSignal) {
     switch.send_if_modified(|current| {
         *current == RunSignal::Wait && std::mem::replace(current, order) != order
     });
+}
+
+/// Waits until a run is told to stop.
+async fn stopped(orders: &mut watch::Receiver<RunSignal>) {
+    let _ = orders.wait_for(|order| *order == RunSignal::Stop).await;
 }
 
 /// The runs of this process.
@@ -96,12 +103,9 @@ impl Jobs {
 
     /// Waits for a turn to run; `None` if the run is stopped first.
     async fn turn(&self, orders: &mut watch::Receiver<RunSignal>) -> Option<SemaphorePermit<'_>> {
-        let stopped = async {
-            let _ = orders.wait_for(|order| *order == RunSignal::Stop).await;
-        };
         tokio::select! {
             turn = self.turns.acquire() => turn.ok(),
-            () = stopped => None,
+            () = stopped(orders) => None,
         }
     }
 
@@ -139,6 +143,7 @@ pub(super) struct Request<'a> {
     pub(super) run: String,
     pub(super) id: NativeId,
     pub(super) config: &'a Secret<Json>,
+    pub(super) sharing: Sharing,
     pub(super) private: Option<Private>,
     /// The properties, and the paths of their secrets; none for a delete.
     pub(super) declared: Option<(&'a Secret<Json>, &'a [Path])>,
@@ -149,6 +154,7 @@ struct Job {
     id: NativeId,
     record: Record,
     root: Root,
+    sharing: Sharing,
     workspace: Workspace,
     arguments: Vec<&'static str>,
     /// The declaration that it applies.
@@ -195,7 +201,7 @@ impl Runner {
         let earlier = earlier.filter(|record| record.stored.run == stored.run);
         continues.extend(earlier.into_iter().flat_map(|record| record.continues).take(MAX_CONTINUED));
         let adopted = self.adopted(&request, &stored)?;
-        let mut resolved = self.resolve_call(stored, request.config, Sharing::Alone).await?;
+        let mut resolved = self.resolve_call(stored, request.config, request.sharing.clone()).await?;
         resolved.adopted = adopted;
         let mut job = match request.declared {
             Some((properties, secret)) => {
@@ -296,6 +302,7 @@ impl Runner {
             id: request.id.clone(),
             record: record(request, stored),
             root,
+            sharing: request.sharing.clone(),
             workspace,
             arguments,
             call: Some(call),
@@ -329,6 +336,7 @@ impl Runner {
             creates: Mutex::new(Creates::new(&resolved.stored, BTreeSet::new(), BTreeMap::new())),
             record: record(request, resolved.stored),
             root,
+            sharing: request.sharing.clone(),
             workspace,
             arguments,
             call: None,
@@ -346,7 +354,7 @@ impl Runner {
         let outcome = if turn.is_some() {
             self.execute(&mut job, journal, orders.clone()).await
         } else {
-            Err(Failure::rejected("the command ended before the module's run began, so nothing was touched"))
+            Err(Failure::rejected(NOT_BEGUN))
         };
         drop(turn);
         self.0.proxies.renew();
@@ -394,7 +402,7 @@ impl Runner {
         journal: &Journal,
         mut orders: watch::Receiver<RunSignal>,
     ) -> Result<(), Failure> {
-        let Job { id, record, root, workspace, arguments, creates, set_aside, .. } = job;
+        let Job { id, record, root, sharing, workspace, arguments, creates, set_aside, .. } = job;
         let program = self.program(&root.directory, root.sent.as_ref()).await?;
         let tally = journal.tally(id);
         let workspace = &*workspace;
@@ -403,7 +411,15 @@ impl Runner {
         let proxy = if root.module.as_ref().is_some_and(|module| module.mentions(&["provisioner"])) {
             None
         } else {
-            Box::pin(self.0.proxies.open(root, &Sharing::Alone, journal.directory())).await
+            Box::pin(self.0.proxies.open(root, sharing, journal.directory())).await
+        };
+        let _write_locks = if proxy.is_some() {
+            Vec::new()
+        } else {
+            tokio::select! {
+                held = lock_targets(root, sharing, journal.directory()) => held?,
+                () = stopped(&mut orders) => return Err(Failure::rejected(NOT_BEGUN)),
+            }
         };
         let left_files = LeftFiles::watch(&record.stored, root, proxy.is_some());
         journal.reset_tally(id, true)?;

@@ -16,6 +16,7 @@ use super::{LONGEST_RUN, TYPE, as_is, edited_files, identity, workspace};
 use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::naming::WORKING_DIRECTORY_KEY;
+use crate::provider::caller::{Caller, CommonDirectory};
 use crate::provider::orphans;
 use async_trait::async_trait;
 use formwork_core_model::group::PARTLY_APPLIED;
@@ -254,11 +255,14 @@ impl ResourcePlugin for Runner {
 
     /// The account or cluster behind a target. With several providers it is that of the first, so that a call can move
     /// there from that provider's own target.
-    async fn scope(&self, _: &CallContext, request: ScopeRequest) -> PluginResult<Scope> {
+    async fn scope(&self, context: &CallContext, request: ScopeRequest) -> PluginResult<Scope> {
         let targets = self.0.providers.configured(request.target_config.expose(), &self.0.directory)?;
         match targets.first() {
             Some(only) if only.is_borrowed => Ok(only.scope_once(&self.0.directory).await?),
-            Some(first) => Ok(first.scope(&self.0.directory).await?),
+            Some(first) => {
+                let common = self.0.journal.get().map(|journal| CommonDirectory::above(journal.directory()));
+                Ok(Caller::of(context, common).scope(first.scope(&self.0.directory)).await?)
+            }
             // Only the program knows where a root's providers lead.
             None if request.target_config.expose()[WORKING_DIRECTORY_KEY].is_string() => Ok(Scope::default()),
             None => Ok(Scope::only_place("terraform")),
@@ -295,7 +299,8 @@ impl ResourcePlugin for Runner {
         let operation = Operation::Create;
         let id = id_for(&run);
         let config = &request.target_config;
-        Ok(self.submit(Request { operation, run, id, config, private: None, declared }).await)
+        let sharing = Sharing::of_change(context);
+        Ok(self.submit(Request { operation, run, id, config, sharing, private: None, declared }).await)
     }
 
     async fn update_with_private(
@@ -308,7 +313,10 @@ impl ResourcePlugin for Runner {
         let operation = Operation::Update;
         let id = request.native_id.clone();
         let config = &request.target_config;
-        Ok(self.submit(Request { operation, run: run_of(context), id, config, private, declared }).await)
+        let sharing = Sharing::of_change(context);
+        Ok(self
+            .submit(Request { operation, run: run_of(context), id, config, sharing, private, declared })
+            .await)
     }
 
     async fn delete_with_private(
@@ -320,8 +328,9 @@ impl ResourcePlugin for Runner {
         let operation = Operation::Delete;
         let id = request.native_id.clone();
         let config = &request.target_config;
+        let sharing = Sharing::of_change(context);
         Ok(self
-            .submit(Request { operation, run: run_of(context), id, config, private, declared: None })
+            .submit(Request { operation, run: run_of(context), id, config, sharing, private, declared: None })
             .await)
     }
 

@@ -15,7 +15,7 @@ use crate::provider::printable;
 use crate::schema::{Block, Nesting};
 use crate::secrets::Secrets;
 use crate::value::Value;
-use formwork_model::Json;
+use formwork_model::{Json, Secret};
 use formwork_sandbox::Sandbox;
 use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -214,6 +214,17 @@ pub(super) struct NeededProvider {
     name: String,
     /// The bodies of its `provider` blocks, by alias.
     blocks: BTreeMap<Option<String>, Json>,
+    /// Those of them that come from the call's target.
+    pub(super) targets: BTreeMap<Option<String>, TargetBlock>,
+}
+
+/// A target's configuration of a provider, in each of its forms.
+#[derive(Clone)]
+pub(super) struct TargetBlock {
+    pub(super) declared: Secret<Json>,
+    /// The body of its `provider` block, without an alias.
+    pub(super) body: Json,
+    pub(super) encoded: Vec<u8>,
 }
 
 impl NeededProvider {
@@ -433,7 +444,8 @@ impl Root {
         let is_its_configuration = |configured: &&ConfiguredProvider| {
             Arc::ptr_eq(&configured.provider, &provider) && configured.alias.as_deref() == alias
         };
-        let target = parts.targets.iter().find(is_its_configuration).map(|configured| &configured.target);
+        let configured = parts.targets.iter().find(is_its_configuration);
+        let target = configured.map(|configured| &configured.target);
         if target.is_none() && !provider.is_bare() && self.as_is.is_none() {
             // Without a configuration it would use whatever credentials the machine has.
             let wanted = alias.map_or_else(|| name.clone(), |alias| format!("{name}.{alias}"));
@@ -444,6 +456,11 @@ impl Root {
             )));
         }
         let mut body = target.map(|configured| body(&provider.block, &configured.config)).unwrap_or_default();
+        let block = configured.map(|configured| TargetBlock {
+            declared: configured.declared.clone(),
+            body: Json::Object(body.clone()),
+            encoded: configured.target.encoded().to_vec(),
+        });
         body.extend(alias.map(|alias| ("alias".to_owned(), Json::from(alias))));
         let at = self
             .providers
@@ -461,10 +478,14 @@ impl Root {
                 directory: own.unwrap_or_else(|| self.directory.clone()),
                 name: if is_taken { format!("{name}{at}") } else { name },
                 blocks: BTreeMap::new(),
+                targets: BTreeMap::new(),
             });
         }
         let needed = &mut self.providers[at];
         needed.blocks.insert(alias.map(str::to_owned), body.into());
+        if let Some(block) = block {
+            needed.targets.insert(alias.map(str::to_owned), block);
+        }
         Ok(needed.name.clone())
     }
 
@@ -496,7 +517,7 @@ impl Root {
 
 /// Converts a provider's configuration, or a block in it, to Terraform's JSON syntax. Nulls and empty blocks are
 /// omitted.
-fn body(block: &Block, value: &Value) -> Map<String, Json> {
+pub(super) fn body(block: &Block, value: &Value) -> Map<String, Json> {
     let mut members = Map::new();
     for (name, member) in value.members().filter(|(_, member)| !member.is_null()) {
         let found = match block.blocks.get(name) {

@@ -195,7 +195,7 @@ impl Runner {
             providers: Providers::new(surroundings.providers),
             journal: OnceLock::new(),
             jobs: Jobs::default(),
-            proxies: Proxies::new(lifetime),
+            proxies: Proxies::new(lifetime, limits.process_cap()),
             chosen_program,
             programs: tokio::sync::Mutex::default(),
             turns: Semaphore::new(processors.clamp(MIN_TURNS, MAX_TURNS)),
@@ -331,13 +331,14 @@ impl Runner {
             .map(|config| key(&short(&config.source), config.alias.as_deref()))
             .collect();
         let mut places = BTreeMap::new();
+        let caller = sharing.caller(self.journal()?.directory());
         // The engine checks the scope of the first provider, which is that of the target. The others are checked here.
         for target in targets.get(1..).unwrap_or_default() {
             if target.provider.is_bare() {
                 continue;
             }
             let name = target.key();
-            let now = target.scope(&self.0.directory).await?;
+            let now = caller.clone().scope(target.scope(&self.0.directory)).await?;
             if used.contains(&name)
                 && let Some(before) = stored.places.get(&name)
                 && *before != now.as_str()
@@ -357,7 +358,7 @@ impl Runner {
                 sent.require_directory(&self.0.directory.join(declared))?;
             }
             for target in targets.iter().filter(|target| !target.provider.is_bare()) {
-                Box::pin(target.check_place_of(sent, &self.0.directory)).await?;
+                caller.clone().scope(target.check_place_of(sent, &self.0.directory)).await?;
             }
         }
         let declared =

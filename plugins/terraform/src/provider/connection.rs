@@ -85,7 +85,7 @@ impl Connection {
     }
 
     /// A client over a connected socket. Its connector hands out that socket once, and fails after that.
-    async fn over<S>(stream: S) -> Result<Self, tonic::transport::Error>
+    pub(super) async fn over<S>(stream: S) -> Result<Self, tonic::transport::Error>
     where
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     {

@@ -1,12 +1,16 @@
 //! A provider's process: starting it, calling it and ending it.
 
+pub(crate) mod caller;
 mod connection;
+pub(crate) mod loans;
 mod log;
 pub(crate) mod orphans;
 mod output;
 pub(crate) mod pool;
 mod process;
 mod tls;
+pub(crate) mod usage;
+pub(crate) mod writers;
 
 pub(crate) use log::ProviderLog;
 pub(crate) use process::{ChangeRegistration, Process, SocketDirectory};

@@ -43,6 +43,18 @@ impl Drop for Record {
     }
 }
 
+/// The socket directories that have a record, and whose bridges live. Anybody may create a dead one's again.
+pub(super) fn recorded(records: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(records).into_iter().flatten().flatten();
+    entries
+        .filter_map(|entry| {
+            let sockets = PathBuf::from(OsString::from_vec(std::fs::read(entry.path()).ok()?));
+            let is_locked = File::open(entry.path()).ok()?.try_lock_shared().is_err();
+            (is_locked && sockets.file_name() == Some(&entry.file_name())).then_some(sockets)
+        })
+        .collect()
+}
+
 /// Ends the providers of dead bridges.
 pub(crate) async fn end_all(records: &Path) {
     for entry in std::fs::read_dir(records).into_iter().flatten().flatten() {

@@ -4,6 +4,7 @@ use super::connection::{Connection, Handshake, parse_handshake};
 use super::orphans::{Record, SOCKET_PREFIX};
 use super::output::Output;
 use super::tls::ClientIdentity;
+use super::writers::WriteTurns;
 use super::{Launch, ProviderError, ProviderLog, printable};
 use crate::confinement;
 use crate::secrets::Secrets;
@@ -12,8 +13,8 @@ use crate::wire::{Method, Protocol, STDIO_PATH};
 use formwork_model::OperationId;
 use formwork_sandbox::{Revision, Sandbox};
 use prost::Message;
-use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt};
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -43,6 +44,9 @@ pub(crate) struct Process {
     /// Applies have their own permits, so that slow ones do not starve reads.
     applies: Semaphore,
     calls: Semaphore,
+    pub(crate) write_turns: WriteTurns,
+    /// Its working directory, with the inode that the path had at its start.
+    directory: Option<(PathBuf, Option<u64>)>,
     retired: AtomicBool,
     /// The revision of its sandbox.
     revision: Option<Revision>,
@@ -115,6 +119,8 @@ impl Process {
             output,
             applies: Semaphore::new(launch.parallelism),
             calls: Semaphore::new(launch.parallelism),
+            write_turns: WriteTurns::default(),
+            directory: launch.directory.as_ref().map(|path| (path.clone(), inode(path))),
             retired: AtomicBool::new(false),
             revision,
             is_kept: AtomicBool::new(false),
@@ -136,14 +142,14 @@ impl Process {
         !self.retired.load(Ordering::Relaxed) && !self.has_exited()
     }
 
-    /// Whether its sandbox makes it due for renewal.
+    /// Whether its sandbox makes it due for renewal, or another directory has taken the path of its own, as a fresh
+    /// checkout does.
     pub(super) fn is_outdated(&self) -> bool {
-        let Some(revision) = &self.revision else { return false };
         if self.is_kept.load(Ordering::Relaxed) {
-            !revision.has_current_list()
-        } else {
-            !revision.is_current()
+            return self.revision.as_ref().is_some_and(|revision| !revision.has_current_list());
         }
+        self.revision.as_ref().is_some_and(|revision| !revision.is_current())
+            || self.directory.as_ref().is_some_and(|(path, at_start)| inode(path) != *at_start)
     }
 
     /// Notes that its renewal has failed, and returns whether it may stay. It may not if a file has become private.
@@ -303,6 +309,13 @@ impl Process {
         self.child.kill().await;
     }
 
+    /// Kills the process once no registered change is left.
+    pub(super) async fn kill_when_all_canceled(&self) {
+        self.retire();
+        let _ = self.changes.subscribe().wait_for(Vec::is_empty).await;
+        self.child.kill().await;
+    }
+
     /// Keeps new work away from the process.
     pub(crate) fn retire(&self) {
         self.retired.store(true, Ordering::SeqCst);
@@ -318,6 +331,10 @@ impl Process {
         let _ = timeout(SHUTDOWN_GRACE, polite).await;
         self.child.kill().await;
     }
+}
+
+fn inode(path: &Path) -> Option<u64> {
+    Some(path.metadata().ok()?.ino())
 }
 
 /// A child that a task waits for, and kills when told to or when this is dropped.

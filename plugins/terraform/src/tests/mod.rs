@@ -5,6 +5,7 @@ mod bad_providers;
 mod crashes;
 mod credentials;
 mod fake;
+mod processes;
 mod providers;
 mod support;
 mod write_only;

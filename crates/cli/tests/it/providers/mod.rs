@@ -11,6 +11,8 @@ mod module_commands;
 #[cfg(feature = "terraform")]
 mod module_runs;
 #[cfg(feature = "terraform")]
+mod one_process;
+#[cfg(feature = "terraform")]
 mod opinions;
 mod overlaps;
 #[cfg(feature = "terraform")]

@@ -18,6 +18,7 @@ use crate::error::SessionError;
 use formwork_api::Client;
 use formwork_config::{Database, Environment, Settings};
 use formwork_control::{Control, ControlOptions, CustomTypes, InstalledModules, OutsideTypes, Surroundings};
+use formwork_core_model::provider_work::RUNNING_OPERATIONS;
 use formwork_core_model::{Catalog as _, InstanceKey, OperationId, OwnerId, Secret, WireCode};
 use formwork_engine::{EngineOptions, SystemClock};
 use formwork_platform::Platform;
@@ -194,8 +195,10 @@ impl Host {
         let turn = start_turn(settings).await?;
         let store = stores::open(context, settings).await?;
         let key = stores::instance_key(settings, &*store).await?;
-        plugins.keep_receipts_in(&settings.data_dir.path().join("receipts"), &key);
+        let receipts = settings.data_dir.path().join("receipts");
+        plugins.keep_receipts_in(&receipts, &key);
         let mut options = options(lock.holder.owner());
+        options.engine.running_marks = Some(receipts.join(RUNNING_OPERATIONS));
         options.engine.shares_store = matches!(settings.database, Database::Postgres(_));
         let neighbours =
             DirectoryNeighbours { directory: settings.data_dir.path().to_owned(), own: lock.holder.owner() };

@@ -14,6 +14,7 @@ use crate::private::{PendingPrivate, PrivateSlots};
 use crate::run::handle::TaskChannels;
 use crate::run::hooks::Ending;
 use crate::run::lease::{Lease, LeaseEnd};
+use crate::run::running_mark::RunningMark;
 use crate::run::type_limits::FetchedLimits;
 use crate::run::work::Work;
 use crate::secrets::find_by_digest::Recogniser;
@@ -314,6 +315,17 @@ impl Driver {
         if let Some(monitor) = &self.shared.options.monitor {
             monitor.began(&self.calls.operation, &self.plan, self.calls.trace.as_deref());
         }
+    }
+
+    /// Marks the operation as running, if it uses a plugin that may run providers.
+    pub(super) fn mark_as_running(&self) -> Option<RunningMark> {
+        let directory = self.shared.options.running_marks.as_ref()?;
+        if !self.plan.types.values().any(|pinned| pinned.abilities.receipts) {
+            return None;
+        }
+        RunningMark::create(directory, &self.calls.operation)
+            .inspect_err(|error| tracing::warn!(%error, "cannot mark the operation, so its providers may log in again"))
+            .ok()
     }
 
     /// The sequence number of the journal's next entry.

@@ -30,6 +30,7 @@ pub(crate) async fn supervise(
     resumption: Resumption,
 ) {
     driver.notify_monitor();
+    let mark = driver.mark_as_running();
     let mut budget = FaultBudget::default();
     let finished = loop {
         let reached = driver.sequence();
@@ -67,6 +68,7 @@ pub(crate) async fn supervise(
             Err(finished) => break finished,
         }
     };
+    drop(mark);
     tracing::info!(?finished, "this process is releasing the operation");
     if let Some(monitor) = &shared.options.monitor {
         monitor.ended(&id, &finished);

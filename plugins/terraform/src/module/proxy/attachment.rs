@@ -3,11 +3,13 @@
 //! The proxy answers some gRPC calls itself, and forwards the others to a provider.
 
 use super::peers::Peers;
-use super::processes::{Processes, RunningProvider, digest};
+use super::processes::{Processes, RunningProvider};
 use super::schemas::Schemas;
+use super::upstreams::{Upstream, Upstreams};
 use crate::module::reads::{self, Recorder};
-use crate::provider::pool::Key;
-use crate::provider::{Launch, Process};
+use crate::provider::Launch;
+use crate::provider::pool::{Key, digest};
+use crate::provider::usage::send;
 use crate::schema::Capabilities;
 use crate::wire::opaque::Opaque;
 use crate::wire::{Method, STDIO_PATH};
@@ -40,6 +42,7 @@ const NOT_CONFIGURED: &str = "the provider was not configured on this connection
 /// The way from one run to the processes of one provider.
 pub(super) struct Route {
     pub(super) processes: Arc<Processes>,
+    pub(super) upstreams: Arc<Upstreams>,
     pub(super) launch: Launch,
     pub(super) capabilities: Capabilities,
     /// The part of its processes' keys that all configurations have in common.
@@ -49,7 +52,6 @@ pub(super) struct Route {
     /// Whether the run may configure the provider in several ways.
     pub(super) may_have_several: bool,
     pub(super) schemas: Schemas,
-    pub(super) is_shared: bool,
     pub(super) has_failed: Arc<AtomicBool>,
     pub(super) recorder: Option<Arc<Recorder>>,
     /// The provider's address, without a default host.
@@ -60,7 +62,7 @@ pub(super) struct Route {
 struct Attachment {
     route: Arc<Route>,
     /// The process with the configuration that it has sent.
-    configured: OnceLock<Arc<Process>>,
+    configured: OnceLock<Upstream>,
     /// That configuration, if the run has several of the provider.
     configuration: OnceLock<Bytes>,
 }
@@ -135,8 +137,8 @@ impl Attachment {
             reply(request, move |message| Box::pin(Arc::clone(&self).configure(message))).await
         } else if is(Method::ReadDataSource) && route.recorder.is_some() {
             reply(request, move |message| Box::pin(Arc::clone(&self).read_data(message))).await
-        } else if is(Method::Stop) && (route.is_shared || self.configured.get().is_none()) {
-            // A stop interrupts everything in a process, the calls of other runs too.
+        } else if is(Method::Stop) {
+            route.upstreams.stop().await;
             reply_with(request, Bytes::new()).await
         } else if path.starts_with("/tfplugin") {
             self.forward(request).await.unwrap_or_else(|status| {
@@ -151,8 +153,8 @@ impl Attachment {
     /// Ties this connection to a process with the requested configuration, and returns that provider's response.
     async fn configure(self: Arc<Self>, request: Bytes) -> Result<Bytes, Status> {
         let configured = self.find_configured(&request).await;
-        let (running, response) = configured.inspect_err(|_| self.route.note_failure())?;
-        self.configured.set(running.process).map_err(|_| Status::internal("it is configured already"))?;
+        let (upstream, response) = configured.inspect_err(|_| self.route.note_failure())?;
+        self.configured.set(upstream).map_err(|_| Status::internal("it is configured already"))?;
         if self.route.may_have_several {
             self.configuration.get_or_init(|| request);
         }
@@ -189,53 +191,58 @@ impl Attachment {
         Ok(answer)
     }
 
-    /// Reads a data source through this connection's process, which is retired if it does not answer.
+    /// Reads a data source through this connection's process.
     async fn read_from_provider(&self, request: Bytes) -> Result<Bytes, Status> {
-        let Some(process) = self.configured.get() else {
+        let Some(upstream) = self.configured.get() else {
             self.route.note_failure();
             return Err(Status::failed_precondition(NOT_CONFIGURED));
         };
-        let path = Method::ReadDataSource.path(process.protocol());
-        process.connection().exchange(&path, request).await.inspect_err(|_| {
-            process.retire();
-            self.route.note_failure();
-        })
+        let path = Method::ReadDataSource.path(self.route.schemas.protocol());
+        upstream.exchange(&path, request).await.inspect_err(|_| self.route.note_failure())
     }
 
     /// A process with a configuration, and its response to that.
-    async fn find_configured(&self, request: &Bytes) -> Result<(RunningProvider, Bytes), Status> {
-        if self.route.sole_configuration.is_some() {
-            let running = self.route.first().await?;
+    async fn find_configured(&self, request: &Bytes) -> Result<(Upstream, Bytes), Status> {
+        let upstreams = &self.route.upstreams;
+        let target = upstreams.target_of(request);
+        if let Some(target) = target
+            && let Some(borrowed) = upstreams.borrowed(target).await
+        {
+            // An empty message is a response without diagnostics.
+            return Ok((borrowed, Bytes::new()));
+        }
+        // A target's block leads to the same process whether or not the run has other blocks.
+        let of_target = target.map(|target| target.block.body.to_string());
+        if let Some(block) = of_target.as_ref().or(self.route.sole_configuration.as_ref()) {
+            let running = self.route.running(block.as_bytes()).await?;
             if let Some(response) = running.configure(request).await? {
-                return Ok((running, response));
+                return Ok((upstreams.own(running.process, request), response));
             }
         }
         let running = self.route.running(request).await?;
         let response = running.configure(request).await?;
-        Ok((running, response.ok_or_else(|| Status::internal("the provider has another configuration"))?))
+        let response = response.ok_or_else(|| Status::internal("the provider has another configuration"))?;
+        Ok((upstreams.own(running.process, request), response))
     }
 
     /// Passes a call to this connection's process. Before there is one, only calls that need no configuration pass.
     async fn forward(&self, request: Request<Body>) -> Result<Response<Body>, Status> {
-        if let Some(process) = self.configured.get() {
-            return send(process, request).await;
+        if let Some(upstream) = self.configured.get() {
+            return upstream.forward(request).await;
         }
         let name = request.uri().path().rsplit('/').next().unwrap_or_default();
         if CONFIGURED_CALLS.contains(&name) {
             return Err(Status::failed_precondition(NOT_CONFIGURED));
         }
+        if let [only] = self.route.upstreams.targets.as_slice()
+            && let Some(borrowed) = self.route.upstreams.borrowed(only).await
+        {
+            return borrowed.forward(request).await;
+        }
         let running = self.route.first().await?;
         let _login = running.login.read().await;
         send(&running.process, request).await
     }
-}
-
-/// Passes a call on as it is. The program takes `UNAVAILABLE` for the death of a provider, and does not repeat the call.
-async fn send(process: &Process, request: Request<Body>) -> Result<Response<Body>, Status> {
-    process.connection().forward(request).await.map_err(|error| {
-        process.retire();
-        Status::unavailable(error.to_string())
-    })
 }
 
 /// Answers a call with a fixed message.

@@ -3,8 +3,9 @@
 //! On its own, the program starts each provider up to three times in a run, and decodes its whole schema. The proxy answers
 //! with the part of a stored schema that the run needs, and passes the other calls to a running provider.
 //!
-//! **Architecture invariant:** a process serves several runs only if they are observations of one request and project, and give it
-//! the same configuration, variables and working directory. A run of an operation has processes of its own.
+//! **Architecture invariant:** a process serves several runs only if they belong to one operation, or are observations of one
+//! request and project, and give it the same configuration, variables and working directory. In an operation, a run of
+//! sent code or of a root has processes of its own.
 
 mod attachment;
 mod peers;
@@ -12,6 +13,7 @@ mod processes;
 mod schemas;
 #[cfg(test)]
 mod tests;
+mod upstreams;
 mod versions;
 
 pub(super) use processes::Lifetime;
@@ -22,48 +24,75 @@ use super::sent::SentCode;
 use super::workspace;
 use crate::confinement;
 use crate::failure::Failure;
-use crate::provider::pool::lock;
+use crate::provider::caller::{Caller, CommonDirectory, END_POLL_INTERVAL, HostOperation};
+use crate::provider::pool::{digest, lock};
+use crate::provider::writers::{HeldLock, WriteLock};
 use crate::provider::{Launch, SocketDirectory};
 use crate::wire::Protocol;
 use attachment::Route;
 use formwork_core_model::reserved::REQUEST;
-use formwork_model::{Json, ProjectId, Secret};
+use formwork_model::{Json, OperationId, ProjectId, Secret};
 use formwork_plugin::CallContext;
 use peers::Peers;
-use processes::{Processes, digest};
+use processes::Processes;
 use serde_json::{Map, json};
+use std::collections::{BTreeSet, HashMap};
 use std::ffi::OsString;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use tokio::net::UnixListener;
 use tokio::task::JoinSet;
+use upstreams::Upstreams;
 
 /// The runs with which a run may share its providers.
 #[derive(Clone)]
 pub(super) enum Sharing {
-    /// None. A crash or a stop then hits no other run, and the provider has cached nothing from before an earlier step.
+    /// None.
     Alone,
+    /// The other runs of an operation, and its plain resources. They rely on one login, and on the locks in one process.
+    Operation(OperationId),
     /// The other observations of a request. The next logs in again, since a profile or a context may have been switched.
     Request { project: ProjectId, request: u64 },
 }
 
 impl Sharing {
-    /// The sharing for a call of the host: none during an operation, otherwise with the runs of the same request.
+    /// The sharing for a call of the host: within its operation, or else with the runs of the same request.
     pub(super) fn of(context: &CallContext, config: &Secret<Json>) -> Self {
-        if context.operation.is_some() {
-            return Self::Alone;
+        if let Some(operation) = &context.operation {
+            return Self::Operation(operation.clone());
         }
         let request = config.expose()[REQUEST].as_u64().unwrap_or_default();
         Self::Request { project: context.project.clone(), request }
     }
+
+    /// The sharing for an apply or a destroy, which never gets the processes of observations.
+    pub(super) fn of_change(context: &CallContext) -> Self {
+        context.operation.clone().map_or(Self::Alone, Self::Operation)
+    }
+
+    /// The operation, if there is one. `directory` is the plugin's own.
+    fn operation(&self, directory: &Path) -> Option<HostOperation> {
+        let Self::Operation(id) = self else { return None };
+        Some(CommonDirectory::above(directory).operation(id.clone()))
+    }
+
+    /// The caller for whom a target's scope is asked.
+    pub(super) fn caller(&self, directory: &Path) -> Caller {
+        self.operation(directory).map(Caller::of_operation).unwrap_or_default()
+    }
 }
+
+type ProcessesByOperation = Mutex<HashMap<OperationId, Arc<Processes>>>;
 
 /// The source of proxies, with the processes that they share.
 pub(super) struct Proxies {
     lifetime: Lifetime,
+    max_processes: usize,
+    /// The processes of observations.
     shared: Mutex<Option<Arc<Processes>>>,
+    of_operations: Arc<ProcessesByOperation>,
 }
 
 /// The providers of one run. It stops listening when it is dropped.
@@ -72,8 +101,10 @@ pub(super) struct Proxy {
     entries: Map<String, Json>,
     /// Whether it serves code that was sent.
     is_strict: bool,
-    /// The processes, unless they are shared.
-    own: Option<Arc<Processes>>,
+    processes: Arc<Processes>,
+    /// The runs that have the same processes.
+    sharing: Sharing,
+    upstreams: Vec<Arc<Upstreams>>,
     has_failed: Arc<AtomicBool>,
     _listeners: JoinSet<()>,
     pub(super) sockets: SocketDirectory,
@@ -86,8 +117,8 @@ pub(super) fn records(directory: &Path) -> PathBuf {
 }
 
 impl Proxies {
-    pub(super) fn new(lifetime: Lifetime) -> Self {
-        Self { lifetime, shared: Mutex::default() }
+    pub(super) fn new(lifetime: Lifetime, max_processes: usize) -> Self {
+        Self { lifetime, max_processes, shared: Mutex::default(), of_operations: Arc::default() }
     }
 
     /// A proxy for a run; `None` if the program has to start the providers itself. `directory` is the plugin's own.
@@ -111,11 +142,15 @@ impl Proxies {
     /// Opens a socket for each provider of the run, and starts serving it.
     async fn try_open(&self, root: &Root, sharing: &Sharing, directory: &Path) -> Result<Proxy, Failure> {
         let unusable = |error: std::io::Error| Failure::Unavailable(error.to_string());
-        let processes = self.processes(sharing).map_err(unusable)?;
+        let operation = sharing.operation(directory);
+        // Sent code has other rights. A root has its own directory, so no other run could use the processes that it left.
+        let is_apart = operation.is_some() && (root.sent.is_some() || root.as_is.is_some());
+        let sharing = if is_apart { Sharing::Alone } else { sharing.clone() };
+        let processes = self.processes(&sharing, directory).map_err(unusable)?;
         let records = records(directory);
         let sockets = SocketDirectory::create(Some(&records)).map_err(unusable)?;
         let has_failed = Arc::new(AtomicBool::new(false));
-        let is_shared = matches!(sharing, Sharing::Request { .. });
+        let mut all_upstreams = Vec::new();
         let words = root.words();
         let peers = Arc::new(Peers::default());
         let mut listeners = JoinSet::new();
@@ -149,9 +184,12 @@ impl Proxies {
                 "Addr": { "Network": "unix", "String": socket.to_string_lossy() },
             });
             entries.insert(needed.address.clone(), entry);
+            let may_borrow = !is_apart && !needed.provider.is_bare() && has_only_own_variables(needed, root);
+            let upstreams = Arc::new(Upstreams::new(needed, operation.clone(), may_borrow));
+            all_upstreams.push(Arc::clone(&upstreams));
             let route = Route {
                 processes: Arc::clone(&processes),
-                family: family(sharing, root, needed, &launch),
+                family: family(&sharing, root, needed, &launch),
                 // The first of a root's configurations gets the process that has validated them.
                 sole_configuration: if root.as_is.is_some() {
                     Some("root".to_owned())
@@ -163,7 +201,7 @@ impl Proxies {
                 has_failed: Arc::clone(&has_failed),
                 recorder: root.recorder.clone(),
                 provider: needed.provider.short(),
-                is_shared,
+                upstreams,
                 launch,
                 schemas,
             };
@@ -172,7 +210,9 @@ impl Proxies {
         Ok(Proxy {
             entries,
             is_strict: root.sent.is_some(),
-            own: if is_shared { None } else { Some(processes) },
+            processes,
+            sharing,
+            upstreams: all_upstreams,
             has_failed,
             _listeners: listeners,
             sockets,
@@ -180,29 +220,45 @@ impl Proxies {
         })
     }
 
-    /// The set of processes for a run: a new one if it runs alone, otherwise the shared one.
-    fn processes(&self, sharing: &Sharing) -> std::io::Result<Arc<Processes>> {
+    /// The set of processes for a run.
+    fn processes(&self, sharing: &Sharing, directory: &Path) -> std::io::Result<Arc<Processes>> {
         if matches!(sharing, Sharing::Alone) {
-            return Processes::new(self.lifetime);
+            return Processes::new(Lifetime::UNLIMITED, usize::MAX);
+        }
+        if let Some(operation) = sharing.operation(directory) {
+            return self.processes_of(operation);
         }
         let mut shared = lock(&self.shared);
         if let Some(processes) = &*shared {
             return Ok(Arc::clone(processes));
         }
-        let processes = Processes::new(self.lifetime)?;
+        let processes = Processes::new(self.lifetime, self.max_processes)?;
         *shared = Some(Arc::clone(&processes));
         Ok(processes)
     }
 
-    /// Gives later runs new processes, since a provider may have cached objects that another process has changed. The old
+    /// The processes of an operation, which stay until it ends.
+    fn processes_of(&self, operation: HostOperation) -> std::io::Result<Arc<Processes>> {
+        let mut all = lock(&self.of_operations);
+        if let Some(processes) = all.get(&operation.id) {
+            return Ok(Arc::clone(processes));
+        }
+        let processes = Processes::new(Lifetime::UNLIMITED, usize::MAX)?;
+        all.insert(operation.id.clone(), Arc::clone(&processes));
+        tokio::spawn(end_after(operation, Arc::downgrade(&self.of_operations)));
+        Ok(processes)
+    }
+
+    /// Gives later observations new processes, since a provider may have cached objects that another process has changed. The old
     /// ones end with their last run.
     pub(super) fn renew(&self) {
         *lock(&self.shared) = None;
     }
 
     pub(super) async fn shut_down(&self) {
-        let shared = lock(&self.shared).take();
-        if let Some(processes) = shared {
+        let mut all: Vec<_> = std::mem::take(&mut *lock(&self.of_operations)).into_values().collect();
+        all.extend(lock(&self.shared).take());
+        for processes in all {
             processes.shut_down().await;
         }
     }
@@ -226,14 +282,70 @@ impl Proxy {
         self.has_failed.load(Ordering::SeqCst)
     }
 
-    /// Ends the run's own providers. After sent code, or a run that was not orderly, all that they started ends too.
+    /// Waits until no change of the run can go on, and ends its own providers. After sent code, or a run that was not
+    /// orderly, all that the providers have started ends with them.
     pub(super) async fn close(self, is_orderly: bool) {
-        match &self.own {
-            Some(processes) if is_orderly && !self.is_strict => processes.shut_down().await,
-            Some(processes) => processes.kill().await,
-            None => {}
+        if !is_orderly || self.is_strict {
+            self.processes.end_with_group();
+        }
+        if matches!(self.sharing, Sharing::Alone) {
+            self.processes.shut_down().await;
+        }
+        Upstreams::end_all(&self.upstreams).await;
+    }
+}
+
+/// Ends an operation's processes once it has ended, and its runs have too.
+async fn end_after(operation: HostOperation, all: Weak<ProcessesByOperation>) {
+    let ended = loop {
+        tokio::time::sleep(END_POLL_INTERVAL).await;
+        let Some(shared) = all.upgrade() else { return };
+        let mut all = lock(&shared);
+        let is_used = all.get(&operation.id).is_some_and(|processes| Arc::strong_count(processes) > 1);
+        if !is_used && !operation.is_running() {
+            break all.remove(&operation.id);
+        }
+    };
+    if let Some(processes) = ended {
+        processes.shut_down().await;
+    }
+}
+
+/// Waits until no other process of the operation writes at a run's targets. A run without a proxy holds these locks from
+/// start to end, since its writes cannot be seen.
+pub(super) async fn lock_targets(
+    root: &Root,
+    sharing: &Sharing,
+    directory: &Path,
+) -> Result<Vec<HeldLock>, Failure> {
+    let Some(operation) = sharing.operation(directory) else { return Ok(Vec::new()) };
+    let mut wanted = BTreeSet::new();
+    for needed in root.providers.iter().filter(|needed| !needed.provider.is_bare()) {
+        let address = &needed.provider.installed.settings.address;
+        for target in needed.targets.values() {
+            wanted.insert(WriteLock::new(&operation, address, &target.encoded));
+        }
+        // The settings of a root's providers are not known, and its target has only a directory.
+        if root.as_is.is_some() {
+            wanted.insert(WriteLock::new(&operation, address, root.directory.as_os_str().as_encoded_bytes()));
         }
     }
+    let mut held = Vec::new();
+    for write_lock in wanted {
+        held.push(write_lock.acquire().await?);
+    }
+    Ok(held)
+}
+
+/// Whether a run gives a provider no variable that its bridge does not. It also gets those of this plugin and of the run's
+/// other providers, which may be other credentials.
+fn has_only_own_variables(needed: &NeededProvider, root: &Root) -> bool {
+    // Formwork sets these for the program, and macOS sets the last in each process.
+    let harmless =
+        ["CHECKPOINT_DISABLE", "GOGC", "TF_CLI_CONFIG_FILE", "TF_IN_AUTOMATION", "__CF_USER_TEXT_ENCODING"];
+    variables(&root.providers, None).iter().all(|variable| {
+        needed.provider.environment.contains(variable) || harmless.iter().any(|name| variable.0 == *name)
+    })
 }
 
 /// The variables that the program would pass to these providers. Its settings file is empty, and differs for each run.
@@ -244,7 +356,7 @@ fn variables(providers: &[NeededProvider], sent: Option<&SentCode>) -> Vec<(OsSt
 /// The digest of all that runs must have in common to share a process, apart from its configuration.
 fn family(sharing: &Sharing, root: &Root, needed: &NeededProvider, launch: &Launch) -> [u8; 32] {
     let owner = match sharing {
-        Sharing::Alone => String::new(),
+        Sharing::Alone | Sharing::Operation(_) => String::new(),
         Sharing::Request { project, request } => format!("{request} {}", project.as_str()),
     };
     // A process stays in its directory when another takes the path, as a fresh checkout does.

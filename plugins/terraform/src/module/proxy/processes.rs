@@ -4,14 +4,14 @@ use crate::calls::Target;
 use crate::failure::Failure;
 use crate::module::runner::LONGEST_CALL;
 use crate::module::watchdog::Watchdog;
-use crate::provider::pool::{Key, Pool, lock};
+use crate::provider::pool::{Key, Pool, PoolLimits, lock};
 use crate::provider::{Launch, Process};
 use crate::schema::Capabilities;
 use crate::wire::Method;
 use crate::wire::messages::{Diagnostic, DiagnosticsResponse};
 use prost::Message as _;
 use prost::bytes::Bytes;
-use sha2::{Digest as _, Sha256};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tokio::sync::RwLock;
@@ -31,6 +31,11 @@ impl Default for Lifetime {
     fn default() -> Self {
         Self { idle: Duration::from_secs(5), longest: Duration::from_secs(60) }
     }
+}
+
+impl Lifetime {
+    /// For processes that end with their run or their operation.
+    pub(super) const UNLIMITED: Self = Self { idle: Duration::MAX, longest: Duration::MAX };
 }
 
 /// The state of a process's one configuration.
@@ -64,15 +69,18 @@ pub(super) struct Processes {
     pool: Pool,
     logins: Mutex<Vec<ProcessLogin>>,
     watchdog: Mutex<Option<Watchdog>>,
+    /// Whether the processes that they have started end with them.
+    ends_group: AtomicBool,
     /// The process group to start them in.
     pub(super) group: i32,
 }
 
 impl Processes {
-    pub(super) fn new(lifetime: Lifetime) -> std::io::Result<Arc<Self>> {
+    pub(super) fn new(lifetime: Lifetime, max_processes: usize) -> std::io::Result<Arc<Self>> {
         let watchdog = Watchdog::start()?;
         Ok(Arc::new(Self {
-            pool: Pool::new(lifetime.idle, lifetime.longest),
+            pool: Pool::new(PoolLimits { idle: lifetime.idle, renew_after: lifetime.longest, max_processes }),
+            ends_group: AtomicBool::new(false),
             logins: Mutex::default(),
             group: watchdog.group,
             watchdog: Mutex::new(Some(watchdog)),
@@ -101,8 +109,16 @@ impl Processes {
         Ok(RunningProvider { process, login })
     }
 
-    /// Ends the processes. Those that they started may go on.
+    /// Makes the shutdown kill the processes that they have started, which otherwise may go on.
+    pub(super) fn end_with_group(&self) {
+        self.ends_group.store(true, Ordering::SeqCst);
+    }
+
+    /// Ends the processes.
     pub(super) async fn shut_down(&self) {
+        if self.ends_group.load(Ordering::SeqCst) {
+            return self.kill().await;
+        }
         self.pool.shut_down().await;
         let watchdog = lock(&self.watchdog).take();
         if let Some(watchdog) = watchdog {
@@ -111,7 +127,7 @@ impl Processes {
     }
 
     /// Kills the processes, and those that they started.
-    pub(super) async fn kill(&self) {
+    async fn kill(&self) {
         let watchdog = lock(&self.watchdog).take();
         if let Some(watchdog) = watchdog {
             watchdog.kill().await;
@@ -145,14 +161,4 @@ impl RunningProvider {
         *login = Login::Answered { request: wanted.clone(), response: response.clone() };
         Ok(Some(response))
     }
-}
-
-/// A digest that differs for any two lists.
-pub(super) fn digest(parts: &[&[u8]]) -> Key {
-    let mut digest = Sha256::new();
-    for part in parts {
-        digest.update(part.len().to_le_bytes());
-        digest.update(part);
-    }
-    digest.finalize().into()
 }

@@ -1,10 +1,10 @@
 //! A provider's answers about its schema, as it encoded them. A large provider takes over a second and half a gigabyte to
 //! build them, so they are kept in a file.
 
-use super::processes::digest;
 use crate::failure::Failure;
 use crate::installed::Settings;
 use crate::module::runner::LONGEST_CALL;
+use crate::provider::pool::digest;
 use crate::provider::{Launch, Process};
 use crate::wire::messages::Diagnostic;
 use crate::wire::schema::IdentitySchemasResponse;

@@ -6,6 +6,7 @@ use crate::module::TYPE;
 use crate::module::manifest::{FILES, FORMAT, MANIFEST_FILE};
 use crate::module::runner::Runner;
 use crate::{Launch, fetch_schema};
+use formwork_core_model::provider_work::RUNNING_OPERATIONS;
 use formwork_model::{InstanceKey, Json, Secret, Timestamp, sha256_hex};
 use formwork_plugin::{
     CallContext, CreateRequest, OperationStatus, Opinion, PlanChangeRequest, PluginError, ProgressResult,
@@ -129,10 +130,11 @@ async fn plan(
 /// Creates a call, and waits for the end of its run.
 async fn create(
     runner: &Runner,
+    operation: Option<&str>,
     target: &Secret<Json>,
     properties: Secret<Json>,
 ) -> WithPrivate<ProgressResult> {
-    let context = context("one");
+    let context = CallContext { operation: operation.map(Into::into), ..context("one") };
     let request = CreateRequest {
         resource_type: TYPE.into(),
         properties,
@@ -243,7 +245,7 @@ async fn an_apply_has_its_own_provider_and_the_next_read_a_new_one() {
     let properties = machine.call(FILE, &[]);
     assert_planned(plan(&runner, "one", &target_config, &properties).await);
 
-    let answer = create(&runner, &target_config, properties).await;
+    let answer = create(&runner, None, &target_config, properties).await;
     assert_eq!(answer.result.status_message, None);
     assert_eq!(answer.result.resource_properties.expect("properties")["$selfContained"], true);
     assert_eq!(fs::read_to_string(machine.home.path().join("work/a.txt")).expect("the file"), "a");
@@ -261,6 +263,24 @@ async fn an_apply_has_its_own_provider_and_the_next_read_a_new_one() {
     assert_eq!(properties["resources"]["local_file.a"]["content"], "a");
     assert_eq!(machine.started().len(), 4);
     runner.shut_down().await;
+}
+
+#[tokio::test]
+async fn the_runs_of_an_operation_share_a_provider_without_a_bridge() {
+    let Some(machine) = Machine::with("local").await else { return };
+    let runner = machine.runner().await;
+    let marks = machine.home.path().join(RUNNING_OPERATIONS);
+    fs::create_dir(&marks).expect("created");
+    let mark = fs::File::create(marks.join("op_one")).expect("created");
+    mark.lock_shared().expect("locked");
+    for name in ["a.txt", "b.txt"] {
+        let call = machine.call(&FILE.replace("a.txt", name), &[]);
+        let answer = create(&runner, Some("op_one"), &target(&json!({})), call).await;
+        assert_eq!(answer.result.status_message, None);
+    }
+    assert_eq!(machine.started().len(), 2, "one for the schema, and one for both calls");
+    runner.shut_down().await;
+    assert_eq!(machine.running(), 0);
 }
 
 #[tokio::test]
@@ -283,7 +303,7 @@ async fn a_create_whose_provider_is_killed_stays_in_doubt() {
         std::future::pending::<WithPrivate<ProgressResult>>().await
     };
     let answer = tokio::select! {
-        answer = create(&runner, &target, properties) => answer,
+        answer = create(&runner, None, &target, properties) => answer,
         never = crash => never,
     };
     let message = answer.result.status_message.expect("a failure");

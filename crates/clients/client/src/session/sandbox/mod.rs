@@ -11,6 +11,7 @@ use formwork_config::{
     ConfigError, ConfinementMode, DataDir, Database, Environment, PluginSettings, Settings,
 };
 use formwork_control::{InstalledModules, SentCodeAccess};
+use formwork_core_model::provider_work::ON_SERVER;
 use formwork_libpq::Surroundings;
 use formwork_sandbox::{Kernel, Policy};
 use formwork_secret::Secret;
@@ -73,8 +74,10 @@ impl ServerSandbox {
         Ok(Self { active, database, data, modules: InstalledModules(modules), sent_code })
     }
 
-    /// Gives plugins the policy, moves their sockets out of reach, and withholds the database's password.
+    /// Tells plugins that a server runs them. If it confines, gives them the policy, moves their sockets out of reach, and
+    /// withholds the database's password.
     pub(super) fn apply_to(&self, plugins: &mut PluginSettings) -> Result<(), SessionError> {
+        plugins.environment.insert(ON_SERVER.to_owned(), Secret::new("1".to_owned()));
         let Ok((_, policy)) = &self.active else { return Ok(()) };
         let text =
             serde_json::to_string(policy).map_err(|error| failed("protect", &self.data)(error.into()))?;

@@ -1,0 +1,128 @@
+//! The use of a provider's process by one run of a module, beside other runs and plain resources.
+//!
+//! **Architecture invariant:** a run that is stopped or killed interrupts no other change. Its process gets no new work, and
+//! is stopped or killed once the others have ended.
+
+use super::pool::lock;
+use super::writers::WriteLock;
+use super::{ChangeRegistration, Process};
+use crate::wire::Method;
+use formwork_model::OperationId;
+use prost::bytes::Bytes;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::codegen::http::{Request, Response};
+
+/// How long a stopped provider may take to answer before it is killed. The run's program gets as long.
+const STOP_GRACE: Duration = Duration::from_secs(120);
+
+/// A run's hold on a configured process.
+pub(crate) struct Usage {
+    process: Arc<Process>,
+    write_lock: Option<WriteLock>,
+    /// Keeps the cancel of another change from stopping the process.
+    registration: Mutex<Option<ChangeRegistration>>,
+    /// Once set, no further change is sent.
+    is_closed: watch::Sender<bool>,
+    /// The number of changes that were sent, and have no answer.
+    unanswered: AtomicUsize,
+    stopping: Mutex<JoinSet<()>>,
+}
+
+impl Usage {
+    pub(crate) fn new(
+        process: Arc<Process>,
+        operation: Option<&OperationId>,
+        write_lock: Option<WriteLock>,
+    ) -> Self {
+        Self {
+            registration: Mutex::new(process.register_change(operation)),
+            process,
+            write_lock,
+            is_closed: watch::Sender::new(false),
+            unanswered: AtomicUsize::new(0),
+            stopping: Mutex::default(),
+        }
+    }
+
+    /// Passes a call on. A change first waits until no other process writes with the same configuration.
+    pub(crate) async fn forward(&self, request: Request<Body>) -> Result<Response<Body>, Status> {
+        if request.uri().path() != Method::Apply.path(self.process.protocol()) {
+            return send(&self.process, request).await;
+        }
+        let mut is_closed = self.is_closed.subscribe();
+        let closed = async {
+            let _ = is_closed.wait_for(|is_closed| *is_closed).await;
+        };
+        let turn = tokio::select! {
+            biased;
+            () = closed => Err("canceled before it was sent".to_owned()),
+            turn = self.process.write_turns.take(self.write_lock.as_ref()) => turn.map_err(|failure| failure.to_string()),
+        };
+        let _turn = match turn {
+            Ok(turn) => turn,
+            Err(reason) => return Ok(Status::aborted(reason).into_http()),
+        };
+        self.unanswered.fetch_add(1, Ordering::SeqCst);
+        let response = send(&self.process, request).await?;
+        self.unanswered.fetch_sub(1, Ordering::SeqCst);
+        Ok(response)
+    }
+
+    /// Makes a call that changes nothing. The process is retired if it does not answer.
+    pub(crate) async fn exchange(&self, path: &str, message: Bytes) -> Result<Bytes, Status> {
+        self.process.connection().exchange(path, message).await.inspect_err(|_| self.process.retire())
+    }
+
+    /// Has the run's calls interrupted, without waiting for that.
+    pub(crate) fn stop(&self) {
+        if self.close() {
+            let process = Arc::clone(&self.process);
+            lock(&self.stopping).spawn(async move { process.stop_when_all_canceled(STOP_GRACE).await });
+        }
+    }
+
+    /// Ends the use, and waits until no change of the run can go on.
+    pub(crate) async fn end(&self) {
+        self.close();
+        lock(&self.stopping).abort_all();
+        if self.has_unanswered_change() {
+            self.process.kill_when_all_canceled().await;
+        }
+    }
+
+    /// Refuses further changes. Returns whether it was open until now.
+    fn close(&self) -> bool {
+        *lock(&self.registration) = None;
+        !self.is_closed.send_replace(true)
+    }
+
+    fn has_unanswered_change(&self) -> bool {
+        self.unanswered.load(Ordering::SeqCst) > 0 && !self.process.has_exited()
+    }
+}
+
+/// A run whose plugin was killed does not [end](Usage::end) its use.
+impl Drop for Usage {
+    fn drop(&mut self) {
+        if self.has_unanswered_change()
+            && let Ok(runtime) = tokio::runtime::Handle::try_current()
+        {
+            let process = Arc::clone(&self.process);
+            runtime.spawn(async move { process.kill_when_all_canceled().await });
+        }
+    }
+}
+
+/// Passes a call on as it is. The program takes `UNAVAILABLE` for the death of a provider, and does not repeat the call.
+pub(crate) async fn send(process: &Process, request: Request<Body>) -> Result<Response<Body>, Status> {
+    process.connection().forward(request).await.map_err(|error| {
+        process.retire();
+        Status::unavailable(error.to_string())
+    })
+}
