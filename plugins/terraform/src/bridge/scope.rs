@@ -60,12 +60,10 @@ impl Bridge {
             .fixed_by
             .as_ref()
             .is_some_and(|sources| has_fixed_credentials(sources, &target.config, environment));
-        let first_probe = recipe.parts.first();
-        let entry = first_probe
-            .and_then(|probe| self.0.installed.provider_entry(TypeKind::DataSource, &probe.data_source));
-        let Some(entry) = entry.filter(|_| is_fixed) else { return self.read_scope(recipe, config).await };
-        let kind = self.kind(&entry.names.type_name.as_str().into())?;
-        let process = self.session(kind, config).await?.process;
+        if !is_fixed {
+            return self.read_scope(recipe, config).await;
+        }
+        let process = self.process(&target).await?;
         if let Some(scope) = self.0.known_scopes.of(&process) {
             return Ok(scope);
         }

@@ -3,6 +3,7 @@
 use super::connection::{Connection, Handshake, parse_handshake};
 use super::orphans::{Record, SOCKET_PREFIX};
 use super::output::Output;
+use super::run_limits::RunLimits;
 use super::tls::ClientIdentity;
 use super::writers::WriteTurns;
 use super::{Launch, ProviderError, ProviderLog, printable};
@@ -45,6 +46,7 @@ pub(crate) struct Process {
     applies: Semaphore,
     calls: Semaphore,
     pub(crate) write_turns: WriteTurns,
+    pub(super) run_limits: RunLimits,
     /// Its working directory, with the inode that the path had at its start.
     directory: Option<(PathBuf, Option<u64>)>,
     retired: AtomicBool,
@@ -120,6 +122,7 @@ impl Process {
             applies: Semaphore::new(launch.parallelism),
             calls: Semaphore::new(launch.parallelism),
             write_turns: WriteTurns::default(),
+            run_limits: RunLimits::new(&launch.name),
             directory: launch.directory.as_ref().map(|path| (path.clone(), inode(path))),
             retired: AtomicBool::new(false),
             revision,

@@ -12,7 +12,7 @@ use prost::bytes::Bytes;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tonic::Status;
 use tonic::body::Body;
@@ -25,6 +25,8 @@ const STOP_GRACE: Duration = Duration::from_secs(120);
 pub(crate) struct Usage {
     process: Arc<Process>,
     write_lock: Option<WriteLock>,
+    /// The permits for calls, which it shares with other runs.
+    permits: Arc<Semaphore>,
     /// Keeps the cancel of another change from stopping the process.
     registration: Mutex<Option<ChangeRegistration>>,
     /// Once set, no further change is sent.
@@ -42,6 +44,7 @@ impl Usage {
     ) -> Self {
         Self {
             registration: Mutex::new(process.register_change(operation)),
+            permits: process.run_limits.of(operation),
             process,
             write_lock,
             is_closed: watch::Sender::new(false),
@@ -53,16 +56,22 @@ impl Usage {
     /// Passes a call on. A change first waits until no other process writes with the same configuration.
     pub(crate) async fn forward(&self, request: Request<Body>) -> Result<Response<Body>, Status> {
         if request.uri().path() != Method::Apply.path(self.process.protocol()) {
+            let _permit = self.permits.acquire().await;
             return send(&self.process, request).await;
         }
         let mut is_closed = self.is_closed.subscribe();
         let closed = async {
             let _ = is_closed.wait_for(|is_closed| *is_closed).await;
         };
+        let admitted = async {
+            let turn = self.process.write_turns.take(self.write_lock.as_ref()).await;
+            let permit = self.permits.acquire().await;
+            turn.map(|turn| (turn, permit))
+        };
         let turn = tokio::select! {
             biased;
             () = closed => Err("canceled before it was sent".to_owned()),
-            turn = self.process.write_turns.take(self.write_lock.as_ref()) => turn.map_err(|failure| failure.to_string()),
+            turn = admitted => turn.map_err(|failure| failure.to_string()),
         };
         let _turn = match turn {
             Ok(turn) => turn,
@@ -76,6 +85,7 @@ impl Usage {
 
     /// Makes a call that changes nothing. The process is retired if it does not answer.
     pub(crate) async fn exchange(&self, path: &str, message: Bytes) -> Result<Bytes, Status> {
+        let _permit = self.permits.acquire().await;
         self.process.connection().exchange(path, message).await.inspect_err(|_| self.process.retire())
     }
 

@@ -52,7 +52,7 @@ pub(crate) struct TypeFacts {
     /// The providers that can name the account or cluster behind a target.
     pub(crate) scopes: Section<ScopeRecipe>,
     /// The providers that may get more than ten writes at once, because no rate limit can fail them.
-    many_writes: Section,
+    pub(crate) many_writes: Section,
     /// The attributes that identify an object of a module.
     pub(crate) identifying: Section<Identifying>,
     /// The attributes that hold random values.
