@@ -16,6 +16,7 @@ mod client;
 mod command;
 mod console;
 mod credentials;
+mod discovery;
 mod drift;
 mod error;
 mod event;
@@ -68,6 +69,7 @@ pub use credentials::{
     ChangePassword, CreateServiceAccount, Identity, IssueToken, LoginEntry, TokenDetails, UpdateUser,
     UserDetails,
 };
+pub use discovery::{ScannedTarget, ScannedTargets, UnsupportedObjects};
 pub use drift::{
     AppliedPatch, ComputedChanges, Coverage, Divergence, DriftChange, DriftOrigin, DriftStatus,
     FormationDrift, LastSync, PatchOrigin, PolicyActed, ProjectDrift, ResourceDrift, StackDrift,

@@ -28,6 +28,7 @@ mod system;
 mod target;
 mod tls;
 mod type_names;
+mod unsupported;
 mod validate;
 
 pub use package::{ABOUT, FILES, serve};

@@ -67,7 +67,7 @@ pub(crate) async fn list(call: &Call, kind: &dyn Kind, page: &Page<'_>) -> Resul
 
 /// The databases whose objects are listed, in order, from the one where the last page ended. Those that the target's
 /// user cannot connect to are skipped, as are those that an interrupted `DROP DATABASE` left invalid.
-async fn databases(call: &Call, from: &str, only: Option<&str>) -> Result<Vec<String>, Failure> {
+pub(crate) async fn databases(call: &Call, from: &str, only: Option<&str>) -> Result<Vec<String>, Failure> {
     let session = call.begin_read(&call.pool.target.database).await?;
     let sql = "SELECT datname::text FROM pg_database WHERE datallowconn AND datconnlimit <> -2 \
         AND has_database_privilege(oid, 'CONNECT') AND datname::text COLLATE \"C\" >= $1 \

@@ -12,6 +12,7 @@ use crate::properties::{Change, without_unchanged_password};
 use crate::review::review;
 use crate::session::EffectTracker;
 use crate::target::Target;
+use crate::unsupported;
 use crate::validate::wrong_value;
 use async_trait::async_trait;
 use formwork_model::{Json, Secret, TypeCapabilities, WireCode};
@@ -320,6 +321,9 @@ impl ResourcePlugin for PostgresPlugin {
     async fn list(&self, context: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
         let request = &request;
         let found = self.within(context, &request.target_config, |call| async move {
+            if request.resource_type.as_str() == unsupported::TYPE {
+                return Ok(unsupported::list(&call, request).await?);
+            }
             let kind = kind(request.resource_type.as_str())?;
             let page = Page::of(kind, request)?;
             let ids = listing::list(&call, kind, &page).await?;

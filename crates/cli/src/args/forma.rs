@@ -337,6 +337,9 @@ pub(crate) struct FormaDiscover {
     /// Scan only this target
     #[arg(long, value_name = "LABEL")]
     pub(crate) target: Option<String>,
+    /// Scan only this type; `*` matches any text (repeatable)
+    #[arg(long = "type", value_name = "TYPE")]
+    pub(crate) types: Vec<String>,
     /// The tenant's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,

@@ -6,7 +6,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 const FLAG: &str = "timings";
 
 /// The commands that have the flag, each by its path. The caller of [`parsed`] also gives exactly these a status line.
-const COMMANDS: [&[&str]; 16] = [
+const COMMANDS: [&[&str]; 17] = [
     &["apply"],
     &["plan"],
     &["destroy"],
@@ -14,6 +14,7 @@ const COMMANDS: [&[&str]; 16] = [
     &["rotate"],
     &["drift"],
     &["sync"],
+    &["discover"],
     &["review", "apply"],
     &["state", "mv"],
     &["state", "rm"],

@@ -40,6 +40,7 @@ pub(crate) mod table;
 pub(crate) mod text;
 pub(crate) mod types;
 mod unread;
+pub(crate) mod unscanned;
 pub(crate) mod value_diff;
 pub(crate) mod yaml;
 

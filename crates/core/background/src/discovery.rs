@@ -1,6 +1,7 @@
 //! Discovery: lists the unmanaged objects on the targets of a project and records them, so that declaring one
 //! imports it.
 
+use crate::discovery_coverage::{TargetCoverage, check_patterns, selected};
 use crate::health::HealthMonitor;
 use crate::nested_roots::NestedRoots;
 use formwork_access::actors::system_principal;
@@ -25,7 +26,7 @@ use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::reported;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::TypeCatalog;
+use formwork_services::types::catalog::{TargetTypes, TypeCatalog};
 use formwork_store_core::{DomainTx, NewObject, Reader, Record as _, Store, encode_over};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,6 +61,8 @@ pub struct DiscoveryReport {
     pub found: Vec<FoundResource>,
     /// The types that could not be listed, each with its target. The type `*` stands for a whole target.
     pub left_out: Vec<(String, Undiscovered)>,
+    /// The extent of the scan of each target.
+    pub coverage: Vec<TargetCoverage>,
 }
 
 impl DiscoveryReport {
@@ -112,6 +115,21 @@ impl Discovery {
         project: Option<&'a ProjectId>,
         target: Option<&'a str>,
     ) -> BoxFuture<'a, Result<DiscoveryReport, ControlError>> {
+        self.discover_types(principal, project, target, &[])
+    }
+
+    /// Like [`discover`](Self::discover), for the types that match one of the patterns, if there are any. The records
+    /// of other types stay.
+    ///
+    /// # Errors
+    /// Also `VALIDATION_FAILED` for a pattern that matches no type.
+    pub fn discover_types<'a>(
+        &'a self,
+        principal: &'a Principal,
+        project: Option<&'a ProjectId>,
+        target: Option<&'a str>,
+        patterns: &'a [String],
+    ) -> BoxFuture<'a, Result<DiscoveryReport, ControlError>> {
         Box::pin(async move {
             const ACTION: &str = "stacks:ApplyStack";
             let project = self.authoriser.project_to_write(principal, project, ACTION).await?;
@@ -135,11 +153,19 @@ impl Discovery {
                     && target
                         .map_or_else(|| row.as_target().is_discoverable(), |name| name == row.label.as_str())
             };
-            let targets: Vec<&Row> = rows.iter().filter(wanted).collect();
+            let mut targets: Vec<&Row> = rows.iter().filter(wanted).collect();
             if let Some(name) = target
                 && targets.is_empty()
             {
                 return Err(ControlError::not_found("Target", name));
+            }
+            if !patterns.is_empty() {
+                let types: Vec<TargetTypes> =
+                    targets.iter().map(|target| self.catalog.types_at(target)).collect();
+                check_patterns(patterns, &types)?;
+                targets.retain(|target| {
+                    selected(self.catalog.types_at(target), patterns) != TargetTypes::default()
+                });
             }
             let mut all = DiscoveryReport::default();
             for target in targets {
@@ -148,7 +174,7 @@ impl Discovery {
                 } else if self.catalog.lacks_plugin_for(target) {
                     all.leave_out(target, Failure::new(WireCode::PluginUnavailable, "no plugin serves it"));
                 } else {
-                    self.discover_at(principal, &project, target, &mut all).await?;
+                    self.discover_at(principal, &project, target, patterns, &mut all).await?;
                 }
             }
             Ok(all)
@@ -187,7 +213,7 @@ impl Discovery {
                     if due <= now {
                         let principal = system_principal(DISCOVERY_ACTOR, &project);
                         let scan =
-                            self.discover_at(&principal, &project, &target, all.get_or_insert_default());
+                            self.discover_at(&principal, &project, &target, &[], all.get_or_insert_default());
                         if let Err(error) = VersionChoice::default().scope(scan).await {
                             let error = &error as &dyn std::error::Error;
                             tracing::warn!(%project, target = %target.label, error, "discovery failed");
@@ -208,16 +234,17 @@ impl Discovery {
         principal: &Principal,
         project: &ProjectId,
         target: &Row,
+        patterns: &[String],
         all: &mut DiscoveryReport,
     ) -> Result<(), ControlError> {
         let effect = Effect::UseTarget(target.label.to_string());
         let clearance =
             &self.pipeline.authoriser.authorise(principal, project, Purpose::Apply, effect.into()).await?;
-        let discoveries = self
-            .pipeline
-            .observer
-            .discover(clearance, self.discover_request(clearance, project, target).await?)
-            .await?;
+        let mut request = self.discover_request(clearance, project, target).await?;
+        // The request has chosen the provider's version, and with it the types.
+        let types = selected(self.catalog.types_at(target), patterns);
+        request.types.clone_from(&types.listed);
+        let discoveries = self.pipeline.observer.discover(clearance, request).await?;
         // If the target changed during the scan, the results may describe another location.
         let now = self.reader.row(&target.id).await?;
         if now.is_none_or(|now| now.generation != target.generation) {
@@ -226,8 +253,9 @@ impl Discovery {
             return Ok(());
         }
         self.health.sample(project, target, discoveries.reachability).await?;
-        // Only the records of types that were listed in full are replaced.
-        let mut complete: BTreeSet<TypeName> = self.catalog.discovered_at(target).into_iter().collect();
+        // Only the records of types that were listed in full are removed.
+        let mut complete: BTreeSet<TypeName> = types.listed.iter().cloned().collect();
+        let mut coverage = TargetCoverage::of(target.label.as_str(), types, &discoveries);
         for left_out in discoveries.left_out {
             complete.retain(|name| *name != left_out.type_name && left_out.type_name.as_str() != "*");
             all.left_out.push((target.label.to_string(), left_out));
@@ -237,10 +265,7 @@ impl Discovery {
         let nested = self.nested_roots(target).await?;
         for mut doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::of(target, found)) {
             withhold_content(&mut doc, self.catalog.hints());
-            if !complete.contains(&doc.type_name)
-                || nested.is_in_inner(&doc)
-                || !doc.is_unmanaged(project, &mut scopes).await?
-            {
+            if nested.is_in_inner(&doc) || !doc.is_unmanaged(project, &mut scopes).await? {
                 continue;
             }
             let location = Location { project, stack: &target.stack, target: &doc.target };
@@ -253,6 +278,9 @@ impl Discovery {
         }
         // Listing unmanaged resources calls no plugin, so it needs the scopes used here on record.
         scopes.record().await?;
+        coverage.types.listed.retain(|name| complete.contains(name));
+        coverage.defaults = docs.iter().filter(|doc| doc.is_default).count();
+        all.coverage.push(coverage);
         all.found.extend(docs.iter().map(FoundResource::of));
         self.store_found(project, target, complete, &docs).await
     }
@@ -273,7 +301,7 @@ impl Discovery {
         Ok(nested)
     }
 
-    /// The discovery request for a target, with the objects and labels that are already known there.
+    /// The discovery request for a target, with the objects and labels that are already known there, and no types.
     async fn discover_request(
         &self,
         principal: &Principal,
@@ -309,7 +337,7 @@ impl Discovery {
             actor: principal.actor.clone(),
             trace: principal.trace.clone(),
             target: Some(target.clone()),
-            types: self.catalog.discovered_at(target),
+            types: Vec::new(),
             catalog: self.catalog.clone(),
             managed,
             labels,
@@ -317,7 +345,7 @@ impl Discovery {
         })
     }
 
-    /// Replaces the records of the completely listed types with `docs`. Writes only the differences.
+    /// Stores `docs`, and removes the other records of the completely listed types. Writes only the differences.
     async fn store_found(
         &self,
         project: &ProjectId,
@@ -346,9 +374,11 @@ impl Discovery {
                 }
                 // Delete a record that is damaged, that this scan supersedes, or whose content must not be kept.
                 let stored = reported(UnmanagedDoc::from_document(&record.id, &record.doc));
-                if stored.is_none_or(|mut doc| {
-                    complete.contains(&doc.type_name) || withhold_content(&mut doc, catalog.hints())
-                }) {
+                if new.contains_key(&record.id)
+                    || stored.is_none_or(|mut doc| {
+                        complete.contains(&doc.type_name) || withhold_content(&mut doc, catalog.hints())
+                    })
+                {
                     tx.delete(&record.id)?;
                 }
             }

@@ -6,6 +6,7 @@
 #![allow(missing_docs, reason = "most public items only serve the other crates of the use cases")]
 
 pub mod discovery;
+pub mod discovery_coverage;
 pub mod health;
 pub mod instance;
 pub mod job_leases;

@@ -62,8 +62,9 @@ pub use formula::Formula;
 pub use group::{InnerAction as ObjectAction, ObjectChange};
 pub use handover::Handover;
 pub use hints::{
-    ConflictHint, ContentAttribute, ContentHint, ContentNames, CoverageHint, DependentFate, DependentHint,
-    HostCase, HostSetting, HostSettingKind, HostUse, PluginHints,
+    ConflictHint, ContentAttribute, ContentHint, ContentNames, CoverageHint, DefaultHint, DependentFate,
+    DependentHint, DiscoveryHints, HostCase, HostSetting, HostSettingKind, HostUse, PartHint, PluginHints,
+    link_of_parent, link_of_part,
 };
 pub use hooks::{Hook, HookQuery, StepHooks};
 pub use inputs::{BoundRef, InputLeaf, InputPart, Inputs};

@@ -30,6 +30,9 @@ pub const LEAVES_OBJECTS: &str = "$leaves_objects";
 
 /// The list parameter that names the wanted objects to a type that `reads_by_list`.
 pub const NATIVE_IDS: &str = "$nativeIds";
+/// The type of a list of the objects that a plugin cannot manage. The properties of each entry are a `kind`, such as
+/// `view`, a `count` and some `names`.
+pub const UNSUPPORTED: &str = "$unsupported";
 /// The member of a read's prior properties that asks for the remains of an object, and of the response that has them.
 pub const REMAINS: &str = "$remains";
 

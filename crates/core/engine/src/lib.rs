@@ -65,7 +65,7 @@ pub use owners::{
 pub use private::FreshPrivate;
 pub use reads::contents::Transition;
 pub use reads::discover::{
-    DiscoverRequest, Discovered, Discoveries, FormerSecrets, Reachability, Undiscovered,
+    DiscoverRequest, Discovered, Discoveries, FormerSecrets, Reachability, Undiscovered, Unsupported,
 };
 pub use reads::group_edits::{EditAnswer, EditQuestion};
 pub use reads::import::{ImportAnswers, ImportQuestion, ImportedObject};

@@ -98,3 +98,17 @@ async fn a_grant_and_a_grant_on_all_share_their_privileges() {
     remaining.push(ManagedObject::new(TABLE.into(), Some(id("app/t").into()), Fate::Deleted));
     assert!(contents(&fixture, one, &remaining).await.1.is_empty(), "the table goes too");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_kinds_of_objects_that_cannot_be_managed_are_listed() {
+    let Some(fixture) = Fixture::new().await else { return };
+    fixture
+        .sql(
+            "CREATE TABLE app.sales (day date) PARTITION BY RANGE (day); CREATE VIEW app.recent AS SELECT 1; \
+             CREATE TABLE app.t (id serial); \
+             CREATE TRIGGER same BEFORE UPDATE ON app.t FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()",
+        )
+        .await;
+    let kinds = fixture.list("$unsupported", &[("database", fixture.database.as_str())]).await;
+    assert_eq!(kinds, ["partitioned table", "trigger", "view"]);
+}

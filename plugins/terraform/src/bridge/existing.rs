@@ -113,9 +113,7 @@ impl Bridge {
         let type_name = entry.names.type_name.as_str().into();
         let request = DataRequest::new(type_name, target_config.clone(), Secret::new(arguments));
         let Err(failure) = self.read_data_source(&request).await else { return Some(true) };
-        let message = failure.to_string().to_lowercase();
-        let missing = FACTS.missing_objects.of(provider_type)?;
-        missing.words.iter().any(|words| message.contains(words)).then_some(false)
+        FACTS.says_missing(provider_type, &failure.to_string()).then_some(false)
     }
 }
 

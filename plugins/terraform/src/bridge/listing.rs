@@ -6,20 +6,27 @@
 use super::Bridge;
 use crate::calls::ProviderSession;
 use crate::failure::Failure;
+use crate::naming::TypeKind;
 use crate::object::{ImportKey, identity_id};
 use crate::provider::pool::{Key, lock};
-use formwork_model::{NativeId, TypeName};
-use formwork_plugin::{ListRequest, ListResult};
+use crate::type_facts::FACTS;
+use formwork_model::{Json, NativeId, OperationErrorCode, Secret, TypeName};
+use formwork_plugin::{DataRequest, ListRequest, ListResult};
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, HashMap};
+use std::ops::Bound;
 use std::sync::Mutex;
 
 const DEFAULT_PAGE_SIZE: usize = 100;
 const MAX_PAGE_SIZE: usize = 500;
 
-/// The last listing of each type and target: the listed ids, each with its spelling in a read once that is known.
+/// The last listing of each target, type and parent: the ids, each with its spelling in a read once that is known.
 #[derive(Default)]
-pub(super) struct Listings(Mutex<HashMap<(Key, TypeName), Listing>>);
+pub(super) struct Listings(Mutex<HashMap<ListingKey, Listing>>);
+
+type ListingKey = (Key, TypeName, Arguments);
+
+type Arguments = BTreeMap<String, String>;
 
 type Listing = BTreeMap<NativeId, Option<NativeId>>;
 
@@ -27,12 +34,24 @@ impl Bridge {
     /// One page of a type's native ids. The page token is the last listed id of the previous page, so paging survives a
     /// restart.
     pub(super) async fn list_page(&self, request: &ListRequest) -> Result<ListResult, Failure> {
-        let mut session = self.session(self.kind(&request.resource_type)?, &request.target_config).await?;
-        let key = (self.target(&request.target_config)?.key, request.resource_type.clone());
+        let kind = self.kind(&request.resource_type)?;
+        if FACTS.has_list_arguments(&kind.name)
+            && (kind.schema.list.is_none() || kind.schema.identity.is_none())
+        {
+            let message = "this version of the provider cannot list the type";
+            return Ok(ListResult::failure(OperationErrorCode::NotFound, message));
+        }
+        let mut session = self.session(kind, &request.target_config).await?;
+        let given = given_arguments(request);
+        let key = (self.target(&request.target_config)?.key, request.resource_type.clone(), given);
         let listings = &self.0.listings.0;
         // Ask the provider for the first page, or after a restart. Spellings that are known already are kept.
         if request.page_token.is_none() || !lock(listings).contains_key(&key) {
-            let identities = session.list().await?;
+            let lists = self.list_arguments(&session.kind.name, request).await?;
+            let mut identities = Vec::new();
+            for arguments in &lists {
+                identities.extend(session.list(arguments).await?);
+            }
             let ids = identities.iter().filter_map(|identity| identity_id(&session.kind.schema, identity));
             let mut listings = lock(listings);
             let mut earlier = listings.remove(&key).unwrap_or_default();
@@ -42,11 +61,15 @@ impl Bridge {
             0 => DEFAULT_PAGE_SIZE,
             size => size.min(MAX_PAGE_SIZE),
         };
-        let is_later = |id: &NativeId| request.page_token.as_deref().is_none_or(|last| id.as_str() > last);
+        let start =
+            request.page_token.as_deref().map(NativeId::from).map_or(Bound::Unbounded, Bound::Excluded);
         // One entry more than the page's size shows whether there is a next page.
         let mut page: Vec<(NativeId, Option<NativeId>)> = {
             let listings = lock(listings);
-            let later = listings.get(&key).into_iter().flatten().filter(|(id, _)| is_later(id));
+            let later = listings
+                .get(&key)
+                .map(|listing| listing.range::<NativeId, _>((start, Bound::Unbounded)))
+                .unwrap_or_default();
             later.take(size + 1).map(|(id, spelled)| (id.clone(), spelled.clone())).collect()
         };
         let next = (page.len() > size).then(|| page[size - 1].0.to_string());
@@ -61,6 +84,39 @@ impl Bridge {
         let ids = page.into_iter().zip(spelled).map(|((listed, _), spelled)| spelled.unwrap_or(listed));
         Ok(ListResult::page(ids.collect(), next))
     }
+
+    /// The arguments of each list that a request stands for. There are several if no parent supplies a required one.
+    async fn list_arguments(
+        &self,
+        provider_type: &str,
+        request: &ListRequest,
+    ) -> Result<Vec<Arguments>, Failure> {
+        let Some(fact) = FACTS.list_arguments.of(provider_type) else {
+            return Ok(vec![given_arguments(request)]);
+        };
+        let mut values = fact.values.clone();
+        if let Some((data_source, attribute)) = &fact.from {
+            let Some(entry) = self.0.installed.provider_entry(TypeKind::DataSource, data_source) else {
+                return Err(Failure::rejected(format!("the provider has no data source `{data_source}`")));
+            };
+            let none = Secret::new(serde_json::json!({}));
+            let read =
+                DataRequest::new(entry.names.type_name.as_str().into(), request.target_config.clone(), none);
+            let result = self.read_data_source(&read).await?;
+            let items = result.properties.expose()[attribute].as_array();
+            values.extend(items.into_iter().flatten().filter_map(Json::as_str).map(str::to_owned));
+        }
+        Ok(values.into_iter().map(|value| Arguments::from([(fact.argument.clone(), value)])).collect())
+    }
+}
+
+/// The values of a parent that select its children.
+fn given_arguments(request: &ListRequest) -> Arguments {
+    request
+        .list_parameters
+        .iter()
+        .filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())))
+        .collect()
 }
 
 /// The native id that a read of a listed object gives; `None` if it cannot be read now.

@@ -42,14 +42,6 @@ impl ResourcePlugin for Bridge {
         &self.settings().namespace
     }
 
-    /// Labels discovered objects by `name`, `id` or `arn`. A native id is often JSON, which makes a poor label.
-    fn label_config(&self) -> formwork_plugin::LabelConfig {
-        formwork_plugin::LabelConfig {
-            default_query: "$['name','id','arn']".to_owned(),
-            resource_overrides: std::collections::BTreeMap::new(),
-        }
-    }
-
     fn reviews_changes(&self) -> bool {
         false
     }

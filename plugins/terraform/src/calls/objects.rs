@@ -4,6 +4,7 @@ use super::answers::encode;
 use super::{CAPABILITIES, ProviderSession};
 use crate::failure::Failure;
 use crate::object::{ImportKey, Object, StoredObject};
+use crate::type_facts::FACTS;
 use crate::value::{Value, state_json};
 use crate::wire::Method;
 use crate::wire::messages::{
@@ -13,6 +14,7 @@ use crate::wire::messages::{
 use formwork_model::{Json, NativeId};
 use formwork_plugin::Private;
 use formwork_rules::without_id_suffix;
+use std::collections::BTreeMap;
 
 /// The most objects that one listing may have.
 const MAX_LISTED: u32 = 200_000;
@@ -197,23 +199,40 @@ impl ProviderSession {
         })
     }
 
-    /// The identities of all objects of the type. Providers ignore the limit or stop at it, so it is one more than is accepted.
-    pub(crate) async fn list(&mut self) -> Result<Vec<Value>, Failure> {
-        let Some(arguments) = &self.kind.schema.list else { return Ok(Vec::new()) };
-        if !self.kind.schema.is_discoverable() {
+    /// The identities of the objects that a list with these arguments has. Providers ignore the limit or stop at it, so
+    /// it is one more than is accepted.
+    pub(crate) async fn list(&mut self, arguments: &BTreeMap<String, String>) -> Result<Vec<Value>, Failure> {
+        let Some(block) = &self.kind.schema.list else { return Ok(Vec::new()) };
+        if arguments.is_empty() && !self.kind.schema.is_discoverable() {
             return Ok(Vec::new());
         }
-        let arguments_type = arguments.value_type();
+        let mut config = Value::empty_block(block);
+        if let Value::Map(members) = &mut config {
+            for (name, member) in members {
+                if let Some(argument) = arguments.get(name) {
+                    *member = Value::text(argument);
+                }
+            }
+        }
         let request = ListRequest {
             type_name: self.kind.name.clone(),
-            config: Some(encode(&Value::empty_block(arguments), &arguments_type)),
+            config: Some(encode(&config, &block.value_type())),
             limit: i64::from(MAX_LISTED) + 1,
         };
         let events = self.process.collect(Method::List, request, MAX_LISTED as usize, self.limit).await;
         let events: Vec<ListEvent> = events.map_err(|error| self.answers().broken(&error))?;
         let mut identities = Vec::new();
         for event in events {
-            self.answers().check(&event.diagnostics)?;
+            let checked = self.answers().check(&event.diagnostics);
+            // Some lists fail for a parent without children, such as a function that has no permission.
+            if let Err(failure) = &checked
+                && identities.is_empty()
+                && !arguments.is_empty()
+                && FACTS.says_missing(&self.kind.name, &failure.to_string())
+            {
+                continue;
+            }
+            checked?;
             identities.push(self.receive_identity(Method::List, event.identity.as_ref(), &Value::Null)?);
         }
         Ok(identities)

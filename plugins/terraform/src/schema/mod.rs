@@ -47,7 +47,7 @@ pub struct TypeSchema {
 }
 
 impl TypeSchema {
-    /// Whether discovery can list the type: it has an identity, and a list call that requires no argument.
+    /// Whether the type can be listed without further facts: it has an identity, and a list call that requires no argument.
     pub fn is_discoverable(&self) -> bool {
         self.identity.is_some()
             && self.list.as_ref().is_some_and(|list| {

@@ -28,6 +28,7 @@ pub(super) struct SecretHolder {
 /// Adds the facts about the provider at an address, such as `hashicorp/aws`, whose plugin has this namespace.
 pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
     let prefix = format!("{}_", address.rsplit('/').next().unwrap_or_default());
+    super::discovery::add(hints.discovery_mut(), &prefix, namespace);
     let own = |patterns: &Patterns| -> Vec<String> {
         patterns.iter().filter_map(|pattern| own_pattern(pattern, &prefix, namespace)).collect()
     };

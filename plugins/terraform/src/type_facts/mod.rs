@@ -5,6 +5,7 @@
 //! why it holds. Types have their provider's names, and may start or end with `*`.
 
 mod containers;
+mod discovery;
 mod hints;
 
 pub(crate) use containers::ContainerKind;
@@ -25,6 +26,16 @@ pub(crate) struct TypeFacts {
     pub(crate) containers: Section<ContainerKind>,
     /// The types whose dependents must be deleted first, since they block the delete or their loss cannot be seen.
     attachments: Section<hints::Attached>,
+    /// The types whose objects discovery treats as parts of others.
+    parents: Section<discovery::Part>,
+    /// The required arguments of lists that no parent supplies.
+    pub(crate) list_arguments: Section<discovery::ListArgument>,
+    /// The types that discovery scans only on request.
+    scanned_on_request: Section,
+    /// The objects that a cloud creates by itself.
+    default_objects: Section<formwork_core_model::DefaultHint>,
+    /// JSON pointers to the attributes that label a discovered object, the best first.
+    labels: Section<Attributes>,
     /// The types whose objects are outlived by those that name them.
     survivors: Section<hints::Survivors>,
     /// The types that hold only a secret, so that a rotation may replace them.
@@ -45,7 +56,7 @@ pub(crate) struct TypeFacts {
     pub(crate) links: Section,
     /// The types whose create takes over an object that exists.
     pub(crate) takeovers: Section<Takeover>,
-    /// The errors with which a data source says that there is no such object.
+    /// The errors with which a data source or a list says that there is no such object.
     pub(crate) missing_objects: Section<ErrorWords>,
     /// The types whose `namespace` is not part of their ids.
     pub(crate) namespaced: Section,
@@ -71,6 +82,22 @@ pub(crate) struct TypeFacts {
     pub(crate) writing_reads: Section,
     /// The types whose plan can change while their arguments and objects stay the same.
     pub(crate) unstable_plans: Section,
+}
+
+impl TypeFacts {
+    /// Whether an error says that there is no such object.
+    pub(crate) fn says_missing(&self, provider_type: &str, error: &str) -> bool {
+        let error = error.to_lowercase();
+        self.missing_objects
+            .of(provider_type)
+            .is_some_and(|missing| missing.words.iter().any(|words| error.contains(words)))
+    }
+
+    /// Whether the facts supply arguments for a type's list.
+    pub(crate) fn has_list_arguments(&self, provider_type: &str) -> bool {
+        self.list_arguments.has(provider_type)
+            || self.parents.of(provider_type).is_some_and(|part| !part.list.is_empty())
+    }
 }
 
 /// The entries that answer one question, in the order of their precedence.

@@ -128,7 +128,9 @@ pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Re
     let request = Discover { project_id: arguments.project_id.clone(), target: arguments.target.clone() };
     let body = serde_json::to_value(&request).unwrap_or_default();
     let client = session.client().clone().with_timeout(None);
-    let found = client.request(HttpMethod::Post, "/admin/discover", &[], Some(&body)).await;
+    let types = arguments.types.join(",");
+    let parameters = if arguments.types.is_empty() { Vec::new() } else { vec![("types", types.as_str())] };
+    let found = client.request(HttpMethod::Post, "/admin/discover", &parameters, Some(&body)).await;
     if found.is_err()
         && let Some(target) = &arguments.target
     {
@@ -136,6 +138,9 @@ pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Re
     }
     let found = found?.body.unwrap_or_default();
     print_decoded(&arguments.output, &found, shown::print_found)?;
+    if arguments.output.output_consumer == Consumer::Human {
+        crate::ui::unscanned::print(&decode(&found)?);
+    }
     let gaps = Gaps { unread: found["left_out"].as_array().map_or(0, Vec::len) as u64, is_busy: false };
     gaps.report("discovery");
     Ok(gaps.exit().unwrap_or(Exit::Done))

@@ -4,6 +4,7 @@ mod bridged;
 #[cfg(feature = "terraform")]
 mod credentials;
 #[cfg(feature = "terraform")]
+mod discovery;
 mod local_files;
 mod lookups;
 #[cfg(feature = "terraform")]

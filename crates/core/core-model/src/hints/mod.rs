@@ -12,6 +12,7 @@ mod content;
 mod content_attribute;
 mod coverage;
 mod dependents;
+mod discovery;
 mod host;
 
 pub use conflict::ConflictHint;
@@ -19,6 +20,7 @@ pub use content::{ContentHint, ContentNames};
 pub use content_attribute::ContentAttribute;
 pub use coverage::CoverageHint;
 pub use dependents::{DependentFate, DependentHint};
+pub use discovery::{DefaultHint, DiscoveryHints, PartHint, link_of_parent, link_of_part};
 pub use host::{HostCase, HostSetting, HostSettingKind, HostUse};
 
 use crate::{ReplaceOrder, TypeName};
@@ -41,6 +43,7 @@ pub struct PluginHints {
     many_writes: BTreeSet<String>,
     clone_settings: BTreeMap<String, String>,
     dependents: Vec<DependentHint>,
+    discovery: DiscoveryHints,
     loss_consents: BTreeMap<TypeName, String>,
     secret_holders: BTreeMap<String, Option<ReplaceOrder>>,
     fully_described: BTreeSet<TypeName>,
@@ -83,6 +86,16 @@ impl PluginHints {
     /// The [stated fates](Self::add_dependents) of an object that names a deleted one.
     pub fn fates(&self, dependent: &TypeName, named: &TypeName) -> impl Iterator<Item = &DependentFate> {
         self.dependents.iter().filter(|hint| hint.applies_to(dependent, named)).map(|hint| &hint.fate)
+    }
+
+    /// The hints for discovery.
+    pub fn discovery(&self) -> &DiscoveryHints {
+        &self.discovery
+    }
+
+    /// The hints for discovery, to add to them.
+    pub fn discovery_mut(&mut self) -> &mut DiscoveryHints {
+        &mut self.discovery
     }
 
     /// Records that the objects of some types can be in one another's way.

@@ -100,7 +100,7 @@ impl Observer {
             }
         };
         let left_out = vec![Undiscovered { type_name: "*".into(), failure }];
-        Ok(Discoveries { found: Vec::new(), left_out, reachability })
+        Ok(Discoveries { left_out, reachability, ..Discoveries::default() })
     }
 }
 

@@ -3,33 +3,25 @@
 //! Nothing is stored or changed. If a type cannot be listed, it and its child types are reported as left out, with
 //! the reason. The other types are still scanned.
 
-use crate::calls::rate::Share;
+use crate::calls::answer::QueryError;
+use crate::progress::{self, CallKind};
 use crate::reads::discovery_filters::{Labels, Queries, excludes_all};
+use crate::reads::discovery_lists::{ListScope, ReadObject, TypeScan};
 use crate::reads::observe::Observer;
-use crate::reads::{Listing, PAGE_SIZE, QueryClient};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::moved::DigestsByKeys;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal};
 use crate::targets::Config;
+use formwork_core_model::reserved::UNSUPPORTED;
 use formwork_core_model::{
-    ActorId, Catalog, Digest, Failure, InstanceKey, Json, NativeId, Observation, Parent, Path, ProjectId,
-    Row, Stored, TargetName, Timestamp, TypeName, TypeRules, WireCode, as_text,
+    ActorId, Catalog, Digest, DiscoveryHints, Failure, InstanceKey, Json, ListParameter, NativeId,
+    Observation, OperationErrorCode, Parent, Path, ProjectId, Row, Stored, TargetName, TypeName, TypeRules,
+    WireCode, as_text, link_of_parent, link_of_part,
 };
-use formwork_plugin::{CallContext, ListRequest, ReadRequest, ResourcePlugin};
+use formwork_plugin::ResourcePlugin;
 use formwork_secret::MIN_SECRET_BYTES;
-use futures_util::StreamExt as _;
-use futures_util::stream;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// The maximum number of objects listed for one type.
-const MAX_OBJECTS: usize = 100_000;
-/// How long listing one type may take, in milliseconds.
-const LISTING_MILLIS: u64 = 30 * 60 * 1000;
-/// The number of failed reads after which the rest of a type is skipped.
-const MAX_FAILED_READS: usize = 32;
-/// The number of reads under way, which is the most that background work gets at any target.
-const PARALLEL: usize = 32;
 
 /// The target and types to scan for unmanaged objects.
 #[derive(Clone)]
@@ -110,6 +102,23 @@ pub struct Discoveries {
     pub left_out: Vec<Undiscovered>,
     /// Whether the list calls reached the target.
     pub reachability: Reachability,
+    /// The requested types that the discovery filters exclude.
+    pub excluded: Vec<TypeName>,
+    /// The types that this version of their provider cannot list.
+    pub unlistable: Vec<TypeName>,
+    /// The objects that the plugin saw and cannot manage.
+    pub unsupported: Vec<Unsupported>,
+}
+
+/// The objects of one kind that a plugin cannot manage.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
+pub struct Unsupported {
+    /// A noun, such as `view`.
+    pub kind: String,
+    /// How many there are.
+    pub count: u64,
+    /// The names of the first of them.
+    pub names: Vec<String>,
 }
 
 /// Whether calls reached their target. Values are combined with `max`: one response outweighs any number of
@@ -148,6 +157,8 @@ pub struct Discovered {
     pub properties: Stored,
     /// Its parent object.
     pub parent: Option<(TypeName, NativeId)>,
+    /// Whether the cloud has created it by itself.
+    pub is_default: bool,
 }
 
 /// A type that could not be scanned completely.
@@ -159,28 +170,34 @@ pub struct Undiscovered {
     pub failure: Failure,
 }
 
-/// An object whose properties have been fetched.
-struct ReadObject {
-    native_id: NativeId,
-    properties: Json,
-    /// The id of its parent object.
-    parent: Option<NativeId>,
-}
-
-/// A parent object, reduced to the properties needed to list its children.
+/// An object whose children are scanned.
 struct ParentObject {
     native_id: NativeId,
-    properties: BTreeMap<Arc<str>, Json>,
+    label: String,
+    /// Its properties as they were read.
+    properties: Json,
+    /// Its position in the result, if it is reported.
+    found_at: Option<usize>,
+}
+
+/// The objects of a type that has children.
+#[derive(Default)]
+struct Parents {
+    objects: Vec<ParentObject>,
+    /// Whether all of them were listed and read.
+    is_complete: bool,
 }
 
 impl Observer {
     /// Finds the unmanaged objects at a target.
     pub(crate) async fn discover(&self, mut request: DiscoverRequest) -> Discoveries {
         // A type that the filters exclude entirely need not be listed.
-        request.types.retain(|type_name| {
-            let plugin = self.registry.plugin(type_name);
-            plugin.is_none_or(|plugin| !excludes_all(&plugin.discovery_filters(), type_name))
-        });
+        let (wanted, excluded): (Vec<TypeName>, Vec<TypeName>) =
+            std::mem::take(&mut request.types).into_iter().partition(|type_name| {
+                let plugin = self.registry.plugin(type_name);
+                plugin.is_none_or(|plugin| !excludes_all(&plugin.discovery_filters(), type_name))
+            });
+        request.types = wanted;
         let location = crate::targets::TargetLocation::of_row(request.target.as_ref());
         let providers = self.providers(&request.project, &request.actor);
         let config = location.config(&providers, &BTreeMap::new()).await;
@@ -193,70 +210,23 @@ impl Observer {
                 };
                 return Discoveries {
                     left_out: request.types.iter().map(left_out).collect(),
+                    excluded,
                     ..Discoveries::default()
                 };
             }
         };
-        let mut search = DiscoveryRun {
+        let target = TargetName::new(request.target.as_ref().map_or("", |target| target.label.as_str()));
+        let run = DiscoveryRun {
             observer: self,
             request: &request,
-            config,
+            hints: self.registry.hints().discovery(),
+            target: &target,
+            config: &config,
             labels: Labels::new(&request.labels),
             parents: BTreeMap::new(),
-            list_properties: BTreeMap::new(),
-            discovery: Discoveries::default(),
+            discovery: Discoveries { excluded, ..Discoveries::default() },
         };
-        let order = parents_first(&request);
-        // Note which properties of each parent type must be kept in order to list its children.
-        for parent in order.iter().filter_map(|type_name| parent_of(&*request.catalog, type_name)) {
-            let list_properties =
-                parent.list_parameters.into_iter().map(|parameter| parameter.parent_property);
-            search.list_properties.entry(parent.type_name).or_default().extend(list_properties);
-        }
-        for type_name in order {
-            if let Err(failure) = search.scan_type(&type_name).await {
-                search.discovery.left_out.push(Undiscovered { type_name, failure });
-            }
-        }
-        search.discovery
-    }
-}
-
-/// The types to list, each after its parent type.
-fn parents_first(request: &DiscoverRequest) -> Vec<TypeName> {
-    let mut order = Vec::new();
-    for wanted in &request.types {
-        let mut chain = vec![wanted.clone()];
-        while let Some(parent) = chain.last().and_then(|last| parent_of(&*request.catalog, last)) {
-            // Stop at a cycle of parent types, which has no root.
-            if chain.contains(&parent.type_name) {
-                break;
-            }
-            chain.push(parent.type_name);
-        }
-        for type_name in chain.into_iter().rev() {
-            if !order.contains(&type_name) {
-                order.push(type_name);
-            }
-        }
-    }
-    order
-}
-
-fn parent_of(catalog: &dyn Catalog, type_name: &TypeName) -> Option<Parent> {
-    catalog.get(type_name)?.discovery()?.parent.clone()
-}
-
-impl ParentObject {
-    /// Keeps only the `list_properties` of an object.
-    fn of(seen: ReadObject, list_properties: &BTreeSet<Arc<str>>) -> Self {
-        let ReadObject { native_id, properties, .. } = seen;
-        let value = |name: &Arc<str>| {
-            // A name is a top-level key or, failing that, a dotted path.
-            let nested = || name.split('.').try_fold(&properties, |value, key| value.get(key));
-            Some((Arc::clone(name), properties.get(&**name).or_else(nested)?.clone()))
-        };
-        Self { native_id, properties: list_properties.iter().filter_map(value).collect() }
+        run.scan_all().await
     }
 }
 
@@ -264,21 +234,136 @@ impl ParentObject {
 struct DiscoveryRun<'a> {
     observer: &'a Observer,
     request: &'a DiscoverRequest,
-    config: Config,
+    hints: &'a DiscoveryHints,
+    target: &'a TargetName,
+    config: &'a Config,
     labels: Labels<'a>,
-    /// The objects of each parent type that was listed completely.
-    parents: BTreeMap<TypeName, Vec<ParentObject>>,
-    /// For each parent type, the properties needed to list its children.
-    list_properties: BTreeMap<TypeName, BTreeSet<Arc<str>>>,
+    /// It has an entry for each parent type from the start.
+    parents: BTreeMap<TypeName, Parents>,
     discovery: Discoveries,
 }
 
 impl DiscoveryRun<'_> {
-    /// Lists and reads the objects of one type, reports the unmanaged ones, and keeps them as parents if a child type
-    /// needs them. After a failed read, the objects that were read are still reported.
+    async fn scan_all(mut self) -> Discoveries {
+        let order = self.parents_first();
+        // The other types only improve labels or reveal defaults, so the scan is complete without them.
+        let mut needed: BTreeSet<TypeName> = self.request.types.iter().cloned().collect();
+        for type_name in order.iter().rev() {
+            let Some(parent) = self.parent_of(type_name) else { continue };
+            if needed.contains(type_name) && self.is_listed_by_parent(type_name) {
+                needed.insert(parent.type_name.clone());
+            }
+            self.parents.insert(parent.type_name, Parents::default());
+        }
+        // Each type counts as a call, so that the progress shows the work that is still to be listed.
+        let target = self.target;
+        let _batch = progress::batch(CallKind::Read, std::iter::repeat_n(target, order.len()));
+        for type_name in order {
+            let _call = progress::call(CallKind::Read, target);
+            if let Err(failure) = self.scan_type(&type_name).await
+                && needed.contains(&type_name)
+            {
+                self.discovery.left_out.push(Undiscovered { type_name, failure });
+            }
+        }
+        self.discovery
+    }
+
+    /// The types to list, each after its parent type. They include the parts that show an object to be a default.
+    fn parents_first(&self) -> Vec<TypeName> {
+        let mut types = self.request.types.clone();
+        for (type_name, part) in &self.hints.parts {
+            if self.request.types.contains(&part.parent)
+                && self.hints.defaults_of(type_name).iter().any(|hint| hint.marks_parent)
+            {
+                types.push(type_name.clone());
+            }
+        }
+        let mut order = Vec::new();
+        for wanted in types {
+            let mut chain = vec![wanted];
+            while let Some(parent) = chain.last().and_then(|last| self.parent_of(last)) {
+                // Stop at a cycle of parent types, which has no root.
+                if chain.contains(&parent.type_name) {
+                    break;
+                }
+                chain.push(parent.type_name);
+            }
+            for type_name in chain.into_iter().rev() {
+                if !order.contains(&type_name) {
+                    order.push(type_name);
+                }
+            }
+        }
+        order
+    }
+
+    /// The parent that a hint or the schema states.
+    fn parent_of(&self, type_name: &TypeName) -> Option<Parent> {
+        if let Some(part) = self.hints.parts.get(type_name) {
+            return Some(Parent { type_name: part.parent.clone(), list_parameters: part.list.clone() });
+        }
+        self.request.catalog.get(type_name)?.discovery()?.parent.clone()
+    }
+
+    /// Whether a type that has a parent needs a list for each of the parent's objects.
+    fn is_listed_by_parent(&self, type_name: &TypeName) -> bool {
+        self.hints.parts.get(type_name).is_none_or(|part| !part.list.is_empty())
+    }
+
+    /// The lists of a type, and the reason why they may not have all its objects.
+    fn list_scopes(&self, type_name: &TypeName) -> (Vec<ListScope>, Option<Failure>) {
+        let Some(parent) = self.parent_of(type_name).filter(|_| self.is_listed_by_parent(type_name)) else {
+            return (vec![ListScope::default()], None);
+        };
+        let parents = &self.parents[&parent.type_name];
+        let scopes = parents.objects.iter().enumerate().map(|(position, object)| ListScope {
+            parent: Some(position),
+            parameters: parameters(&parent.list_parameters, &object.properties),
+        });
+        let failure = (!parents.is_complete).then(|| {
+            let message = format!("its parent `{}` could not be listed", parent.type_name);
+            Failure::new(WireCode::ParentNotListed, message)
+        });
+        (scopes.collect(), failure)
+    }
+
+    /// Whether the installed provider has turned out to have no list of a type, or of the parent that its list needs.
+    fn lacks_list(&self, rules: &dyn TypeRules) -> bool {
+        let type_name = &rules.schema().type_name;
+        if !self.hints.also_listed.contains(type_name) {
+            return rules.provider_version().is_some() && rules.discovery().is_none();
+        }
+        self.parent_of(type_name).is_some_and(|parent| self.discovery.unlistable.contains(&parent.type_name))
+    }
+
+    fn scan_of<'s>(
+        &'s self,
+        plugin: &'s dyn ResourcePlugin,
+        type_name: &'s TypeName,
+        rules: &dyn TypeRules,
+    ) -> TypeScan<'s> {
+        TypeScan {
+            observer: self.observer,
+            request: self.request,
+            config: self.config,
+            target: self.target,
+            plugin,
+            type_name,
+            timeout_millis: rules.capabilities().timeout_millis,
+            reachability: self.discovery.reachability,
+        }
+    }
+
+    /// Lists and reads the objects of one type, and records them. After a failure, the objects that were read are still
+    /// recorded.
     async fn scan_type(&mut self, type_name: &TypeName) -> Result<(), Failure> {
         let unknown = || Failure::new(WireCode::ResourceNotFound, format!("there is no type `{type_name}`"));
         let rules = self.request.catalog.get(type_name).ok_or_else(unknown)?;
+        if self.lacks_list(&*rules) {
+            self.discovery.unlistable.push(type_name.clone());
+            return Ok(());
+        }
         let plugin = self
             .observer
             .registry
@@ -286,222 +371,180 @@ impl DiscoveryRun<'_> {
             .ok_or_else(|| self.observer.registry.missing(type_name))?;
         let queries = Queries::new(&plugin.discovery_filters(), &plugin.label_config())
             .map_err(|bad| Failure::new(WireCode::PluginUnavailable, bad.to_string()))?;
-        let mut scan = TypeScan {
-            search: self,
-            plugin: &*plugin,
-            rules: &*rules,
-            type_name,
-            reachability: self.discovery.reachability,
-        };
-        let seen = scan.list_and_read().await;
+        let (scopes, parent_failure) = self.list_scopes(type_name);
+        let mut scan = self.scan_of(&*plugin, type_name, &*rules);
+        let (mut listed, list_error) = scan.list_all(scopes).await;
+        if self.hints.also_listed.contains(type_name)
+            && list_error.as_ref().and_then(QueryError::code) == Some(OperationErrorCode::NotFound)
+        {
+            self.discovery.unlistable.push(type_name.clone());
+            return Ok(());
+        }
+        // A managed object is relevant only as a parent.
+        if !self.parents.contains_key(type_name) {
+            listed
+                .retain(|item| !self.request.managed.contains(&(type_name.clone(), item.native_id.clone())));
+        }
+        let (mut seen, read_failure) = scan.read_all(listed).await;
         self.discovery.reachability = scan.reachability;
-        let (seen, failed) = seen?;
-        self.report(&*rules, &queries, &seen);
-        if let Some(list_properties) = self.list_properties.get(type_name) {
-            let parents = seen.into_iter().map(|item| ParentObject::of(item, list_properties)).collect();
-            self.parents.insert(type_name.clone(), parents);
+        self.link_to_parents(type_name, &mut seen);
+        self.record(&*rules, &queries, seen);
+        let list_failure = list_error.map(|error| error.failure(&self.config.redactor));
+        if let Some(failure) = list_failure.or(read_failure).or(parent_failure) {
+            return Err(failure);
         }
-        failed.map_or(Ok(()), Err)
+        if let Some(parents) = self.parents.get_mut(type_name) {
+            parents.is_complete = true;
+        }
+        if self.hints.reports_unsupported.contains(type_name) {
+            self.discovery.unsupported = self.list_unsupported(&*plugin, &*rules).await?;
+        }
+        Ok(())
     }
 
-    /// Adds the objects of a requested type to the result, unless they are managed or filtered out.
-    fn report(&mut self, rules: &dyn TypeRules, queries: &Queries, seen: &[ReadObject]) {
-        let type_name = &rules.schema().type_name;
-        let is_wanted = self.request.types.contains(type_name) && rules.discovery().is_some();
-        if !is_wanted {
-            return;
+    /// Asks a plugin for the objects that it cannot manage.
+    async fn list_unsupported(
+        &self,
+        plugin: &dyn ResourcePlugin,
+        rules: &dyn TypeRules,
+    ) -> Result<Vec<Unsupported>, Failure> {
+        let type_name = TypeName::from(UNSUPPORTED);
+        let mut scan = self.scan_of(plugin, &type_name, rules);
+        let (kinds, error) = scan.list_all(vec![ListScope::default()]).await;
+        if let Some(error) = error {
+            return Err(error.failure(&self.config.redactor));
         }
-        let parent_type = rules.discovery().and_then(|discovery| Some(&discovery.parent.as_ref()?.type_name));
+        Ok(kinds.into_iter().filter_map(|kind| serde_json::from_value(kind.properties?).ok()).collect())
+    }
+
+    /// Finds the parents of parts that were all in one list.
+    fn link_to_parents(&self, type_name: &TypeName, seen: &mut [ReadObject]) {
+        let Some(part) = self.hints.parts.get(type_name).filter(|part| part.list.is_empty()) else { return };
+        let mut positions = BTreeMap::new();
+        for (position, parent) in self.parents[&part.parent].objects.iter().enumerate() {
+            if let Some(link) = link_of_parent(&part.link, &parent.properties) {
+                positions.insert(link, position);
+            }
+        }
         for item in seen {
+            item.parent =
+                link_of_part(&part.link, &item.properties).and_then(|link| positions.get(&link).copied());
+        }
+    }
+
+    /// Adds the objects of a requested type to the result, unless they are managed or filtered out. Keeps all of them
+    /// if they have children.
+    fn record(&mut self, rules: &dyn TypeRules, queries: &Queries, seen: Vec<ReadObject>) {
+        let type_name = &rules.schema().type_name;
+        let is_wanted = self.request.types.contains(type_name);
+        let parent_type = self.parent_of(type_name).map(|parent| parent.type_name);
+        for item in seen {
+            let is_default = self.check_default(type_name, &item);
+            let parent =
+                parent_type.as_ref().zip(item.parent).map(|(name, at)| &self.parents[name].objects[at]);
+            let properties = self.concealed(rules, &item);
             let object = (type_name.clone(), item.native_id.clone());
-            if self.request.managed.contains(&object) || queries.excludes(type_name, &item.properties) {
-                continue;
-            }
-            // Conceal the values that the schema marks as secret, those that were secret while the object was managed,
-            // and those that equal a former secret of its type.
-            let mut places: SecretPlaces =
-                formwork_planner::secret_paths(rules, &Path::root(), &item.properties).into_iter().collect();
-            places.extend(self.request.secret_paths.of(type_name, &item.native_id).cloned());
-            let mut redactor = Arc::clone(&self.config.redactor);
-            for (path, value) in
-                self.request.secret_paths.recognise(type_name, &item.properties, &self.observer.key)
+            let mut label = self.label_for(&object, &properties, queries, parent);
+            let mut found_at = None;
+            if is_wanted
+                && !self.request.managed.contains(&object)
+                && !queries.excludes(type_name, &item.properties)
             {
-                // The object may repeat the secret in other properties, or have checksums of it.
-                Arc::make_mut(&mut redactor).add(value);
-                for content in self.observer.registry.hints().contents(type_name) {
-                    if content.spelling_paths().contains(&path) {
-                        places.extend(content.checksum_paths());
-                    }
-                }
-                places.insert(path);
+                label = self.labels.of(&object, &label);
+                found_at = Some(self.discovery.found.len());
+                self.discovery.found.push(Discovered {
+                    type_name: type_name.clone(),
+                    native_id: item.native_id.clone(),
+                    label: label.clone(),
+                    properties,
+                    parent: parent_type.clone().zip(parent.map(|parent| parent.native_id.clone())),
+                    is_default,
+                });
             }
-            let secrecy =
-                Secrecy { places: &places, redactor: &redactor, declared: None, key: &self.observer.key };
-            let properties = conceal(item.properties.clone(), &[], secrecy);
-            // Labels are visible to everyone, so the label query must not see secrets.
-            let label = self
-                .labels
-                .of(&object, &queries.label(type_name, &item.native_id, &without_secrets(&properties)));
-            self.discovery.found.push(Discovered {
-                type_name: type_name.clone(),
-                native_id: item.native_id.clone(),
-                label,
-                properties,
-                parent: parent_type.cloned().zip(item.parent.clone()),
-            });
+            if let Some(parents) = self.parents.get_mut(type_name) {
+                let ReadObject { native_id, properties, .. } = item;
+                parents.objects.push(ParentObject { native_id, label, properties, found_at });
+            }
         }
     }
-}
 
-/// The lists and reads for one type.
-struct TypeScan<'a> {
-    search: &'a DiscoveryRun<'a>,
-    plugin: &'a dyn ResourcePlugin,
-    rules: &'a dyn TypeRules,
-    type_name: &'a TypeName,
-    reachability: Reachability,
-}
-
-/// An object returned by a list.
-struct ListedObject {
-    native_id: NativeId,
-    /// Its properties, if the list has them.
-    properties: Option<Json>,
-    /// The id of the parent under which it was listed.
-    parent: Option<NativeId>,
-}
-
-impl ListedObject {
-    fn all(listing: Listing, parent: Option<&NativeId>) -> impl Iterator<Item = Self> {
-        let Listing { ids, mut properties, .. } = listing;
-        ids.into_iter().map(move |native_id| Self {
-            properties: properties.remove(&native_id),
-            native_id,
-            parent: parent.cloned(),
-        })
-    }
-}
-
-impl TypeScan<'_> {
-    /// Returns the relevant objects and the first read failure. A managed object is relevant only as a parent.
-    async fn list_and_read(&mut self) -> Result<(Vec<ReadObject>, Option<Failure>), Failure> {
-        let mut listed = self.list_all().await?;
-        if !self.search.list_properties.contains_key(self.type_name) {
-            let managed = &self.search.request.managed;
-            listed.retain(|item| !managed.contains(&(self.type_name.clone(), item.native_id.clone())));
+    /// Whether an object is a default. If it shows that its parent is one, the parent is marked.
+    fn check_default(&mut self, type_name: &TypeName, item: &ReadObject) -> bool {
+        let parents = self.hints.parts.get(type_name).map(|part| &self.parents[&part.parent]);
+        let parent = parents.zip(item.parent).map(|(parents, at)| &parents.objects[at]);
+        let unlisted = Json::Null;
+        let parent_properties = match parent {
+            Some(parent) => Some(&parent.properties),
+            None if parents.is_some_and(|parents| parents.is_complete) => Some(&unlisted),
+            None => None,
+        };
+        let hints = self.hints.defaults_of(type_name);
+        let Some(hint) = hints.iter().find(|hint| hint.matches(&item.properties, parent_properties)) else {
+            return false;
+        };
+        if hint.marks_parent
+            && let Some(at) = parent.and_then(|parent| parent.found_at)
+        {
+            self.discovery.found[at].is_default = true;
         }
-        Ok(self.read_all(listed).await)
+        true
     }
 
-    /// Lists all objects of the type, once for each parent if it has a parent type.
-    async fn list_all(&mut self) -> Result<Vec<ListedObject>, Failure> {
-        let until = self.search.observer.clock.now().plus(LISTING_MILLIS);
-        let parent = self.rules.discovery().and_then(|discovery| discovery.parent.as_ref());
-        let Some(parent) = parent else {
-            let ids = self.list(BTreeMap::new(), MAX_OBJECTS, until).await?;
-            return Ok(ListedObject::all(ids, None).collect());
-        };
-        let Some(parents) = self.search.parents.get(&parent.type_name) else {
-            let message = format!("its parent `{}` could not be listed", parent.type_name);
-            return Err(Failure::new(WireCode::ParentNotListed, message));
-        };
-        let mut listed = Vec::new();
-        let mut known = BTreeSet::new();
-        for item in parents {
-            let left = MAX_OBJECTS.saturating_sub(listed.len());
-            let ids = self.list(parameters(parent, &item.properties), left, until).await?;
-            // A plugin that ignores the list parameters returns the same objects for every parent.
-            listed.extend(
-                ListedObject::all(ids, Some(&item.native_id))
-                    .filter(|object| known.insert(object.native_id.clone())),
-            );
+    /// An object's stored label, or else a new one, which may not be unique.
+    fn label_for(
+        &self,
+        object: &(TypeName, NativeId),
+        properties: &Stored,
+        queries: &Queries,
+        parent: Option<&ParentObject>,
+    ) -> String {
+        if let Some(stored) = self.request.labels.get(object) {
+            return stored.clone();
         }
-        Ok(listed)
+        let (type_name, native_id) = object;
+        // Labels are visible to everyone, so they must not be made of secrets.
+        let public = without_secrets(properties);
+        let part = self.hints.parts.get(type_name).filter(|part| !part.label.is_empty());
+        queries
+            .label(type_name, &public)
+            .or_else(|| Some(part?.label_below(&parent?.label, &public)))
+            .or_else(|| self.hints.name_of(type_name, &public))
+            .unwrap_or_else(|| native_id.to_string())
     }
 
-    /// Fetches all pages of one list, and notes whether the target was reachable.
-    async fn list(
-        &mut self,
-        list_parameters: BTreeMap<String, Json>,
-        most: usize,
-        until: Timestamp,
-    ) -> Result<Listing, Failure> {
-        let request = ListRequest {
-            resource_type: self.type_name.clone(),
-            target_config: self.search.config.for_plugin(self.plugin),
-            page_token: None,
-            page_size: PAGE_SIZE,
-            list_parameters,
-        };
-        let listed = self.client().list(request, most, until).await;
-        self.reachability = self.reachability.max(match &listed {
-            Ok(_) => Reachability::Reachable,
-            Err(error) if error.is_unreachable() => Reachability::Unreachable,
-            Err(_) => Reachability::Unknown,
-        });
-        listed.map_err(|error| error.failure(&self.search.config.redactor))
-    }
-
-    /// Reads the objects that were listed without properties, skipping those deleted since. Also returns the first
-    /// failure.
-    async fn read_all(&self, listed: Vec<ListedObject>) -> (Vec<ReadObject>, Option<Failure>) {
-        let reads = listed.into_iter().map(|ListedObject { native_id, properties, parent }| async move {
-            let properties = match properties {
-                None => self.read(&native_id).await?,
-                listed => listed,
-            };
-            Ok::<_, Failure>(properties.map(|properties| ReadObject { native_id, properties, parent }))
-        });
-        let mut reads = stream::iter(reads).buffered(PARALLEL);
-        let mut seen = Vec::new();
-        let mut failed = None;
-        let mut failures = 0;
-        while let Some(read) = reads.next().await {
-            match read {
-                Ok(item) => seen.extend(item),
-                Err(failure) => {
-                    failures += 1;
-                    _ = failed.get_or_insert(failure);
+    /// Conceals the values that the schema marks as secret, those that were secret while the object was managed, and
+    /// those that equal a former secret of its type.
+    fn concealed(&self, rules: &dyn TypeRules, item: &ReadObject) -> Stored {
+        let type_name = &rules.schema().type_name;
+        let mut places: SecretPlaces =
+            formwork_planner::secret_paths(rules, &Path::root(), &item.properties).into_iter().collect();
+        places.extend(self.request.secret_paths.of(type_name, &item.native_id).cloned());
+        let mut redactor = Arc::clone(&self.config.redactor);
+        for (path, value) in
+            self.request.secret_paths.recognise(type_name, &item.properties, &self.observer.key)
+        {
+            // The object may repeat the secret in other properties, or have checksums of it.
+            Arc::make_mut(&mut redactor).add(value);
+            for content in self.observer.registry.hints().contents(type_name) {
+                if content.spelling_paths().contains(&path) {
+                    places.extend(content.checksum_paths());
                 }
             }
-            if failures == MAX_FAILED_READS {
-                break;
-            }
+            places.insert(path);
         }
-        (seen, failed)
-    }
-
-    async fn read(&self, native_id: &NativeId) -> Result<Option<Json>, Failure> {
-        let request = ReadRequest {
-            resource_type: self.type_name.clone(),
-            native_id: native_id.clone(),
-            target_config: self.search.config.for_plugin(self.plugin),
-            redact_sensitive: true,
-            prior_properties: None,
-        };
-        let shown = self.client().read(&request).await;
-        let shown = shown.map_err(|error| error.failure(&self.search.config.redactor))?;
-        Ok(shown.map(|shown| shown.properties))
-    }
-
-    fn client(&self) -> QueryClient<'_> {
-        let DiscoveryRun { observer, request, .. } = self.search;
-        let now = observer.clock.now();
-        let context = CallContext {
-            trace: request.trace.clone(),
-            ..CallContext::observing(request.project.clone(), request.actor.clone(), now)
-        };
-        let target = TargetName::new(request.target.as_ref().map_or("", |target| target.label.as_str()));
-        // Discovery must not slow down a deploy that uses the same provider.
-        observer.client(self.plugin, &target, context, self.rules.capabilities().timeout_millis, Share::Spare)
+        let secrecy =
+            Secrecy { places: &places, redactor: &redactor, declared: None, key: &self.observer.key };
+        conceal(item.properties.clone(), &[], secrecy)
     }
 }
 
 /// The parameters for listing a parent's children. Properties that the parent lacks are omitted.
-fn parameters(parent: &Parent, properties: &BTreeMap<Arc<str>, Json>) -> BTreeMap<String, Json> {
-    let values = parent.list_parameters.iter().filter_map(|parameter| {
-        let value = properties.get(&parameter.parent_property)?;
-        Some((parameter.parameter.to_string(), value.clone()))
+fn parameters(wanted: &[ListParameter], parent: &Json) -> BTreeMap<String, Json> {
+    let values = wanted.iter().filter_map(|parameter| {
+        // A name is a top-level key or, failing that, a dotted path.
+        let name = &*parameter.parent_property;
+        let nested = || name.split('.').try_fold(parent, |value, key| value.get(key));
+        Some((parameter.parameter.to_string(), parent.get(name).or_else(nested)?.clone()))
     });
     values.collect()
 }

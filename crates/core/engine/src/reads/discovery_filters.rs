@@ -57,11 +57,9 @@ impl Queries {
         of_type.into_iter().any(|filter| filter.matches(properties))
     }
 
-    /// An object's label: the first string that its type's query finds, or else its id.
-    pub(crate) fn label(&self, type_name: &TypeName, native_id: &NativeId, properties: &Json) -> String {
-        let query = self.labels.get(type_name).or(self.default_label.as_ref());
-        let found = query.and_then(|query| first_text(query, properties));
-        found.unwrap_or_else(|| native_id.to_string())
+    /// An object's label: the first string that its type's query finds.
+    pub(crate) fn label(&self, type_name: &TypeName, properties: &Json) -> Option<String> {
+        first_text(self.labels.get(type_name).or(self.default_label.as_ref())?, properties)
     }
 }
 
@@ -196,10 +194,10 @@ mod tests {
             resource_overrides: BTreeMap::from([("C::S::Role".to_owned(), "$.RoleName".to_owned())]),
         };
         let queries = queries(&[], &labels);
-        let label = |kind: &str, value: Json| queries.label(&kind.into(), &"id-1".into(), &value);
+        let label = |kind: &str, value: Json| queries.label(&kind.into(), &value).unwrap_or_default();
         let tags = json!({ "Tags": [{ "Key": "Name", "Value": "web" }, { "Key": "Name", "Value": "db" }] });
         assert_eq!(label("C::S::T", tags.clone()), "web");
-        assert_eq!(label("C::S::Role", tags), "id-1");
+        assert_eq!(label("C::S::Role", tags), "");
         assert_eq!(label("C::S::Role", json!({ "RoleName": ["", "first", "second"] })), "first");
     }
 

@@ -8,6 +8,7 @@
 pub(crate) mod contents;
 pub(crate) mod discover;
 mod discovery_filters;
+mod discovery_lists;
 pub(crate) mod group_edits;
 mod identity;
 pub(crate) mod import;

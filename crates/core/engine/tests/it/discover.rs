@@ -237,3 +237,33 @@ async fn a_dotted_parent_property_gives_its_list_parameter() {
     let parents: Vec<_> = found.found.iter().map(|one| one.parent.clone().expect("it has one").1).collect();
     assert_eq!(parents, ["b1", "b2"].map(NativeId::from));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_parent_whose_list_fails_does_not_hide_the_children_of_the_others() {
+    let plugin = cloud(&buckets());
+    plugin.cloud().on_list = Some(Box::new(|request| {
+        let is_denied = request.list_parameters.get("BucketName") == Some(&json!("pictures"));
+        is_denied.then(|| Ok(ListResult::failure(OperationErrorCode::AccessDenied, "denied")))
+    }));
+    let found = discover(plugin, &[ITEM], &[]).await;
+    assert_eq!(labels(&found), ["today", "x"]);
+    assert_eq!(found.left_out[0].type_name.as_str(), ITEM);
+}
+
+#[tokio::test(start_paused = true)]
+async fn ten_times_the_objects_take_ten_times_the_calls_and_each_shows_in_the_progress() {
+    for count in [10, 100] {
+        let ids: Vec<_> = (0..count).map(|number| (format!("b{number}"), format!("i{number}"))).collect();
+        let mut objects = Vec::new();
+        for (bucket, item) in &ids {
+            objects.push((BUCKET, bucket.as_str(), json!({ "Name": bucket })));
+            objects.push((ITEM, item.as_str(), json!({ "BucketName": bucket })));
+        }
+        let plugin = cloud(&objects);
+        let recorder = formwork_engine::progress::Recorder::start();
+        recorder.record(Box::pin(discover(plugin.clone(), &[BUCKET, ITEM], &[]))).await;
+        assert_eq!(plugin.calls(Operation::Read), 2 * ids.len());
+        // Two reads and a list for each bucket, the list of buckets, and the two types.
+        assert_eq!(recorder.snapshot().reads[0].done, 3 * count + 3);
+    }
+}

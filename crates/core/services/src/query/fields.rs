@@ -46,6 +46,8 @@ pub const RESOURCES: Vocabulary = Vocabulary {
         text("target"),
         text("native_id"),
         of("managed", BOOLEAN),
+        text("tag"),
+        of("default", BOOLEAN),
     ],
 };
 

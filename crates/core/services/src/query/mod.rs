@@ -10,18 +10,21 @@
 //!        | { any but white space | "\" any }     an unescaped `*` matches any string
 //! ```
 //!
-//! Terms for the same field are alternatives, every field must match, and a `-` term must not match.
+//! Terms for the same field are alternatives, every field must match, and a `-` term must not match. Each key of
+//! `tag:KEY=VALUE` counts as a field of its own.
 
 mod fields;
 mod parse;
 mod pattern;
 mod rows;
+mod tags;
 
 #[cfg(test)]
 mod tests;
 
 pub use fields::{COMMANDS, DESTROYABLE, GENERATORS, POLICIES, RESOURCES, STACKS, TARGETS};
 pub use rows::SearchableRow;
+pub use tags::Tags;
 
 use crate::error::ControlError;
 use fields::Vocabulary;
@@ -40,6 +43,16 @@ struct Term {
     field: &'static str,
     sign: Sign,
     pattern: Pattern,
+}
+
+impl Term {
+    /// The key of a term for a tag.
+    fn tag_key(&self) -> Option<&str> {
+        if self.field != "tag" {
+            return None;
+        }
+        self.pattern.parts.first()?.split('=').next()
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,8 +111,14 @@ impl Query {
     fn passes_by(&self, field: &str, values: &[&str]) -> bool {
         let matches = |term: &Term| values.iter().any(|value| term.pattern.matches(value));
         let of = |sign| self.terms.iter().filter(move |term| term.field == field && term.sign == sign);
-        let mut wanted = of(Sign::Wanted).peekable();
-        (wanted.peek().is_none() || wanted.any(matches)) && !of(Sign::Excluded).any(matches)
+        let is_met =
+            |term: &Term| of(Sign::Wanted).any(|other| other.tag_key() == term.tag_key() && matches(other));
+        of(Sign::Wanted).all(is_met) && !of(Sign::Excluded).any(matches)
+    }
+
+    /// Whether the query has a term for a field.
+    pub fn mentions(&self, field: &str) -> bool {
+        self.terms.iter().any(|term| term.field == field)
     }
 
     /// The exact values that a field can have in a matching record; `None` if the query does not limit it to a

@@ -1,6 +1,6 @@
 //! The fields of a row that a query can match.
 
-use super::{Searchable, truth};
+use super::{Searchable, Tags, truth};
 use formwork_core_model::{Row, TargetName};
 use std::borrow::Cow;
 
@@ -20,6 +20,8 @@ impl Searchable for SearchableRow<'_> {
             "target" => self.row.target().map(TargetName::as_str),
             "native_id" => object.map(|object| object.native_id.as_str()),
             "managed" => return vec![truth(true)],
+            "default" => return vec![truth(false)],
+            "tag" => return object.map(Tags::of_object).unwrap_or_default().field_values(),
             _ => None,
         };
         value.into_iter().map(Cow::Borrowed).collect()

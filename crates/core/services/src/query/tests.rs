@@ -69,6 +69,24 @@ fn terms_name_fields_and_all_fields_must_pass() {
     }
 }
 
+#[test]
+fn tags_of_one_key_are_alternatives_and_every_key_must_match() {
+    let properties =
+        serde_json::json!({ "tags": { "app": "shop" }, "Tags": [{ "Key": "env", "Value": "prod" }] });
+    let values = Tags::of(&formwork_core_model::Stored::Plain(properties)).field_values();
+    let tagged = Record(BTreeMap::from([("tag", values.into_iter().map(Cow::into_owned).collect())]));
+    for (text, expected) in [
+        ("tag:app", true),
+        ("tag:app=sh*", true),
+        ("tag:shop", false),
+        ("tag:app=blog tag:app=shop tag:env=prod", true),
+        ("tag:app=shop tag:env=dev", false),
+        ("tag:app=shop -tag:env", false),
+    ] {
+        assert_eq!(query(text).passes(&tagged), expected, "{text}");
+    }
+}
+
 /// The `::` in a type name needs no escaping in any kind of query.
 #[test]
 fn colons_of_a_type_are_part_of_its_name() {

@@ -71,6 +71,17 @@ pub struct InstalledPlugin {
     pub types: Vec<TypeName>,
 }
 
+/// The resource types of a target.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TargetTypes {
+    /// Those that discovery lists.
+    pub listed: Vec<TypeName>,
+    /// Those that it lists only if a request names them.
+    pub on_request: Vec<TypeName>,
+    /// Those that it cannot list.
+    pub unlistable: Vec<TypeName>,
+}
+
 /// All types of an instance, with those of providers in the versions that the task has chosen. They are fixed for the life
 /// of the process, so a deploy never sees two different sets.
 pub struct TypeCatalog {
@@ -155,29 +166,47 @@ impl TypeCatalog {
         self.served_in(namespace).is_none() && !self.names().iter().any(is_in_namespace)
     }
 
-    /// The types that discovery lists on a target.
+    /// The types that discovery lists on a target unless it is asked for others.
     pub fn discovered_at(&self, target: &Row) -> Vec<TypeName> {
-        let Some(namespace) = target.as_target().namespace() else { return Vec::new() };
-        if let Some(served) = self.served_in(namespace) {
-            let listed = served
-                .into_iter()
-                .filter(|plugin_type| plugin_type.capabilities.list)
-                .map(|plugin_type| plugin_type.name);
-            return listed
-                .filter(|name| self.get(name).is_some_and(|rules| rules.discovery().is_some()))
-                .collect();
+        self.types_at(target).listed
+    }
+
+    /// The resource types of a target, by whether discovery can list them.
+    pub fn types_at(&self, target: &Row) -> TargetTypes {
+        let mut types = TargetTypes::default();
+        let Some(namespace) = target.as_target().namespace() else { return types };
+        if let Some(provider) = self.provider_of(namespace) {
+            let hints = self.hints.discovery();
+            for PluginType { name, capabilities, .. } in provider.types() {
+                let is_listable = hints.also_listed.contains(&name)
+                    || (capabilities.list
+                        && self.get(&name).is_some_and(|rules| rules.discovery().is_some()));
+                if is_listable && hints.on_request.contains(&name) {
+                    types.on_request.push(name);
+                } else if is_listable {
+                    types.listed.push(name);
+                } else if !provider.abilities(&name).data_source {
+                    types.unlistable.push(name);
+                }
+            }
+            return types;
         }
-        let is_discoverable_there = |name: &TypeName| {
-            self.get(name).is_some_and(|rules| {
-                rules.discovery().is_some()
-                    && rules.target_namespace().is_some_and(|own| own.eq_ignore_ascii_case(namespace))
-            })
-        };
         // The rules of a large type are built on first use, so filter by name first.
         let is_in_namespace = |name: &TypeName| {
             name.as_str().split("::").next().is_some_and(|prefix| prefix.eq_ignore_ascii_case(namespace))
         };
-        self.names().into_iter().filter(is_in_namespace).filter(is_discoverable_there).collect()
+        for name in self.names().into_iter().filter(is_in_namespace) {
+            let Some(rules) = self.get(&name) else { continue };
+            if !rules.target_namespace().is_some_and(|own| own.eq_ignore_ascii_case(namespace)) {
+                continue;
+            }
+            if rules.discovery().is_some() {
+                types.listed.push(name);
+            } else if !rules.abilities().data_source {
+                types.unlistable.push(name);
+            }
+        }
+        types
     }
 
     /// The rules of a custom type, or else of a plugin's type.

@@ -78,7 +78,9 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
     if !is_built_in(LOCAL) {
         hints.add_content("LOCAL::FS::File".into(), file_content());
     }
-    if !is_built_in(POSTGRES) {
+    if is_built_in(POSTGRES) {
+        hints.discovery_mut().reports_unsupported.insert("POSTGRES::Database::Table".into());
+    } else {
         hints.add_clone_setting(POSTGRES, "cloneName");
     }
     for (named, dependents, property) in ATTACHMENTS {

@@ -21,7 +21,7 @@ use axum::http::{Method, StatusCode};
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::{DivergenceBasis, ExtractFormat, Gate, Principal, RequestOptions};
-use formwork_core_model::{Json, Mode, OnFailure, ProjectId};
+use formwork_core_model::{Json, Mode, OnFailure, ProjectId, TypeName};
 use formwork_forma_model::Forma;
 use formwork_forma_model::extract::{ExtractedFile, Loss, Report, SecretsAs, Split};
 use formwork_forma_model::versions::SchemaLocation;
@@ -62,6 +62,12 @@ pub(super) const QUERY: Parameter = Parameter {
     name: "query",
     kind: "string",
     doc: "Those that it finds: `stack:site -type:AWS::*`. All if not given.",
+};
+
+const TYPES: Parameter = Parameter {
+    name: "types",
+    kind: "string",
+    doc: "Scan only these types, separated by commas. A `*` matches any text.",
 };
 
 const SPLIT: Parameter = Parameter {
@@ -122,6 +128,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .tag("formae")
         .permission("stacks:ApplyStack")
+        .query([TYPES])
         .optional_body(reference("Discover"))
         .answers(200, reference("DiscoverAnswer"))
         .refuses(&[400, 401, 403, 404])
@@ -267,15 +274,24 @@ fn decisions_in_plan_file() -> ApiFailure {
 }
 
 /// `POST /admin/discover`: lists the unmanaged objects on targets, and the types that could not be listed.
-async fn discover(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn discover(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    query: Query,
+    request: Request,
+) -> RouteResult {
     let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body).or_empty();
     let body: wire::Discover = reader.read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);
     let control = app.control.clone();
+    let types: Vec<String> = query
+        .text_or_empty(TYPES.name)
+        .map(|types| types.split(',').map(str::to_owned).collect())
+        .unwrap_or_default();
     let found = detached(async move {
-        control.discovery().discover(&principal, project.as_ref(), body.target.as_deref()).await
+        control.discovery().discover_types(&principal, project.as_ref(), body.target.as_deref(), &types).await
     });
-    let control::DiscoveryReport { found, left_out } = found.await?;
+    let control::DiscoveryReport { found, left_out, coverage } = found.await?;
     let view = |found: control::FoundResource| wire::FoundResource {
         label: found.label,
         type_name: found.type_name.to_string(),
@@ -295,7 +311,30 @@ async fn discover(State(app): State<App>, Caller(principal): Caller, request: Re
             .collect(),
     };
     // The report is incomplete if any type could not be listed.
-    json(StatusCode::OK, &super::drift::covering(&answer, !answer.left_out.is_empty()))
+    let mut report = super::drift::covering(&answer, !answer.left_out.is_empty());
+    let mut scanned = wire::ScannedTargets::default();
+    scanned.targets.extend(coverage.into_iter().map(scanned_target));
+    crate::plan_views::merge(&mut report, &scanned);
+    json(StatusCode::OK, &report)
+}
+
+fn scanned_target(coverage: control::TargetCoverage) -> wire::ScannedTarget {
+    let names = |types: &[TypeName]| -> Vec<String> { types.iter().map(ToString::to_string).collect() };
+    let mut view = wire::ScannedTarget::default();
+    view.target = coverage.target;
+    view.scanned = names(&coverage.types.listed);
+    view.unlistable = names(&coverage.types.unlistable);
+    view.excluded = names(&coverage.excluded);
+    view.on_request = names(&coverage.types.on_request);
+    view.defaults = coverage.defaults as u64;
+    for unsupported in coverage.unsupported {
+        let mut objects = wire::UnsupportedObjects::default();
+        objects.kind = unsupported.kind;
+        objects.count = unsupported.count;
+        objects.names = unsupported.names;
+        view.unsupported.push(objects);
+    }
+    view
 }
 
 /// The choice that a query parameter names; the default if it is not given.

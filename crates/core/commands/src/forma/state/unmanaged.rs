@@ -9,7 +9,7 @@ use formwork_deploy::locate::scopes::{Location, Scopes};
 use formwork_engine::Discovered;
 use formwork_forma_model::extract::UNMANAGED;
 use formwork_services::error::ControlError;
-use formwork_services::query::{Searchable, truth};
+use formwork_services::query::{Searchable, Tags, truth};
 use formwork_store_core::{
     Link, ListQuery, NewObject, ObjectWrite, Reader, Record, StoreError, StoredObject, UniqueKey,
     UnreadableRecord,
@@ -30,6 +30,9 @@ pub struct UnmanagedDoc {
     pub label: String,
     /// The observed properties, with secrets as digests.
     pub properties: Stored,
+    /// Whether the cloud has created it by itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_default: bool,
 }
 
 impl FormaStacks {
@@ -85,6 +88,7 @@ impl UnmanagedDoc {
             native_id: found.native_id,
             label: found.label,
             properties: found.properties,
+            is_default: found.is_default,
         }
     }
 
@@ -188,6 +192,8 @@ impl Searchable for UnmanagedDoc {
             "target" => self.target.as_str(),
             "native_id" => self.native_id.as_str(),
             "managed" => return vec![truth(false)],
+            "default" => return vec![truth(self.is_default)],
+            "tag" => return Tags::of(&self.properties).field_values(),
             _ => return Vec::new(),
         };
         vec![Cow::Borrowed(value)]

@@ -4,6 +4,7 @@ mod declared;
 mod files;
 mod formation;
 mod output;
+mod selection;
 mod template;
 mod terraform;
 
@@ -16,6 +17,7 @@ use formwork_commands::forma::FormaStacks;
 use formwork_commands::forma::plan::api_versions::of_row;
 use formwork_commands::forma::state::from_rows::{Rows, by_id};
 use formwork_commands::forma::state::reaped::ReapedTargets;
+use formwork_commands::forma::state::unmanaged::UnmanagedDoc;
 use formwork_commands::formation::FormationViews;
 use formwork_core_model::generator::{GENERATION, is_generator};
 use formwork_core_model::target::TargetView;
@@ -35,12 +37,13 @@ use formwork_forma_model::versions::{Configs, SchemaLocation};
 use formwork_forma_model::{Annotations, Schemas, stack_id};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
-use formwork_services::query::{Query, RESOURCES, SearchableRow};
+use formwork_services::query::{Query, RESOURCES};
 use formwork_services::services::{Services, blocking};
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use output::Renderer;
+use selection::{Candidate, Selection};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -172,19 +175,30 @@ impl Extractor {
             let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
             request.validate()?;
             let mut input = ExtractInput::default();
-            self.add_managed(principal, &project, &query, &mut input).await?;
             // Unmanaged resources and targets belong to no stack, so they need the right to list all stacks.
             let sees_all = authorise::may(principal, &stack_request("stacks:ListStacks", &project, "*"));
             let mut closed = BTreeSet::new();
+            let mut found = Vec::new();
             if sees_all {
                 closed = self.pipeline.authoriser.unlisted_targets(principal, &project).await?;
                 let mut skipped =
                     formwork_commands::selection::targets_of_others(&*self.reader, principal, &project)
                         .await?;
                 skipped.extend(closed.iter().cloned());
-                self.add_unmanaged(&project, &query, &skipped, &mut input).await?;
+                found = self.stacks.found_docs(&project).await?;
+                found.retain(|doc| !skipped.contains(doc.target.as_str()));
             }
+            let selection = self.selection(principal, &project, &query, &found).await?;
+            let omits_defaults =
+                found.iter().any(|doc| doc.is_default && query.passes(doc) && !selection.has_unmanaged(doc));
+            found.retain(|doc| selection.has_unmanaged(doc));
+            self.add_managed(principal, &project, &selection, &mut input).await?;
+            self.add_unmanaged(&project, found, &mut input).await?;
             if input.resources.is_empty() {
+                if omits_defaults && !query.is_empty() {
+                    let message = "The query matches only the cloud's default objects. To extract them, add `default:true`.";
+                    return Err(ControlError::new(WireCode::ResourceNotFound, message));
+                }
                 return self.extract_formation(principal, &project, &query, &request).await;
             }
             // The code is for the project that asks, if it has a lock file.
@@ -241,16 +255,35 @@ impl Extractor {
         self.writer.clone().ok_or_else(missing)
     }
 
+    /// Prepares a query. If it has tags, any object that the principal may see can pass them on to its parts.
+    async fn selection<'q>(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        query: &'q Query,
+        found: &[UnmanagedDoc],
+    ) -> Result<Selection<'q>, ControlError> {
+        let mut candidates: Vec<Candidate> = Vec::new();
+        if query.mentions("tag") {
+            candidates.extend(found.iter().map(Candidate::unmanaged));
+            for stack in self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await? {
+                let rows = self.reader.rows(&stack.id).await?;
+                candidates.extend(rows.iter().filter_map(|row| row.current.as_ref()).map(Candidate::managed));
+            }
+        }
+        Ok(Selection::new(query, &candidates, &self.catalog))
+    }
+
     /// Adds the managed resources that match a query, and their stacks.
     async fn add_managed(
         &self,
         principal: &Principal,
         project: &ProjectId,
-        query: &Query,
+        selection: &Selection<'_>,
         input: &mut ExtractInput,
     ) -> Result<(), ControlError> {
         let reaped = self.stacks.reaped(project).await?;
-        for stack in self.stacks.visible_stacks(principal, project, query, "stack").await? {
+        for stack in self.stacks.visible_stacks(principal, project, selection.query, "stack").await? {
             let label: Arc<str> = stack.doc.label.as_str().into();
             let before = input.resources.len();
             let rows = self.reader.rows(&stack.id).await?;
@@ -258,7 +291,7 @@ impl Extractor {
             let may_plan = authorise::may(principal, &stack_request(PLAN, project, &label));
             let synced = KnownDrift::load(&*self.reader, &stack.id).await?;
             for row in &rows {
-                if row.is_live() && query.passes(&SearchableRow { stack: &label, row }) {
+                if row.is_live() && selection.has_row(&label, row) {
                     let properties = self.stacks.properties_of(project, row, &mut known).await?;
                     let lifecycle = self.stacks.lifecycle_of(project, row, &mut known).await?;
                     if row.declared_metadata().texts_slot().is_some() {
@@ -299,20 +332,16 @@ impl Extractor {
         Ok(())
     }
 
-    /// Adds the unmanaged resources that match a query and are not at one of the `closed` targets.
+    /// Adds the discovered objects that are still unmanaged.
     async fn add_unmanaged(
         &self,
         project: &ProjectId,
-        query: &Query,
-        closed: &BTreeSet<String>,
+        found: Vec<UnmanagedDoc>,
         input: &mut ExtractInput,
     ) -> Result<(), ControlError> {
         let mut scopes = Scopes::new(&self.pipeline.locator, ScopeSource::Records);
-        for doc in self.stacks.found_docs(project).await? {
-            if !closed.contains(doc.target.as_str())
-                && query.passes(&doc)
-                && doc.is_unmanaged(project, &mut scopes).await?
-            {
+        for doc in found {
+            if doc.is_unmanaged(project, &mut scopes).await? {
                 let properties = match self.catalog.get(&doc.type_name) {
                     Some(rules) => from_stored(&formwork_planner::without_system_members(
                         rules.schema(),

@@ -1,0 +1,75 @@
+//! The closing notes of a discovery: the types that it did not scan, and the objects that `extract` will lack.
+
+use super::{say, text};
+use formwork_api::{ScannedTarget, ScannedTargets};
+
+/// The most types that a note names. More are only counted.
+const MAX_NAMED: usize = 4;
+
+/// Prints a line for each target that has gaps, and one for the default objects.
+pub(crate) fn print(scanned: &ScannedTargets) {
+    for note in notes(scanned) {
+        say(format_args!("note: {}", text::lines(&note)));
+    }
+}
+
+fn notes(scanned: &ScannedTargets) -> Vec<String> {
+    let mut notes: Vec<String> = scanned.targets.iter().filter_map(gaps).collect();
+    let defaults = scanned.targets.iter().map(|target| target.defaults).fold(0, u64::saturating_add);
+    if defaults > 0 {
+        let objects = counted(defaults, "default object");
+        notes.push(format!(
+            "`extract` leaves out {objects} of the cloud, unless its query has `default:true`"
+        ));
+    }
+    notes
+}
+
+fn gaps(target: &ScannedTarget) -> Option<String> {
+    let mut gaps = Vec::new();
+    if !target.unsupported.is_empty() {
+        let kinds: Vec<String> =
+            target.unsupported.iter().map(|objects| counted(objects.count, &objects.kind)).collect();
+        gaps.push(format!("saw but cannot manage {}", kinds.join(", ")));
+    }
+    for (reason, types) in [
+        ("cannot scan", &target.unlistable),
+        ("the plugin's settings exclude", &target.excluded),
+        ("pass `--type` to scan", &target.on_request),
+    ] {
+        if types.len() > MAX_NAMED {
+            gaps.push(format!("{reason} {} types", types.len()));
+        } else if !types.is_empty() {
+            gaps.push(format!("{reason} {}", types.join(", ")));
+        }
+    }
+    if gaps.is_empty() {
+        return None;
+    }
+    let scanned = counted(target.scanned.len() as u64, "type");
+    Some(format!("scanned {scanned} on `{}`; {}. `--json` has the lists", target.target, gaps.join("; ")))
+}
+
+fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn the_gaps_of_a_target_take_one_line() {
+        let target = json!({
+            "target": "db", "scanned": ["A"], "unlistable": ["B", "C", "D", "E", "F"], "excluded": [], "on_request": ["G"],
+            "unsupported": [{ "kind": "view", "count": 8, "names": [] }], "defaults": 2,
+        });
+        let scanned: ScannedTargets =
+            serde_json::from_value(json!({ "targets": [target] })).expect("a report");
+        insta::assert_snapshot!(notes(&scanned).join("\n"), @r"
+        scanned 1 type on `db`; saw but cannot manage 8 views; cannot scan 5 types; pass `--type` to scan G. `--json` has the lists
+        `extract` leaves out 2 default objects of the cloud, unless its query has `default:true`
+        ");
+    }
+}

@@ -1,0 +1,128 @@
+//! The facts for discovery, and their translation into hints. Their types have no wildcards, except in `labels`.
+
+use super::FACTS;
+use crate::naming::resource_type_name;
+use formwork_core_model::{DiscoveryHints, ListParameter, PartHint, TypeName};
+use serde::Deserialize;
+use std::collections::BTreeMap;
+
+/// The file's spelling of a [`PartHint`]. The values of its maps are the parent's attributes.
+#[derive(Deserialize)]
+pub(super) struct Part {
+    parent: String,
+    #[serde(default)]
+    pub(super) list: BTreeMap<String, String>,
+    /// By default, the same as `list`.
+    link: Option<BTreeMap<String, String>>,
+    /// By default, the words that the type's name adds to the parent's.
+    label: Option<Vec<String>>,
+}
+
+/// An argument for each of whose values a type is listed.
+#[derive(Deserialize)]
+pub(crate) struct ListArgument {
+    pub(crate) argument: String,
+    #[serde(default)]
+    pub(crate) values: Vec<String>,
+    /// A data source, and its attribute with the values.
+    pub(crate) from: Option<(String, String)>,
+}
+
+/// Adds the facts about the types that start with `prefix`.
+pub(super) fn add(hints: &mut DiscoveryHints, prefix: &str, namespace: &str) {
+    let is_own = |provider_type: &&str| provider_type.starts_with(prefix);
+    let name_of = |provider_type: &str| TypeName::new(resource_type_name(namespace, provider_type));
+    for entry in FACTS.parents.entries() {
+        let Part { parent, list, link, label } = &entry.fact;
+        for provider_type in entry.types.iter().filter(is_own) {
+            let added_words = provider_type.trim_start_matches(parent.as_str()).trim_start_matches('_');
+            let part = PartHint {
+                parent: name_of(parent),
+                link: parameters(link.as_ref().unwrap_or(list)),
+                list: parameters(list),
+                label: label.clone().unwrap_or_else(|| vec![added_words.replace('_', "-")]),
+            };
+            hints.parts.insert(name_of(provider_type), part);
+            if !list.is_empty() {
+                hints.also_listed.insert(name_of(provider_type));
+            }
+        }
+    }
+    hints.also_listed.extend(FACTS.list_arguments.types().filter(is_own).map(name_of));
+    hints.on_request.extend(FACTS.scanned_on_request.types().filter(is_own).map(name_of));
+    for entry in FACTS.default_objects.entries() {
+        for provider_type in entry.types.iter().filter(is_own) {
+            hints.defaults.entry(name_of(provider_type)).or_default().push(entry.fact.clone());
+        }
+    }
+    if let Some(labels) = FACTS.labels.of(prefix) {
+        hints.names.insert(namespace.to_owned(), labels.attributes.clone());
+    }
+}
+
+fn parameters(pairs: &BTreeMap<String, String>) -> Vec<ListParameter> {
+    let pairs = pairs.iter().map(|(own, of_parent)| ListParameter {
+        parameter: own.as_str().into(),
+        parent_property: of_parent.as_str().into(),
+    });
+    pairs.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value as Json, json};
+
+    fn aws() -> DiscoveryHints {
+        let mut hints = DiscoveryHints::default();
+        add(&mut hints, "aws_", "A");
+        hints
+    }
+
+    fn is_default(type_name: &str, object: &Json, parent: Option<&Json>) -> bool {
+        aws().defaults_of(&type_name.into()).iter().any(|hint| hint.matches(object, parent))
+    }
+
+    #[test]
+    fn a_part_is_named_after_its_parent() {
+        for (type_name, properties, expected) in [
+            ("A::S3::BucketPublicAccessBlock", json!({}), "shop.test-public-access-block"),
+            ("A::Route53::Record", json!({ "name": "www.shop.test.", "type": "A" }), "shop.test-www-A"),
+            (
+                "A::Iam::RolePolicyAttachment",
+                json!({ "policy_arn": "arn:aws:iam::1:policy/read" }),
+                "shop.test-read",
+            ),
+            ("A::Vpc::SecurityGroupEgressRule", json!({ "from_port": -1 }), "shop.test-egress"),
+            ("A::Internet::Gateway", json!({ "tags": { "Name": " door " } }), "door"),
+        ] {
+            assert_eq!(
+                aws().parts[&TypeName::from(type_name)].label_below("shop.test", &properties),
+                expected
+            );
+        }
+    }
+
+    #[test]
+    fn the_name_servers_of_a_zone_are_a_default_and_a_delegation_is_not() {
+        let zone = json!({ "name": "shop.test" });
+        let record = |name: &str| json!({ "type": "NS", "name": name });
+        assert!(is_default("A::Route53::Record", &record("shop.test."), Some(&zone)));
+        assert!(!is_default("A::Route53::Record", &record("eu.shop.test"), Some(&zone)));
+    }
+
+    #[test]
+    fn a_default_policy_with_another_statement_is_no_longer_a_default() {
+        let first = json!({ "Sid": "__default_statement_ID", "Condition": { "StringEquals": { "AWS:SourceOwner": "1" } } });
+        let policy = |statements: Json| json!({ "policy": json!({ "Statement": statements }).to_string() });
+        assert!(is_default("A::Sns::TopicPolicy", &policy(json!([first])), None));
+        assert!(!is_default("A::Sns::TopicPolicy", &policy(json!([first, { "Sid": "mine" }])), None));
+    }
+
+    #[test]
+    fn a_parent_that_could_not_be_listed_proves_no_default() {
+        let gateway = json!({ "vpc_id": "vpc-1" });
+        assert!(is_default("A::Internet::Gateway", &gateway, Some(&Json::Null)));
+        assert!(!is_default("A::Internet::Gateway", &gateway, None));
+    }
+}
