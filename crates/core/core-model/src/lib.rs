@@ -63,8 +63,8 @@ pub use group::{InnerAction as ObjectAction, ObjectChange};
 pub use handover::Handover;
 pub use hints::{
     ConflictHint, ContentAttribute, ContentHint, ContentNames, CoverageHint, DefaultHint, DependentFate,
-    DependentHint, DiscoveryHints, HostCase, HostSetting, HostSettingKind, HostUse, PartHint, PluginHints,
-    link_of_parent, link_of_part,
+    DependentHint, DiscoveryHints, ExtractFact, ExtractHint, HostCase, HostSetting, HostSettingKind, HostUse,
+    InlineParts, PartForm, PartHint, PluginHints, SqlFact, StatedLink, link_of_parent, link_of_part,
 };
 pub use hooks::{Hook, HookQuery, StepHooks};
 pub use inputs::{BoundRef, InputLeaf, InputPart, Inputs};

@@ -244,6 +244,7 @@ pub(crate) fn resource(
         alias: None,
         replace_order: None,
         is_distinct: false,
+        notes: Vec::new(),
         holds_only_secret: None,
         lifecycle: formwork_core_model::Lifecycle::default(),
         deletion_policy: DeletionPolicy::default(),

@@ -14,7 +14,7 @@ use crate::value::ignore::{Ignored, map_objects};
 use crate::value::paths::{Pattern, SecretPatterns, pattern};
 use crate::value::stand_ins::with_stand_ins;
 use crate::value::{Value, nested};
-use formwork_model::Path;
+use formwork_model::{Json, Path};
 use formwork_plugin::PropertyProblem;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,7 +70,11 @@ pub(super) async fn search(
         let config = choice.config(block, &object.state);
         // A second pass drops the blocks that have nothing but zero values left.
         let blank = block.blocks.keys().filter(|name| is_blank(config.get(name)));
-        let trims = blank.map(|name| (vec![name.clone()], MemberRule::Drop)).collect();
+        let mut trims: Vec<_> = blank.map(|name| (vec![name.clone()], MemberRule::Drop)).collect();
+        // A stored state has the spelling of an author, which is kept.
+        if earlier.is_null() {
+            trims.extend(choice.documents(block, &config));
+        }
         choice = trimmed(session, object, choice, trims).await?;
     }
     let ignored = choice.ignored().cloned().collect();
@@ -220,6 +224,8 @@ enum MemberRule {
     Drop,
     /// Declare a collection of objects without their zero members.
     Thin,
+    /// Declare a JSON string as `formae.json` spells it, so that the code can have a document.
+    Sort,
     /// Leave it out unless it is required, and ignore its changes.
     Ignore,
 }
@@ -227,7 +233,7 @@ enum MemberRule {
 impl MemberRule {
     /// Whether a member with this rule is part of the declaration.
     fn declares(self) -> bool {
-        matches!(self, Self::Keep | Self::Thin)
+        matches!(self, Self::Keep | Self::Thin | Self::Sort)
     }
 }
 
@@ -295,6 +301,9 @@ impl MemberChoice {
                     map_objects(inner, value, &mut |object| self.object(&inner.block, object, &here))
                 }
                 (None, _) if rule == Some(MemberRule::Thin) => thinned(value),
+                (None, _) if rule == Some(MemberRule::Sort) => {
+                    sorted_json(value).unwrap_or_else(|| value.clone())
+                }
                 (None, _) => value.clone(),
             };
             (name.clone(), declared)
@@ -312,10 +321,12 @@ impl MemberChoice {
                 let named = |at: &Pattern| problems.iter().any(|problem| is_about(problem, at));
                 let droppable = declared.iter().filter(|(at, member)| !member.is_required && named(at));
                 // Computed ones first; among them the innermost, since dropping a whole block loses most.
-                if let Some((at, _)) =
+                if let Some((at, member)) =
                     droppable.max_by_key(|(at, member)| (member.is_computed, at.len(), at.last().cloned()))
                 {
-                    next.0.insert(at.clone(), MemberRule::Drop);
+                    // A read fills the unset members of a route with empty strings, which are not valid.
+                    let can_thin = member.holds_objects && !self.0.contains_key(at);
+                    next.0.insert(at.clone(), if can_thin { MemberRule::Thin } else { MemberRule::Drop });
                 } else {
                     // Nothing that the errors name can be dropped, so declare a named member that was left out.
                     let missing = known
@@ -356,6 +367,18 @@ impl MemberChoice {
             }
         }
         (next.0 != self.0).then_some(next)
+    }
+
+    /// The trims that respell the public JSON strings at the top level of a configuration.
+    fn documents(&self, block: &Block, config: &Value) -> Vec<(Pattern, MemberRule)> {
+        let mut trims = Vec::new();
+        for (name, attribute) in &block.attributes {
+            let is_ignored = self.ignored().any(|ignored| ignored == name);
+            if !attribute.is_secret() && !is_ignored && sorted_json(config.get(name)).is_some() {
+                trims.push((vec![name.clone()], MemberRule::Sort));
+            }
+        }
+        trims
     }
 
     /// The rules that may shorten the declaration. They drop defaults, secrets, `implied` values, and zero members of
@@ -480,6 +503,14 @@ fn is_about(problem: &PropertyProblem, at: &Pattern) -> bool {
     let is_near = path.is_empty() || at.starts_with(&path[..path.len() - 1]);
     !path.is_empty() && path.starts_with(at) && at.len() + 1 >= path.len()
         || is_near && at.last().is_some_and(|name| words.any(|word| word == name))
+}
+
+/// A string that holds a JSON object or array, compact and with sorted keys; `None` for any other value.
+fn sorted_json(value: &Value) -> Option<Value> {
+    let text = value.as_str().filter(|text| text.trim_start().starts_with(['{', '[']))?;
+    let mut document: Json = serde_json::from_str(text).ok()?;
+    document.sort_all_objects();
+    Some(Value::String(document.to_string()))
 }
 
 /// A collection whose objects have null in place of zero values.

@@ -6,6 +6,7 @@ use crate::failure::Failure;
 use crate::naming::LIFECYCLE_KEY;
 use crate::object::{ImportKey, StoredObject};
 use crate::state_file::{DELEGATED_KEY, PUBLIC_WORDS_KEY};
+use crate::type_facts::FACTS;
 use crate::value::Value;
 use crate::value::properties::{View, render};
 use formwork_core_model::reserved::REPLACEMENT;
@@ -49,13 +50,17 @@ impl Bridge {
         imported.warnings = std::mem::take(&mut session.warnings);
         if request.wants_declaration {
             let target = self.target(&request.target_config)?;
-            // The members that other resources of Terraform's state manage, which the declaration leaves out.
+            // The members that other resources of Terraform's state manage, or else those that the service has filled.
+            // The declaration leaves them out.
             let delegated: Vec<&str> = match &request.source {
                 ImportSource::TerraformState(instance) => {
                     let listed = instance.expose()[DELEGATED_KEY].as_array();
                     listed.into_iter().flatten().filter_map(Json::as_str).collect()
                 }
-                _ => Vec::new(),
+                _ => {
+                    let assigned = FACTS.assigned.of(&session.kind.name);
+                    assigned.into_iter().flat_map(|fact| &fact.attributes).map(String::as_str).collect()
+                }
             };
             let found = search(&mut session, &object, &earlier, &delegated, &target.config).await?;
             let mut rendered =

@@ -50,6 +50,7 @@ pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
     for entry in FACTS.survivors.entries() {
         add(&entry.types, &entry.fact.dependents, DependentFate::Survives);
     }
+    super::extracts::add(hints, namespace, &own);
     for entry in FACTS.secret_holders.entries() {
         let order =
             if entry.fact.creates_first { ReplaceOrder::CreateFirst } else { ReplaceOrder::DeleteFirst };

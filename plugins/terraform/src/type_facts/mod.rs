@@ -6,6 +6,7 @@
 
 mod containers;
 mod discovery;
+mod extracts;
 mod hints;
 
 pub(crate) use containers::ContainerKind;
@@ -42,6 +43,14 @@ pub(crate) struct TypeFacts {
     secret_holders: Section<hints::SecretHolder>,
     /// The types whose objects have nothing but their arguments.
     fully_described: Section,
+    /// The properties that repeat the objects of other types.
+    inline_parts: Section<extracts::Parts>,
+    /// The values that a service gives to computed attributes which are not declared.
+    service_defaults: Section<extracts::Defaults>,
+    /// The types whose reads lack something that a create needs.
+    unread: Section<extracts::Unread>,
+    /// The settable attributes that the service usually fills, with values that hold for only one object.
+    pub(crate) assigned: Section<Attributes>,
     /// The types that manage the objects of another.
     pub(crate) synonyms: Section<Synonym>,
     /// The prefixes that stand for another.

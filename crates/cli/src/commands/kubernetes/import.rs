@@ -13,12 +13,12 @@ use formwork_api::{ExtractedFile, ExtractedForma};
 use formwork_client::project::id as project_id;
 use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment};
-use formwork_core_model::{Catalog as _, Json, ProjectId};
+use formwork_core_model::{Catalog as _, Json, PluginHints, ProjectId};
 use formwork_files::{Flush, Mode};
 use formwork_forma::Schemas as _;
 use formwork_forma::extract::write::{
-    ExtractRequest, Extracted, FoundResource, FoundStack, FoundTarget, ImportIds, Loss, Observed,
-    PackageShapes, Parents, Report, SecretsAs, Split,
+    ExtractRequest, Extracted, FoundResource, FoundStack, FoundTarget, ImportIds, Imports, LinkContext, Loss,
+    Observed, PackageShapes, Parents, Report, SecretsAs, Split,
 };
 use formwork_forma::extract::{ExtractWriter as _, PklWriter};
 use formwork_forma::versions::Narrowing;
@@ -172,7 +172,15 @@ fn write(
     let parents: Parents = resources.iter().filter_map(parent).collect();
     let writer = PklWriter::new(move |names| schemas.evaluator(names));
     // The references stay within the forma, so their project is never written.
-    writer.refer_to_parents(&mut resources, &parents, &packages, &ProjectId::from("import"));
+    let context = LinkContext {
+        project: &ProjectId::from("import"),
+        parents: &parents,
+        hints: &PluginHints::default(),
+        imports: &Imports::default(),
+        matches_ids: false,
+        writes_documents: false,
+    };
+    writer.link(&mut resources, &packages, &context);
     let extracted = writer.pkl(&ExtractRequest {
         packages: &packages,
         formae: "@formae/",

@@ -3,7 +3,7 @@
 use crate::common::{Home, Ran};
 use crate::plugins::processes::repository;
 use crate::plugins::real::install;
-use formwork_rig::TestPostgres;
+use formwork_rig::{TestPostgres, or_skip};
 use std::fs;
 
 fn example(name: &str) -> String {
@@ -72,19 +72,56 @@ const STATE: &str = "SELECT string_agg(row, E'\\n' ORDER BY row) FROM (\
     UNION ALL SELECT 'schema ' || nspname || ' ' || xmin FROM pg_namespace \
     UNION ALL SELECT 'publication ' || pubname || ' ' || xmin FROM pg_publication) AS all_of_it (row)";
 
-#[test]
-fn a_table_in_a_system_schema_refers_to_its_database() {
-    let server = match TestPostgres::start() {
-        Ok(server) => server,
-        Err(reason) => return eprintln!("skipped: {reason}"),
-    };
+/// Fills the database `blog`, and extracts the server into the project of that name. Returns its code too.
+fn extracted_blog(server: &TestPostgres, sql: &str) -> (Home, String) {
     server.execute("postgres", "CREATE DATABASE blog");
-    server.execute("blog", "CREATE TABLE posts (id integer)");
+    server.execute("blog", sql);
     let (home, _) = crate::plugins::real::world();
     let host = server.directory().display().to_string();
     home.run(&["apply", &example("server.pkl"), "--mode", "reconcile", "--yes", "--host", &host]).ok();
     home.run(&["discover"]).ok();
     home.run(&["extract", "blog", "--query", "managed:false", "--stack", "blog"]).ok();
-    let shown = fs::read_to_string(home.path().join("blog/main.pkl")).expect("written");
-    assert!(shown.contains(".res.name\n  schema = \"public\"\n  name = \"posts\""), "{shown}");
+    let code = fs::read_to_string(home.path().join("blog/main.pkl")).expect("written");
+    (home, code)
+}
+
+#[test]
+fn extracted_tables_functions_and_grants_are_rebuilt_in_order() {
+    let Some(server) = or_skip(TestPostgres::start()) else { return };
+    let (home, code) = extracted_blog(
+        &server,
+        "CREATE FUNCTION slug() RETURNS text LANGUAGE sql AS $$SELECT 'new'$$;
+         CREATE TABLE users (id serial PRIMARY KEY);
+         CREATE TABLE posts (author integer REFERENCES users, path text DEFAULT slug());
+         CREATE FUNCTION amount() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM posts';
+         CREATE ROLE reader;
+         GRANT SELECT ON posts, users_id_seq TO reader",
+    );
+    // The schema `public` is not extracted, so the table refers to its database.
+    assert!(code.contains(".res.name\n  schema = \"public\"\n  name = \"posts\""), "{code}");
+    assert!(!code.contains("referencedTable = \"") && !code.contains("object = \"posts\""), "{code}");
+    assert_eq!(code.matches("dependsOn").count(), 3, "the default, the body and the sequence: {code}");
+
+    server.execute("postgres", "DROP DATABASE blog WITH (FORCE)");
+    server.execute("postgres", "DROP ROLE reader");
+    home.run(&["discover"]).ok();
+    let lines: Vec<&str> = code.lines().filter(|line| !line.contains("importId")).collect();
+    fs::write(home.path().join("blog/main.pkl"), lines.join("\n")).expect("written");
+    home.run(&["apply", "blog/main.pkl", "--mode", "reconcile", "--yes"]).ok();
+    let works = "SELECT (amount() = 0 AND has_sequence_privilege('reader', 'users_id_seq', 'SELECT'))::text";
+    assert_eq!(server.ask("blog", works), "true");
+}
+
+#[test]
+fn comments_mark_a_cycle_of_foreign_keys_and_a_type_that_is_not_extracted() {
+    let Some(server) = or_skip(TestPostgres::start()) else { return };
+    let (_home, code) = extracted_blog(
+        &server,
+        "CREATE TYPE mood AS ENUM ('glad');
+         CREATE TABLE staff (id integer PRIMARY KEY, store integer, feels mood);
+         CREATE TABLE store (id integer PRIMARY KEY, manager integer REFERENCES staff);
+         ALTER TABLE staff ADD FOREIGN KEY (store) REFERENCES store",
+    );
+    assert_eq!(code.matches("need each other").count(), 1, "{code}");
+    assert!(code.contains("// It needs `public.mood`"), "{code}");
 }

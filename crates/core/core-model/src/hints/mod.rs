@@ -13,6 +13,7 @@ mod content_attribute;
 mod coverage;
 mod dependents;
 mod discovery;
+mod extract;
 mod host;
 
 pub use conflict::ConflictHint;
@@ -21,9 +22,10 @@ pub use content_attribute::ContentAttribute;
 pub use coverage::CoverageHint;
 pub use dependents::{DependentFate, DependentHint};
 pub use discovery::{DefaultHint, DiscoveryHints, PartHint, link_of_parent, link_of_part};
+pub use extract::{ExtractFact, ExtractHint, InlineParts, PartForm, SqlFact, StatedLink};
 pub use host::{HostCase, HostSetting, HostSettingKind, HostUse};
 
-use crate::{ReplaceOrder, TypeName};
+use crate::{Json, ReplaceOrder, TypeName};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The hints of all plugins. They can only be added to, so no plugin can take away the protection of another.
@@ -32,6 +34,9 @@ pub struct PluginHints {
     contents: BTreeMap<TypeName, Vec<ContentHint>>,
     content_names: Vec<ContentNames>,
     content_attributes: BTreeMap<String, ContentAttribute>,
+    extracts: BTreeMap<TypeName, Vec<ExtractHint>>,
+    /// By the type of the parts.
+    inline_parts: BTreeMap<TypeName, InlineParts>,
     conflicts: Vec<ConflictHint>,
     coverage: BTreeMap<TypeName, Vec<CoverageHint>>,
     /// By namespace, in upper case.
@@ -76,6 +81,39 @@ impl PluginHints {
     /// Records that objects of a type apply to all objects of another type, as a grant on all tables does.
     pub fn add_coverage(&mut self, type_name: TypeName, coverage: CoverageHint) {
         self.coverage.entry(type_name).or_default().push(coverage);
+    }
+
+    /// Records a fact for extracts. A duplicate is ignored.
+    pub fn add_extract_hint(&mut self, type_name: TypeName, hint: ExtractHint) {
+        if let ExtractFact::Inline(inline) = &hint.fact {
+            self.inline_parts.insert(inline.part.clone(), inline.clone());
+        }
+        let hints = self.extracts.entry(type_name).or_default();
+        if !hints.contains(&hint) {
+            hints.push(hint);
+        }
+    }
+
+    /// The [facts for extracts](Self::add_extract_hint) that hold for an object with these properties.
+    pub fn extract_facts(&self, type_name: &TypeName, properties: &Json) -> Vec<&ExtractFact> {
+        let hints = self.extracts.get(type_name).into_iter().flatten();
+        hints
+            .filter(|hint| hint.when.as_ref().is_none_or(|(key, value)| properties[key] == *value))
+            .map(|hint| &hint.fact)
+            .collect()
+    }
+
+    /// The properties of a type that repeat other objects.
+    pub fn inline_parts(&self, whole: &TypeName) -> Vec<&InlineParts> {
+        let facts = self.extract_facts(whole, &Json::Null).into_iter();
+        facts
+            .filter_map(|fact| if let ExtractFact::Inline(inline) = fact { Some(inline) } else { None })
+            .collect()
+    }
+
+    /// The property of another type that repeats the objects of this one, if there is one.
+    pub fn as_inline_part(&self, part: &TypeName) -> Option<&InlineParts> {
+        self.inline_parts.get(part)
     }
 
     /// Records the fate of the objects that name a deleted one.

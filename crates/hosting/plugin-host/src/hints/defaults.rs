@@ -111,6 +111,7 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
         types: vec!["POSTGRES::Database::Grant".into(), "POSTGRES::Database::GrantOnAll".into()],
         shared: strings(&["database", "schema", "role"]),
     });
+    super::postgres_extracts::add(hints);
     for coverage in grant_coverage() {
         hints.add_coverage("POSTGRES::Database::GrantOnAll".into(), coverage);
     }

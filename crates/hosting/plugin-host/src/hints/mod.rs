@@ -2,6 +2,7 @@
 //! such as its host settings.
 
 mod defaults;
+mod postgres_extracts;
 
 use crate::Plugin;
 use crate::installed::Installed;

@@ -7,6 +7,9 @@ mod observed;
 mod request;
 mod shape;
 mod terraform;
+#[cfg(test)]
+mod tests;
+mod tidy;
 mod writer;
 
 pub use descriptor::{
@@ -14,7 +17,9 @@ pub use descriptor::{
     ResourceDescriptor, Schema,
 };
 pub use fields::Fields;
-pub use links::{DEPENDS_ON, Linkable, Linker, ReferenceGraph, Unfollowed, frames};
+pub use links::{
+    DEPENDS_ON, Imports, LinkContext, Linkable, Linker, Origin, Outline, Unfollowed, frames, link_resources,
+};
 pub use observed::{Observed, ObservedLeaf, ObservedPart, elements, from_declared, from_stored};
 pub use request::{
     ExtractRequest, Extracted, ExtractedFile, FoundPolicy, FoundResource, FoundStack, FoundTarget, ImportIds,
@@ -24,4 +29,5 @@ pub use shape::{
     Alternative, ClassShape, Kind, MemberShape, ReferenceKind, ReferenceShape, SourceShape, TypeShape,
 };
 pub use terraform::{PUBLIC_WORDS_KEY, TerraformInstance};
+pub use tidy::{ManagedObject, apply_facts, declare_parts_once};
 pub use writer::{ExtractWriter, Parents};

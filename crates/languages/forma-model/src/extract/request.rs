@@ -177,6 +177,8 @@ pub struct FoundResource {
     pub lifecycle: formwork_core_model::Lifecycle,
     /// Its properties by the keys that the provider knows.
     pub properties: Observed,
+    /// The comments above its declaration, each of whole sentences.
+    pub notes: Vec<String>,
 }
 
 impl FoundResource {

@@ -1,7 +1,9 @@
 //! The interface through which `control` writes an extract: existing resources as a forma.
 
-use super::{ExtractRequest, Extracted, FoundResource, PackageShapes, Report, ResourceDescriptor};
-use formwork_core_model::{Json, Parent, ProjectId, TypeName};
+use super::{
+    ExtractRequest, Extracted, FoundResource, LinkContext, PackageShapes, Report, ResourceDescriptor,
+};
+use formwork_core_model::{Json, Parent, TypeName};
 use std::collections::BTreeMap;
 
 /// The parent of each resource type that has one.
@@ -21,19 +23,9 @@ pub trait ExtractWriter: Send + Sync {
     /// A message if their module cannot be evaluated.
     fn platform_types(&self) -> Result<Vec<ResourceDescriptor>, String>;
 
-    /// In each unmanaged resource, replaces the values that name its parent with references, if the parent is also
-    /// among `resources` and the property accepts a reference.
-    fn refer_to_parents(
-        &self,
-        resources: &mut [FoundResource],
-        parents: &Parents,
-        packages: &[PackageShapes],
-        project: &ProjectId,
-    );
-
-    /// In each unmanaged resource, replaces the ids of other `resources` with references, where a match cannot be a
-    /// coincidence and closes no cycle.
-    fn refer_to_ids(&self, resources: &mut [FoundResource], packages: &[PackageShapes], project: &ProjectId);
+    /// In each unmanaged resource, replaces the values that name other `resources` with references, where its class
+    /// accepts them.
+    fn link(&self, resources: &mut [FoundResource], packages: &[PackageShapes], context: &LinkContext<'_>);
 
     /// Writes the request as Pkl, evaluates the text, and reports where it differs from the request.
     fn pkl(&self, request: &ExtractRequest<'_>) -> Extracted;

@@ -1,8 +1,8 @@
 //! The implementation of [`ExtractWriter`] that the CLI gives to `control`.
 
-use super::write::{self, ExtractRequest, Extracted, FoundResource, PackageShapes, Parents, Report};
+use super::write::{self, ExtractRequest, Extracted, FoundResource, LinkContext, PackageShapes, Report};
 use super::{ExtractWriter, ResourceDescriptor, platform};
-use formwork_core_model::{Json, ProjectId};
+use formwork_core_model::Json;
 use pkl_core::EvaluatorBuilder;
 use std::fmt;
 
@@ -38,20 +38,9 @@ impl ExtractWriter for PklWriter {
         platform::types().map_err(|error| error.to_string())
     }
 
-    /// Replaces the values by which unmanaged resources name their parents with references.
-    fn refer_to_parents(
-        &self,
-        resources: &mut [FoundResource],
-        parents: &Parents,
-        packages: &[PackageShapes],
-        project: &ProjectId,
-    ) {
-        write::refer_to_parents(resources, parents, packages, project);
-    }
-
-    /// Replaces the ids by which unmanaged resources name other resources with references.
-    fn refer_to_ids(&self, resources: &mut [FoundResource], packages: &[PackageShapes], project: &ProjectId) {
-        write::refer_to_ids(resources, packages, project);
+    /// Replaces the values by which unmanaged resources name others with references.
+    fn link(&self, resources: &mut [FoundResource], packages: &[PackageShapes], context: &LinkContext<'_>) {
+        write::link(resources, packages, context);
     }
 
     /// Writes the request as Pkl, evaluates the text, and reports where it differs from the request.

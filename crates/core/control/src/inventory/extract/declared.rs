@@ -5,19 +5,20 @@
 
 use super::{ExtractInput, Extractor};
 use formwork_core_model::reserved::REPLACEMENT;
-use formwork_core_model::{Catalog as _, Json, Label, ProjectId, RowId, Secret, TypeName, target_stack};
+use formwork_core_model::{
+    Catalog as _, Json, Label, PluginHints, ProjectId, Row, RowId, Secret, TypeName, target_stack,
+};
 use formwork_deploy::authorise::{Effects, Purpose};
 use formwork_deploy::shared::secrets::former_secrets;
 use formwork_deploy::shared::stand_ins::stand_in;
 use formwork_engine::ImportQuestion;
-use formwork_forma_model::extract::{Linkable, Linker, Loss, UNMANAGED};
+use formwork_forma_model::extract::{Linkable, Loss, ManagedObject, Origin, declare_parts_once};
 use formwork_identity::Principal;
 use formwork_plugin::{ImportSource, Imported};
 use formwork_services::error::ControlError;
-use std::collections::BTreeMap;
 
 impl Extractor {
-    /// Replaces the properties of those objects by declarations, which refer to others on the same target. An object
+    /// Replaces the properties of those objects by declarations, which have each part only once. An object
     /// that is gone or cannot be read is reported and left out.
     pub(super) async fn declare_found(
         &self,
@@ -63,9 +64,7 @@ impl Extractor {
         let rows = self.pipeline.locator.rows_of(project).await?;
         let mut former = former_secrets::load(&*self.reader, project).await?;
         former_secrets::add_managed(&mut former, &rows, self.catalog.hints());
-        // Collect the answers by target, since only objects on one target may refer to each other.
-        let mut by_target = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
-        for (position, resource) in std::mem::take(&mut input.resources).into_iter().enumerate() {
+        for (position, mut resource) in std::mem::take(&mut input.resources).into_iter().enumerate() {
             let report = |loss, message: &str| resource.report(String::new(), loss, message);
             match answers.remove(&id(position)) {
                 None => input.resources.push(resource),
@@ -88,19 +87,15 @@ impl Extractor {
                     for (loss, warning) in take_warnings(&mut found.answer) {
                         input.reports.push(report(loss, &warning));
                     }
-                    let (resources, objects) = by_target.entry(resource.target.clone()).or_default();
-                    objects.push(linkable(resource.label.clone(), resource.type_name.clone(), found.answer));
-                    resources.push(resource);
+                    let object = linkable(resource.label.clone(), resource.type_name.clone(), found.answer);
+                    input.imports.declare(&mut resource, object);
+                    input.resources.push(resource);
                 }
             }
         }
-        for (resources, objects) in by_target.into_values() {
-            let declarations = Linker::new(&objects, project, UNMANAGED).declarations();
-            for (mut resource, declaration) in resources.into_iter().zip(declarations) {
-                resource.properties = declaration;
-                input.resources.push(resource);
-            }
-        }
+        let hints = self.catalog.hints();
+        let managed: Vec<_> = rows.iter().filter_map(|row| whole_or_part(row, hints)).collect();
+        input.reports.extend(declare_parts_once(&mut input.resources, &managed, &input.imports, hints));
         Ok(())
     }
 }
@@ -122,6 +117,20 @@ fn take_warnings(answer: &mut Imported) -> Vec<(Loss, String)> {
     std::mem::take(&mut answer.warnings).into_iter().map(with_loss).collect()
 }
 
+/// The object of a row, if its type repeats other objects or is repeated in one.
+fn whole_or_part(row: &Row, hints: &PluginHints) -> Option<ManagedObject> {
+    let object = row.current.as_ref()?;
+    if hints.inline_parts(&row.type_name).is_empty() && hints.as_inline_part(&row.type_name).is_none() {
+        return None;
+    }
+    Some(ManagedObject {
+        target: row.target()?.as_str().to_owned(),
+        type_name: row.type_name.clone(),
+        declared: object.sent.masked(),
+        properties: object.echo.masked(),
+    })
+}
+
 /// An imported object of which no dependencies are known.
 pub(super) fn linkable(label: Label, type_name: TypeName, imported: Imported) -> Linkable {
     Linkable {
@@ -133,6 +142,7 @@ pub(super) fn linkable(label: Label, type_name: TypeName, imported: Imported) ->
         secrets: Vec::new(),
         public_words: std::collections::BTreeSet::new(),
         dependencies: None,
+        origin: Origin::default(),
     }
 }
 

@@ -30,8 +30,8 @@ use formwork_deploy::observe::drift::DriftFound;
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::extract::{
-    ExtractWriter, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Loss, Observed, Report,
-    SecretsAs, Split, from_stored,
+    ExtractWriter, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Imports, Loss, Observed,
+    Report, SecretsAs, Split, from_stored,
 };
 use formwork_forma_model::versions::{Configs, SchemaLocation};
 use formwork_forma_model::{Annotations, Schemas, stack_id};
@@ -115,6 +115,8 @@ struct ExtractInput {
     resources: Vec<FoundResource>,
     /// The configurations of all the resources' targets, including those that the principal may not see.
     configs: Configs,
+    /// The answers of the providers that have declared unmanaged resources.
+    imports: Imports,
     /// Reports of the items that were left out while the input was collected.
     reports: Vec<Report>,
     /// The resources that use a generated value and have strings with references, by stack and label.
@@ -361,6 +363,7 @@ impl Extractor {
                     replace_order: None,
                     holds_only_secret: None,
                     is_distinct: false,
+                    notes: Vec::new(),
                     lifecycle: Lifecycle::default(),
                     deletion_policy: DeletionPolicy::Delete,
                     properties,
@@ -438,6 +441,7 @@ fn managed(
         replace_order: annotations.replace_order,
         holds_only_secret: annotations.holds_only_secret,
         is_distinct: annotations.is_distinct,
+        notes: Vec::new(),
         lifecycle,
         deletion_policy: object.deletion_policy,
     })

@@ -1,14 +1,16 @@
 //! Renders the collected resources as files. This evaluates schemas, which blocks.
 
+use super::selection::parent_of;
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, template};
-use formwork_core_model::{Catalog, Expr, Json, Path, ProjectId, TypeName, WireCode};
+use formwork_core_model::{Catalog as _, Expr, Json, Path, ProjectId, TypeName, WireCode};
 use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::{
-    ExtractRequest, ExtractWriter, Extracted, ExtractedFile, FoundResource, ImportIds, ObservedLeaf,
-    PackageShapes, Parents, Report, deletions,
+    ExtractRequest, ExtractWriter, Extracted, ExtractedFile, FoundResource, ImportIds, LinkContext,
+    ObservedLeaf, PackageShapes, Parents, Report, apply_facts, deletions,
 };
 use formwork_forma_model::versions::{Dispatch, Narrowing, SchemaLocation};
 use formwork_services::error::ControlError;
+use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -16,7 +18,7 @@ use std::sync::Arc;
 pub(super) struct Renderer {
     pub(super) request: ExtractForma,
     pub(super) project: ProjectId,
-    pub(super) catalog: Arc<dyn Catalog>,
+    pub(super) catalog: Arc<TypeCatalog>,
     pub(super) schemas: Option<Arc<dyn Schemas>>,
     pub(super) writer: Arc<dyn ExtractWriter>,
 }
@@ -48,8 +50,16 @@ impl Renderer {
             packages.push(self.writer.platform_shapes().map_err(internal_error)?);
         }
         let parents = self.parents_of(&input);
-        self.writer.refer_to_parents(&mut input.resources, &parents, &packages, &self.project);
-        self.writer.refer_to_ids(&mut input.resources, &packages, &self.project);
+        let context = LinkContext {
+            project: &self.project,
+            parents: &parents,
+            hints: self.catalog.hints(),
+            imports: &input.imports,
+            matches_ids: true,
+            writes_documents: self.request.format == ExtractFormat::Pkl,
+        };
+        apply_facts(&mut input.resources, context.imports, context.hints);
+        self.writer.link(&mut input.resources, &packages, &context);
         if self.request.format == ExtractFormat::Pkl {
             return self.pkl(&input, &packages);
         }
@@ -132,7 +142,7 @@ impl Renderer {
         let mut parents = Parents::new();
         // Ancestors too: a resource whose parent is not extracted refers to the next one up.
         while let Some(name) = open.pop() {
-            let Some(parent) = self.catalog.get(&name).and_then(|rules| rules.parent().cloned()) else {
+            let Some(parent) = parent_of(&name, &self.catalog) else {
                 continue;
             };
             let above = parent.type_name.clone();

@@ -95,7 +95,7 @@ fn parent_positions(candidates: &[Candidate], catalog: &TypeCatalog) -> Vec<Opti
 }
 
 /// The parent that a hint or the schema states, with the properties that link a part to it.
-fn parent_of(type_name: &TypeName, catalog: &TypeCatalog) -> Option<Parent> {
+pub(super) fn parent_of(type_name: &TypeName, catalog: &TypeCatalog) -> Option<Parent> {
     if let Some(part) = catalog.hints().discovery().parts.get(type_name) {
         return Some(Parent { type_name: part.parent.clone(), list_parameters: part.link.clone() });
     }

@@ -107,6 +107,7 @@ fn as_resource(target: &FoundTarget) -> FoundResource {
         replace_order: None,
         holds_only_secret: None,
         is_distinct: false,
+        notes: Vec::new(),
         lifecycle: formwork_core_model::Lifecycle::default(),
         deletion_policy: DeletionPolicy::Delete,
         properties: Observed::object(

@@ -277,6 +277,7 @@ fn extract_input(
             replace_order: object.instance.replace_order(),
             holds_only_secret: None,
             is_distinct: false,
+            notes: Vec::new(),
             deletion_policy: object.instance.deletion_policy(),
             lifecycle: formwork_core_model::Lifecycle::default(),
             properties: Observed::default(),

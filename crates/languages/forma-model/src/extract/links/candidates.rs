@@ -1,19 +1,25 @@
-//! Finds the property of another imported object that a literal value most likely came from, so that the value can be
+//! Finds the property of another object that a literal value most likely came from, so that the value can be
 //! written as a reference.
 
 use super::Linkable;
+use super::identifiers::{Evidence, evidence, is_distinct, of_read};
 use formwork_core_model::{Json, Path, Segment};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 
 /// The properties that name an object, in the order in which they are preferred if they are equal.
-const NAMING_KEYS: [&str; 3] = ["name", "arn", "id"];
+pub(super) const NAMING_KEYS: [&str; 3] = ["name", "arn", "id"];
 /// Values that name nothing, though some types have them as their id.
 const MEANINGLESS: [&str; 5] = ["none", "default", "true", "false", "null"];
 /// The shortest output that is unlikely to equal an unrelated value, in bytes.
-const MIN_DISTINCT_LEN: usize = 8;
+pub(super) const MIN_DISTINCT_LEN: usize = 8;
 /// The shortest value that is looked for inside strings, in bytes.
 const MIN_EMBEDDED_LEN: usize = 10;
+/// The longest value that is looked for inside strings without a known dependency, and the longest such string, in bytes.
+const MAX_EMBEDDED_LEN: usize = 256;
+const MAX_SEARCHED_LEN: usize = 64 << 10;
+/// The key of a candidate that is an object's native id, and none of its properties.
+pub(super) const NATIVE_ID: &str = "$native_id";
 
 /// A top-level string property of an object.
 #[derive(Clone, Copy)]
@@ -23,7 +29,7 @@ pub(super) struct Candidate<'a> {
     pub(super) value: &'a str,
     pub(super) is_secret: bool,
     /// Whether the provider chose the value: it is nowhere in the object's declaration.
-    is_generated: bool,
+    pub(super) is_generated: bool,
 }
 
 /// Where a value is used.
@@ -37,7 +43,7 @@ pub(super) struct ValueUse<'p> {
 
 impl ValueUse<'_> {
     /// The keys on the path to the value, without array indices.
-    fn keys(&self) -> impl DoubleEndedIterator<Item = &str> {
+    pub(super) fn keys(&self) -> impl DoubleEndedIterator<Item = &str> {
         self.path.segments().iter().filter_map(|segment| match segment {
             Segment::Key(key) => Some(&**key),
             Segment::Index(_) => None,
@@ -45,7 +51,7 @@ impl ValueUse<'_> {
     }
 
     /// The nearest key, without a plural ending: `subnet_id` for `subnet_ids[0]`.
-    fn key(&self) -> String {
+    pub(super) fn key(&self) -> String {
         self.keys().next_back().unwrap_or_default().trim_end_matches('s').to_ascii_lowercase()
     }
 
@@ -110,6 +116,11 @@ impl<'a> Candidates<'a> {
             && self.by_value.get(candidate.value).is_some_and(|same| same.iter().all(|other| other.is_secret))
     }
 
+    /// Whether any object can be referred to by this value.
+    pub(super) fn has(&self, value: &str) -> bool {
+        self.by_value.contains_key(value)
+    }
+
     /// Whether an object has a secret that its provider chose.
     pub(super) fn generates_secret(&self, object: usize) -> bool {
         self.by_object[object].iter().any(|candidate| candidate.is_secret && candidate.is_generated)
@@ -118,26 +129,23 @@ impl<'a> Candidates<'a> {
     /// The property that a value most likely comes from; `None` if two objects are equally likely.
     pub(super) fn equal(&self, text: &str, place: &ValueUse<'_>) -> Option<Candidate<'a>> {
         let key = place.key();
+        let reason = |candidate: &Candidate<'_>| match place.among {
+            Some(among) => among.contains(&candidate.object).then_some(Evidence::Dependency),
+            None => evidence(self.objects, candidate, place),
+        };
         let is_plausible = |candidate: &&Candidate<'_>| {
-            // Without known dependencies, accept only values that are unlikely to match by chance.
-            let is_allowed = match place.among {
-                Some(among) => among.contains(&candidate.object),
-                None => {
-                    is_identifier(candidate)
-                        || NAMING_KEYS.contains(&candidate.key) && self.affinity(candidate, &key) == 2
-                }
-            };
-            is_allowed
+            reason(candidate).is_some()
                 && Some(candidate.object) != place.user
                 && (candidate.is_generated || !place.is_own_name())
         };
-        // Lower is better: public values, naming keys, types that the key names, then fewer dependencies.
+        // Lower is better: the evidence, public values, naming keys, types that the key names, then fewer dependencies.
         let rank = |candidate: &Candidate<'_>| {
             let depth = self.objects[candidate.object].dependencies.as_ref().map_or(0, Vec::len);
             (
+                reason(candidate),
                 candidate.is_secret,
-                !NAMING_KEYS.contains(&candidate.key),
-                Reverse(self.affinity(candidate, &key)),
+                place.among.is_some() && !NAMING_KEYS.contains(&candidate.key),
+                Reverse(affinity(&self.objects[candidate.object], &key)),
                 depth,
             )
         };
@@ -167,7 +175,7 @@ impl<'a> Candidates<'a> {
         if text.len() <= MIN_EMBEDDED_LEN {
             return Vec::new();
         }
-        let Some(among) = place.among else { return Vec::new() };
+        let Some(among) = place.among else { return self.ids_within(text, place) };
         let all = among.iter().flat_map(|object| &self.by_object[*object]);
         let values = all.filter(|candidate| {
             candidate.is_generated && !candidate.is_secret && candidate.value.len() >= MIN_EMBEDDED_LEN
@@ -194,23 +202,56 @@ impl<'a> Candidates<'a> {
         found
     }
 
-    /// How well a key names a candidate's type: 2 for `role` and `IAM::Role`, 1 for `role` and `IAM::RolePolicy`.
-    fn affinity(&self, candidate: &Candidate<'_>, key: &str) -> u8 {
-        let type_name = self.objects[candidate.object].type_name.as_str().to_ascii_lowercase();
-        let noun = key.rsplit('_').find(|word| !word.is_empty() && !NAMING_KEYS.contains(word));
-        noun.map_or(0, |noun| u8::from(type_name.contains(noun)) + u8::from(type_name.ends_with(noun)))
+    /// The generated ids inside a string. Its pieces are looked up, so the work does not grow with the number of objects.
+    fn ids_within(&self, text: &str, place: &ValueUse<'_>) -> Vec<(usize, Candidate<'a>)> {
+        let is_declared = place.user.is_some_and(|user| self.objects[user].is_declared_by_provider());
+        if !is_declared || text.len() > MAX_SEARCHED_LEN {
+            return Vec::new();
+        }
+        // The ARN of the bucket `shop` is no part of that of `shop-logs`.
+        let is_separator = |letter: char| !letter.is_alphanumeric() && !matches!(letter, '-' | '_' | '.');
+        let mut starts = vec![0];
+        let mut ends = Vec::new();
+        for (at, separator) in text.match_indices(is_separator) {
+            ends.push(at);
+            starts.push(at + separator.len());
+        }
+        ends.push(text.len());
+        let mut found = Vec::new();
+        let mut done = 0;
+        for start in starts {
+            if start < done {
+                continue;
+            }
+            let first = ends.partition_point(|end| *end < start + MIN_EMBEDDED_LEN);
+            let last = ends.partition_point(|end| *end <= start + MAX_EMBEDDED_LEN);
+            let mut pieces = ends[first..last].iter().rev().map(|end| &text[start..*end]);
+            let Some(longest) = pieces.find(|piece| self.has(piece)) else { continue };
+            done = start + longest.len();
+            if let Some(candidate) = self.equal(longest, place)
+                && candidate.is_generated
+                && !candidate.is_secret
+                && is_distinct(longest)
+            {
+                found.push((start, candidate));
+            }
+        }
+        found
     }
 }
 
-/// Whether a value is an id that a provider generated.
-fn is_identifier(candidate: &Candidate<'_>) -> bool {
-    candidate.is_generated
-        && NAMING_KEYS.contains(&candidate.key)
-        && candidate.value.len() >= MIN_DISTINCT_LEN
+/// How well a key names an object's type: 2 for `role` and `IAM::Role`, 1 for `role` and `IAM::RolePolicy`.
+pub(super) fn affinity(object: &Linkable, key: &str) -> u8 {
+    let type_name = object.type_name.as_str().to_ascii_lowercase();
+    let noun = key.rsplit('_').find(|word| !word.is_empty() && !NAMING_KEYS.contains(word));
+    noun.map_or(0, |noun| u8::from(type_name.contains(noun)) + u8::from(type_name.ends_with(noun)))
 }
 
 /// The properties of an object that are distinctive enough to be referred to: secrets, names and generated values.
 fn candidates_of(position: usize, object: &Linkable) -> Vec<Candidate<'_>> {
+    if let Some(read) = &object.origin.read {
+        return of_read(position, &object.properties, read);
+    }
     let declared = object.declaration.expose().as_object();
     let declared: BTreeSet<&str> =
         declared.into_iter().flatten().filter_map(|(_, value)| value.as_str()).collect();

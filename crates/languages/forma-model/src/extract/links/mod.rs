@@ -1,22 +1,32 @@
-//! Turns the literal declarations of imported objects into declarations that refer to each other.
+//! Turns the literal declarations of existing objects into declarations that refer to each other. Extracts, and the
+//! imports of Terraform states and Kubernetes manifests, all find their references here.
 //!
 //! A value that equals the id, ARN, name or an output of another object becomes a reference to it, and a long generated
 //! value inside a string is embedded. A dependency that no reference implies is listed in [`DEPENDS_ON`]. Secrets become
 //! references or placeholders; one inside a string is embedded if the text around it is harmless.
 
 mod candidates;
+mod documents;
 pub mod frames;
+mod identifiers;
 mod order;
+mod patterns;
+mod resources;
+mod sql;
+mod stated;
 #[cfg(test)]
 mod tests;
 
 use super::{Observed, ObservedLeaf, ObservedPart};
-use candidates::{Candidate, Candidates, ValueUse};
+use candidates::{Candidate, Candidates, NATIVE_ID, ValueUse};
 use formwork_core_model::{
-    Json, Label, Path, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, StackKey, TypeName, Visibility,
+    Json, Label, NativeId, Path, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, StackKey, TypeName,
+    Visibility,
 };
-pub use order::ReferenceGraph;
+use order::ReferenceGraph;
+pub use resources::{Imports, LinkContext, Outline, link_resources};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The property of a bridged type that lists the references which only order it.
 pub const DEPENDS_ON: &str = "depends_on";
@@ -41,9 +51,38 @@ pub struct Linkable {
     /// The resources that it depends on, each as the positions of its objects. `None` if that is not known: then only
     /// values that are unlikely to match by chance become references.
     pub dependencies: Option<Vec<Vec<usize>>>,
+    /// Its place, and the source of its values.
+    pub origin: Origin,
 }
 
-/// Links objects of one stack.
+impl Linkable {
+    /// Whether a provider has told its declaration apart from its outputs.
+    fn is_declared_by_provider(&self) -> bool {
+        self.origin.read.is_none()
+    }
+}
+
+/// The place and source of an object. The default is one in the linker's stack, which its provider has declared.
+#[derive(Debug, Default)]
+pub struct Origin {
+    stack: Option<Arc<str>>,
+    target: String,
+    read: Option<PluginRead>,
+    /// Whether no reference can name it: it is not written, or shares its label.
+    is_unreachable: bool,
+}
+
+/// The schema's facts about an object whose declaration may have outputs too.
+#[derive(Debug)]
+struct PluginRead {
+    native_id: Option<NativeId>,
+    /// The top-level properties that a user sets.
+    settable: Vec<String>,
+    /// The properties that its `res` has.
+    offered: Vec<String>,
+}
+
+/// Finds the references between objects.
 #[derive(Debug)]
 pub struct Linker<'a> {
     objects: &'a [Linkable],
@@ -53,6 +92,8 @@ pub struct Linker<'a> {
     /// The placeholders, each with its object and the objects whose secrets it contains.
     placeholders: Vec<(usize, Path, Vec<usize>)>,
     unfollowed: Vec<Unfollowed>,
+    /// The comments on links that cannot be written, each with its object.
+    notes: BTreeSet<(usize, String)>,
 }
 
 /// A placeholder for a secret that may be made from the secret of another object, and will not change with it.
@@ -85,6 +126,7 @@ impl<'a> Linker<'a> {
             order: ReferenceGraph::new(objects.len()),
             placeholders: Vec::new(),
             unfollowed: Vec::new(),
+            notes: BTreeSet::new(),
         }
     }
 
@@ -271,7 +313,25 @@ impl<'a> Linker<'a> {
 
     /// Records a reference and returns `true`, unless it would close a cycle or put a secret into an output.
     fn try_add_reference(&mut self, referrer: &Referrer<'_>, to: &Candidate<'_>) -> bool {
-        referrer.position.map_or(!to.is_secret, |from| self.order.add(from, to.object))
+        referrer.position.map_or(!to.is_secret, |from| self.try_order(from, to.object))
+    }
+
+    /// Orders an object after another and returns `true`, or notes that this would close a cycle.
+    fn try_order(&mut self, from: usize, to: usize) -> bool {
+        let is_added = self.order.add(from, to);
+        if !is_added {
+            let label = &self.objects[to].label;
+            let note = format!(
+                "It and `{label}` need each other. To create them elsewhere, first apply this without its use of `{label}`."
+            );
+            self.notes.insert((from, note));
+        }
+        is_added
+    }
+
+    /// Notes that an object needs something that the code does not create.
+    fn note_missing(&mut self, user: usize, name: &str) {
+        self.notes.insert((user, format!("It needs `{name}`, which is not part of this extract.")));
     }
 
     /// A value that is a single reference. `gave` is its resolved value, which is dropped if it is secret.
@@ -283,13 +343,16 @@ impl<'a> Linker<'a> {
     /// A reference to a candidate's property.
     fn reference(&self, to: &Candidate<'_>) -> Ref {
         let visibility = if to.is_secret { Visibility::Opaque } else { Visibility::Clear };
-        Ref { path: RefPath::Property(Path::of([to.key])), visibility, ..self.object(to.object) }
+        let path =
+            if to.key == NATIVE_ID { RefPath::NativeId } else { RefPath::Property(Path::of([to.key])) };
+        Ref { path, visibility, ..self.object(to.object) }
     }
 
     /// A reference to an object itself.
     fn object(&self, position: usize) -> Ref {
-        let Linkable { label, type_name, .. } = &self.objects[position];
-        let stack = Some(self.stack.clone());
+        let Linkable { label, type_name, origin, .. } = &self.objects[position];
+        let name = Arc::clone(origin.stack.as_ref().unwrap_or(&self.stack.name));
+        let stack = Some(StackKey { project: self.stack.project.clone(), name });
         let type_name = Some(type_name.clone());
         Ref {
             to: RefTarget::Resource { stack, type_name, label: label.clone() },

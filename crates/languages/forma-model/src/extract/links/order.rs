@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 
 /// For each object, those that it refers to.
 #[derive(Debug)]
-pub struct ReferenceGraph(Vec<BTreeSet<usize>>);
+pub(super) struct ReferenceGraph(Vec<BTreeSet<usize>>);
 
 impl ReferenceGraph {
     /// A graph of this many objects, without references.
-    pub fn new(objects: usize) -> Self {
+    pub(super) fn new(objects: usize) -> Self {
         Self(vec![BTreeSet::new(); objects])
     }
 
     /// Adds an edge, unless it would close a cycle. Returns whether the edge is there.
-    pub fn add(&mut self, from: usize, to: usize) -> bool {
+    pub(super) fn add(&mut self, from: usize, to: usize) -> bool {
         if self.0[from].contains(&to) {
             return true;
         }

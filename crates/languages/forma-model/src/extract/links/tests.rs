@@ -12,6 +12,7 @@ fn object(name: &str, declaration: Json, outputs: &Json, dependencies: Option<&[
         declaration: Secret::new(declaration),
         secret_paths: Vec::new(),
         secrets: Vec::new(),
+        origin: Origin::default(),
         public_words: ["app", "db", "5432", "shop"].map(str::to_owned).into(),
         dependencies: dependencies.map(|all| all.iter().map(|one| vec![*one]).collect()),
     }

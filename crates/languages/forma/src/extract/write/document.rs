@@ -7,7 +7,7 @@ use super::{
 };
 use crate::extract::{Fields, ResourceDescriptor};
 use crate::{Forma, Named, Policy, Stack, Target, TypeSchema, wire};
-use formwork_core_model::{Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, TypeName};
+use formwork_core_model::{Expr, ExprLeaf, Json, Lifecycle, Part, Path, Ref, RefTarget, TypeName};
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::convert::Infallible;
@@ -113,7 +113,7 @@ pub fn document(
         forma.resources.extend(schemas.get(found).map(|schema| crate::Resource {
             safeguards: request.safeguards_of(found),
             import_id: request.import_id_of(found).cloned(),
-            lifecycle: found.lifecycle.clone(),
+            lifecycle: adopted.lifecycle(&found.lifecycle),
             label: label.as_str().into(),
             type_name: found.type_name.clone(),
             stack: Arc::clone(stack),
@@ -216,6 +216,12 @@ impl<'a> Adopted<'a> {
             *label = resource.label.as_str().into();
         }
         Some(reference)
+    }
+
+    /// The options of a resource, with its dependencies rewritten.
+    fn lifecycle(&self, lifecycle: &Lifecycle) -> Lifecycle {
+        let references = lifecycle.depends_on.iter().filter_map(|on| self.reference(&Ref::to(on.clone())));
+        Lifecycle::new(references.map(|reference| reference.to).collect(), lifecycle.ignore_changes.clone())
     }
 
     /// Converts an observed value to a declared one, with its references rewritten.

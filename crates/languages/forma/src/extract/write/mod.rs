@@ -15,13 +15,11 @@ mod document;
 mod files;
 mod formulas;
 pub(crate) mod fragment;
-mod ids;
 mod index;
 mod inputs;
 mod labels;
 mod names;
 mod objects;
-mod parents;
 mod policies;
 mod print;
 mod references;
@@ -35,11 +33,10 @@ pub use check::{SCHEME, write_checked};
 pub use document::{declarable, document};
 pub use formwork_forma_model::extract::{
     ExtractRequest, Extracted, ExtractedFile, FoundPolicy, FoundResource, FoundStack, FoundTarget, ImportIds,
-    Loss, Observed, ObservedLeaf, ObservedPart, PackageShapes, Parents, Report, SecretsAs, Split,
-    TerraformInstance, UNMANAGED, deletions, from_declared, from_stored,
+    Imports, LinkContext, Loss, Observed, ObservedLeaf, ObservedPart, PackageShapes, Parents, Report,
+    SecretsAs, Split, TerraformInstance, UNMANAGED, deletions, from_declared, from_stored,
 };
-pub use ids::refer_to_ids;
-pub use parents::refer_to_parents;
+pub use slots::link;
 
 use declare::DeclarationSet;
 use formwork_forma_model::extract::elements;

@@ -1,30 +1,32 @@
 //! Finds the literal strings of an existing resource that its class would also accept as references.
 
 use super::index::{Class, Index};
-use super::{Observed, elements};
+use super::{FoundResource, LinkContext, Observed, PackageShapes, elements};
 use crate::extract::{Kind, TypeShape};
 use formwork_core_model::{Json, Path, Segment};
+use formwork_forma_model::extract::{Outline, link_resources};
 
-/// A literal string that could be a reference.
-pub(super) struct Slot {
-    pub(super) path: Path,
-    pub(super) value: String,
-    /// Whether the resource cannot exist without the top-level property that has it.
-    pub(super) is_required: bool,
+/// Makes each unmanaged resource refer to the other `resources`, where its class accepts references.
+pub fn link(resources: &mut [FoundResource], packages: &[PackageShapes], context: &LinkContext<'_>) {
+    let index = Index::new(packages);
+    let outlines: Vec<Outline<'_>> = resources.iter().map(|resource| outline(&index, resource)).collect();
+    link_resources(resources, &outlines, context);
 }
 
-/// The slots of a resource, at any depth.
-pub(super) fn slots(index: &Index<'_>, class: Class<'_>, properties: &Observed) -> Vec<Slot> {
-    let mut search = Search { index, path: Path::root(), is_required: false, found: Vec::new() };
-    search.object(properties, class);
-    search.found
+/// The class of a resource and, if it is unmanaged, its slots at any depth.
+fn outline<'a>(index: &Index<'a>, resource: &FoundResource) -> Outline<'a> {
+    let Some(class) = index.of_resource(resource).first().copied() else { return Outline::default() };
+    let mut search = Search { index, path: Path::root(), found: Vec::new() };
+    if resource.managed_stack().is_none() {
+        search.object(&resource.properties, class);
+    }
+    Outline { class: Some(class.shape), slots: search.found }
 }
 
 struct Search<'i, 'a> {
     index: &'i Index<'a>,
     path: Path,
-    is_required: bool,
-    found: Vec<Slot>,
+    found: Vec<Path>,
 }
 
 impl Search<'_, '_> {
@@ -33,9 +35,6 @@ impl Search<'_, '_> {
             // A transformation would get the reference, and not its value.
             if !member.settable || member.opaque || member.sent != "same" {
                 continue;
-            }
-            if self.path.segments().is_empty() {
-                self.is_required = member.required;
             }
             let key = Segment::Key(member.key.as_str().into());
             if let Some(value) = object.child(&key) {
@@ -51,13 +50,9 @@ impl Search<'_, '_> {
     }
 
     fn value(&mut self, value: &Observed, shape: &TypeShape) {
-        if let Observed::Plain(Json::String(text)) = value {
+        if let Observed::Plain(Json::String(_)) = value {
             if shape.alternatives.iter().any(|alternative| alternative.kind == Kind::Reference) {
-                self.found.push(Slot {
-                    path: self.path.clone(),
-                    value: text.clone(),
-                    is_required: self.is_required,
-                });
+                self.found.push(self.path.clone());
             }
             return;
         }

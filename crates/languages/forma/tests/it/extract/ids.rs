@@ -1,9 +1,21 @@
 //! The ids in unmanaged resources that become references, and those that stay literals.
 
 use super::world::{World, resource};
-use formwork_core_model::{Json, ProjectId};
-use formwork_forma::extract::write::{FoundResource, refer_to_ids};
+use formwork_core_model::{Json, PluginHints, ProjectId};
+use formwork_forma::extract::write::{FoundResource, Imports, LinkContext, Parents, link};
 use serde_json::json;
+
+pub(super) fn link_all(world: &mut World, parents: &Parents) {
+    let context = LinkContext {
+        project: &ProjectId::from("p"),
+        parents,
+        hints: &PluginHints::default(),
+        imports: &Imports::default(),
+        matches_ids: true,
+        writes_documents: true,
+    };
+    link(&mut world.resources, std::slice::from_ref(&world.shapes), &context);
+}
 
 fn thing(label: &str, id: &str, mut properties: Json) -> FoundResource {
     properties["Mode"] = json!("Enabled");
@@ -22,7 +34,7 @@ fn user_of(id: &str) -> FoundResource {
 fn extracted(resources: Vec<FoundResource>) -> String {
     let mut world = World::empty("cloud");
     world.resources = resources;
-    refer_to_ids(&mut world.resources, std::slice::from_ref(&world.shapes), &ProjectId::from("p"));
+    link_all(&mut world, &Parents::new());
     world.text()
 }
 
@@ -67,7 +79,7 @@ fn a_short_id_becomes_a_reference_in_a_property_that_is_named_after_its_type() {
         FoundResource { type_name: "CLOUD::STORAGE::Thing".into(), ..thing("disk", "7", json!({})) },
         FoundResource { stack: None, native_id: Some("7".into()), ..part },
     ];
-    refer_to_ids(&mut world.resources, std::slice::from_ref(&world.shapes), &ProjectId::from("p"));
+    link_all(&mut world, &Parents::new());
     assert!(world.text().contains("thingId = disk.res.id"), "{}", world.text());
 }
 
@@ -106,6 +118,6 @@ fn an_owner_refers_to_the_role_of_that_name() {
         FoundResource { type_name: "CLOUD::STORAGE::Role".into(), ..role },
         FoundResource { stack: None, native_id: Some("7".into()), ..part },
     ];
-    refer_to_ids(&mut world.resources, std::slice::from_ref(&world.shapes), &ProjectId::from("p"));
+    link_all(&mut world, &Parents::new());
     assert!(world.text().contains("thingId = app.res."), "{}", world.text());
 }

@@ -10,9 +10,9 @@ use crate::schemas;
 mod world;
 
 use cases::{cloud_thing, config_map, definition, label, secret_map};
-use formwork_core_model::{ListParameter, Parent, ProjectId, TypeName};
+use formwork_core_model::{ListParameter, Parent, TypeName};
 use formwork_forma::extract::write::{
-    FoundPolicy, FoundResource, FoundStack, Loss, Parents, SecretsAs, Split, refer_to_parents,
+    FoundPolicy, FoundResource, FoundStack, Loss, Parents, SecretsAs, Split,
 };
 use proptest::prelude::*;
 use serde_json::json;
@@ -423,12 +423,7 @@ fn what_is_found_refers_to_what_it_is_part_of() {
         list_parameters: vec![ListParameter { parent_property: "Id".into(), parameter: "ThingId".into() }],
     };
     let parents = Parents::from([(TypeName::from("CLOUD::COMPUTE::Part0"), parent)]);
-    refer_to_parents(
-        &mut world.resources,
-        &parents,
-        std::slice::from_ref(&world.shapes),
-        &ProjectId::from("p"),
-    );
+    ids::link_all(&mut world, &parents);
     let text = world.text();
     let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| line.starts_with("thingId")).collect();
 

@@ -1,0 +1,116 @@
+//! The facts with which an extract links and shortens the objects of POSTGRES. No schema can declare them.
+
+use formwork_core_model::{ExtractFact, ExtractHint, Json, PluginHints, SqlFact, StatedLink};
+use serde_json::json;
+
+const ROLE: &str = "POSTGRES::Server::Role";
+const DATABASE: &str = "POSTGRES::Server::Database";
+const SCHEMA: &str = "POSTGRES::Database::Schema";
+const TABLE: &str = "POSTGRES::Database::Table";
+const FUNCTION: &str = "POSTGRES::Database::Function";
+const EXTENSION: &str = "POSTGRES::Database::Extension";
+const PUBLICATION: &str = "POSTGRES::Database::Publication";
+const GRANT: &str = "POSTGRES::Database::Grant";
+const DEFAULT_PRIVILEGES: &str = "POSTGRES::Database::DefaultPrivileges";
+
+/// The types and expressions that a read takes from the catalog.
+const PRINTED: [(&str, &str); 9] = [
+    (TABLE, "columns.*.type"),
+    (TABLE, "columns.*.default"),
+    (TABLE, "columns.*.generated"),
+    (TABLE, "checks.*.expression"),
+    (TABLE, "indexes.*.where"),
+    (TABLE, "indexes.*.keys.*.expression"),
+    (FUNCTION, "arguments.*.type"),
+    (FUNCTION, "arguments.*.default"),
+    (FUNCTION, "returns"),
+];
+
+pub(super) fn add(hints: &mut PluginHints) {
+    add_defaults(hints);
+    add_links(hints);
+    add_sql(hints);
+    let note =
+        "Its password cannot be read, and stays as it is. Set `password` to create the role elsewhere.";
+    add_when(hints, ROLE, "login", json!(true), ExtractFact::Unread(note.to_owned()));
+}
+
+/// Owners, encodings and versions are not among the defaults, since another server may choose others.
+fn add_defaults(hints: &mut PluginHints) {
+    for (type_name, property, value) in [
+        (ROLE, "inherit", json!(true)),
+        (ROLE, "connectionLimit", json!(-1)),
+        (DATABASE, "tablespace", json!("pg_default")),
+        (DATABASE, "connectionLimit", json!(-1)),
+        (DATABASE, "allowConnections", json!(true)),
+        (DATABASE, "isTemplate", json!(false)),
+        (FUNCTION, "returnsSet", json!(false)),
+        (FUNCTION, "rows", json!(1000)),
+        (PUBLICATION, "publish", json!(["insert", "update", "delete", "truncate"])),
+    ] {
+        add_always(hints, type_name, ExtractFact::Default(property.to_owned(), value));
+    }
+    for (language, cost) in [("sql", 100), ("plpgsql", 100), ("c", 1), ("internal", 1)] {
+        let default = ExtractFact::Default("cost".to_owned(), json!(cost));
+        add_when(hints, FUNCTION, "language", json!(language), default);
+    }
+}
+
+fn add_links(hints: &mut PluginHints) {
+    let database = ("database", "database");
+    for (type_name, schema) in
+        [(GRANT, "schema"), (DEFAULT_PRIVILEGES, "schema"), (EXTENSION, "schema"), (PUBLICATION, "schemas.*")]
+    {
+        add_always(hints, type_name, link(SCHEMA, schema, &[database]));
+    }
+    for (type_name, schema, table) in [
+        (TABLE, "foreignKeys.*.referencedSchema", "foreignKeys.*.referencedTable"),
+        (PUBLICATION, "tables.*.schema", "tables.*.name"),
+    ] {
+        add_always(hints, type_name, link(SCHEMA, schema, &[database]));
+        add_always(hints, type_name, link(TABLE, table, &[database, (schema, "schema")]));
+        add_always(hints, type_name, ExtractFact::Sql(SqlFact::Needs(schema.to_owned(), table.to_owned())));
+    }
+    let in_schema = [database, ("schema", "schema")];
+    for (object_type, fact) in [
+        ("DATABASE", link(DATABASE, "object", &[])),
+        ("SCHEMA", link(SCHEMA, "object", &[database])),
+        ("TABLE", link(TABLE, "object", &in_schema)),
+        ("FUNCTION", link(FUNCTION, "object", &in_schema)),
+    ] {
+        add_when(hints, GRANT, "objectType", json!(object_type), fact);
+    }
+}
+
+fn add_sql(hints: &mut PluginHints) {
+    for (type_name, fact) in [
+        (TABLE, SqlFact::Named),
+        (TABLE, SqlFact::Columns("columns.*".to_owned())),
+        (FUNCTION, SqlFact::Named),
+        (FUNCTION, SqlFact::Written("body".to_owned())),
+        (EXTENSION, SqlFact::Extension),
+        (GRANT, SqlFact::Needs("schema".to_owned(), "object".to_owned())),
+    ] {
+        add_always(hints, type_name, ExtractFact::Sql(fact));
+    }
+    for (type_name, path) in PRINTED {
+        add_always(hints, type_name, ExtractFact::Sql(SqlFact::Printed(path.to_owned())));
+    }
+}
+
+/// States that `path` has the `name` of an object of the type `to`.
+fn link(to: &str, path: &str, scope: &[(&str, &str)]) -> ExtractFact {
+    ExtractFact::Link(StatedLink {
+        to: to.into(),
+        names: vec![(path.to_owned(), "name".to_owned())],
+        scope: scope.iter().map(|&(own, other)| (own.to_owned(), other.to_owned())).collect(),
+    })
+}
+
+fn add_always(hints: &mut PluginHints, type_name: &str, fact: ExtractFact) {
+    hints.add_extract_hint(type_name.into(), ExtractHint { when: None, fact });
+}
+
+fn add_when(hints: &mut PluginHints, type_name: &str, property: &str, value: Json, fact: ExtractFact) {
+    hints.add_extract_hint(type_name.into(), ExtractHint { when: Some((property.to_owned(), value)), fact });
+}
