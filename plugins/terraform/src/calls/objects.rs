@@ -4,6 +4,7 @@ use super::answers::encode;
 use super::{CAPABILITIES, ProviderSession};
 use crate::failure::Failure;
 use crate::object::{ImportKey, Object, StoredObject};
+use crate::schema::Type;
 use crate::type_facts::FACTS;
 use crate::value::{Value, state_json};
 use crate::wire::Method;
@@ -173,7 +174,24 @@ impl ProviderSession {
             return Ok(None);
         }
         let identity = self.receive_identity(Method::Import, found.identity.as_ref(), &identity)?;
+        let state = self.with_local_options(state);
         self.read(&Object { state, private: found.private, identity, ..Object::default() }).await
+    }
+
+    /// An imported state with the defaults of the options that no read returns. Without them, any declaration plans an update.
+    fn with_local_options(&self, mut state: Value) -> Value {
+        if let Some(options) = FACTS.local_options.of(&self.kind.name)
+            && let (Value::Map(members), Type::Object(types)) = (&mut state, &self.kind.value_type)
+        {
+            for (name, default) in &options.values {
+                if let (Some(member), Some(own_type)) = (members.get_mut(name), types.get(name))
+                    && member.is_null()
+                {
+                    *member = state_json::decode(default, own_type).unwrap_or_default();
+                }
+            }
+        }
+        state
     }
 
     /// Converts an identity from JSON. Fails if the type has none, or a part that an import requires is missing.

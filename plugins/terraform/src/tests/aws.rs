@@ -25,12 +25,28 @@ async fn aws_on_an_emulator() {
     an_import_declares_no_digest_and_no_generated_name(&rig).await;
     an_import_keeps_the_version_of_a_write_only_value(&rig).await;
     a_respelled_policy_is_no_change_and_listed_ids_match(&rig).await;
+    an_import_by_id_keeps_routes_and_plans_no_change_of_a_secret(&rig).await;
     what_a_failed_create_leaves_is_tainted(&rig).await;
     copies_of_a_secret_stay_hidden(&mut rig).await;
     assert_eq!(rig.scope().await, "aws:123456789012 > us-east-1");
     rig.target["skip_requesting_account_id"] = json!(true);
     assert_eq!(rig.scope().await, "");
     rig.bridge.shut_down().await;
+}
+
+async fn an_import_by_id_keeps_routes_and_plans_no_change_of_a_secret(rig: &Rig) {
+    let by_id = |row: &Row| ImportSource::Id(row.properties["id"].as_str().expect("an id").to_owned());
+    let secret = rig.create("TF::Secretsmanager::Secret", &json!({"name": "imported"})).await;
+    let (_, declared) = rig.declaration("TF::Secretsmanager::Secret", by_id(&secret)).await;
+    assert_eq!(declared["recovery_window_in_days"], Json::Null);
+
+    let network = rig.create("TF::Vpc::Vpc", &json!({"cidr_block": "10.9.0.0/16"})).await;
+    let mut properties = json!({"vpc_id": network.properties["id"]});
+    let gateway = rig.create("TF::Internet::Gateway", &properties).await;
+    properties["route"] = json!([{"cidr_block": "0.0.0.0/0", "gateway_id": gateway.properties["id"]}]);
+    let table = rig.create("TF::Route::Table", &properties).await;
+    let (_, declared) = rig.declaration("TF::Route::Table", by_id(&table)).await;
+    assert_eq!(declared["route"][0]["gateway_id"], gateway.properties["id"]);
 }
 
 async fn the_deepest_schema_loads(rig: &Rig) {

@@ -22,11 +22,6 @@ pub(super) struct Parts {
 }
 
 #[derive(Deserialize)]
-pub(super) struct Defaults {
-    values: BTreeMap<String, Json>,
-}
-
-#[derive(Deserialize)]
 pub(super) struct Unread {
     /// An attribute, and the value that it must have.
     when: Option<(String, Json)>,

@@ -46,7 +46,9 @@ pub(crate) struct TypeFacts {
     /// The properties that repeat the objects of other types.
     inline_parts: Section<extracts::Parts>,
     /// The values that a service gives to computed attributes which are not declared.
-    service_defaults: Section<extracts::Defaults>,
+    service_defaults: Section<Defaults>,
+    /// The defaults of the options that only a state holds, and that an import leaves unset.
+    pub(crate) local_options: Section<Defaults>,
     /// The types whose reads lack something that a create needs.
     unread: Section<extracts::Unread>,
     /// The settable attributes that the service usually fills, with values that hold for only one object.
@@ -167,6 +169,11 @@ pub(crate) fn matches_pattern(pattern: &str, name: &str) -> bool {
 #[derive(Deserialize)]
 pub(crate) struct Attributes {
     pub(crate) attributes: Vec<String>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Defaults {
+    pub(crate) values: serde_json::Map<String, Json>,
 }
 
 #[derive(Deserialize)]
