@@ -80,9 +80,11 @@ impl Extractor {
                         found.answer.secret_paths.extend(paths.cloned());
                     }
                     if let Some(declaration) = &found.answer.declaration {
-                        let recognised =
-                            former.recognise(&resource.type_name, declaration.expose(), &self.key);
-                        found.answer.secret_paths.extend(recognised.into_iter().map(|(path, _)| path));
+                        // The declaration may respell a JSON string, which only the properties then have as it was.
+                        for values in [declaration.expose(), &found.answer.properties] {
+                            let recognised = former.recognise(&resource.type_name, values, &self.key);
+                            found.answer.secret_paths.extend(recognised.into_iter().map(|(path, _)| path));
+                        }
                     }
                     for (loss, warning) in take_warnings(&mut found.answer) {
                         input.reports.push(report(loss, &warning));
