@@ -15,5 +15,6 @@ mod overwriting;
 mod patches;
 mod places;
 pub(crate) mod reach;
+mod released_hashes;
 mod safeguards;
 mod undeclarable;
