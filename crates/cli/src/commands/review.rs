@@ -5,6 +5,7 @@
 use super::answer::{exit_code, print_decoded, print_output, send_request};
 use super::applied_outputs;
 use super::deploy::{follow, unknown_outcomes};
+use super::forma::{fail_as_incomplete, is_incomplete_rollback};
 use crate::args::{self, FormaDecisions, FormaOutput, PlanFormat, ReviewId, StateScope, Verdict};
 use crate::context::context;
 use crate::error::CommandError;
@@ -476,9 +477,16 @@ async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> 
     if !confirm_before_merge(&review)? {
         return Err(CommandError::Argument("the review was not applied".to_owned()));
     }
+    let rollback = review.answer.as_ref().filter(|_| review.command == "rollback");
+    let incomplete = rollback.map(decode::<FormaResult>).transpose()?.filter(is_incomplete_rollback);
+    let warnings = incomplete.map(|planned| planned.plan.warnings);
     let send = async || post_apply(session, id, decisions, &[]).await;
     let response = lock_wait::retry(session, lock_wait::NEVER, send).await?;
-    follow_applied(session, id, &response).await
+    if let Some(warnings) = &warnings {
+        error::print_details_in(warnings, Severity::Warning, &Arc::default());
+    }
+    let exit = follow_applied(session, id, &response).await?;
+    Ok(if warnings.is_some() { fail_as_incomplete(exit) } else { exit })
 }
 
 /// Warns that a pull request's merge is to apply this review. At a terminal, also asks whether to go on.

@@ -504,14 +504,7 @@ impl PlanWorkflow<'_> {
     ) -> Result<Exit, CommandError> {
         let is_incomplete = started.is_incomplete;
         let exit = self.follow(session, request, started).await?;
-        if is_incomplete && exit == Exit::Done {
-            say(format_args!(
-                "{}: incomplete; the warnings name the properties that are not rolled back",
-                self.verb
-            ));
-            return Ok(Exit::Failed);
-        }
-        Ok(exit)
+        Ok(if is_incomplete { fail_as_incomplete(exit) } else { exit })
     }
 
     /// Follows the operation that a request started, if any, and prints the result.
@@ -725,7 +718,17 @@ fn takes_target_over(planned: &FormaResult) -> bool {
         .any(|warning| warning.precise_code() == Some(ErrorCode::WrongCluster.as_str()))
 }
 
-fn is_incomplete_rollback(planned: &FormaResult) -> bool {
+/// Turns the success of an [incomplete rollback](is_incomplete_rollback) into a failure, and says why.
+pub(crate) fn fail_as_incomplete(exit: Exit) -> Exit {
+    if exit != Exit::Done {
+        return exit;
+    }
+    say(format_args!("rollback: incomplete; the warnings name the properties that are not rolled back"));
+    Exit::Failed
+}
+
+/// Whether the plan is that of a rollback which cannot return some property.
+pub(crate) fn is_incomplete_rollback(planned: &FormaResult) -> bool {
     let warnings = &planned.plan.warnings;
     warnings.iter().any(|warning| warning.precise_code() == Some(ErrorCode::CannotRollBack.as_str()))
 }

@@ -19,6 +19,11 @@ impl Team {
         let home = project();
         declare(&home, "", &file("a", "one"));
         apply(&home, "");
+        Self::in_home(home)
+    }
+
+    /// Makes the applied stack `site` require approval.
+    fn in_home(home: Home) -> Self {
         let agent = home.agent();
         let [ada, bob] = ["ada", "bob"].map(|name| {
             home.run_fed(&["create-user", "--username", name, "--role", "admin"], b"a long password").ok();
@@ -366,4 +371,28 @@ fn routes_do_not_reconfigure_a_formation_that_requires_approval() {
     {
         super::fails(home, &line, 5, "Approval is required");
     }
+}
+
+#[test]
+fn an_incomplete_rollback_fails_also_through_a_review() {
+    let home = project();
+    let declare_version = |version: &str| {
+        let url = format!(r#"formae.embed("{version} \(pw.gen.value)")"#);
+        let user = format!(r#"new fs.File {{ label = "url"; path = "url"; secretContent = {url} }}"#);
+        let generator = r#"local pw = new formae.PasswordGenerator { label = "pw"; length = 24 }"#;
+        declare(&home, generator, &format!("pw\n{user}\n{}", file("a", version)));
+    };
+    declare_version("one");
+    let first = apply(&home, "");
+    declare_version("two");
+    apply(&home, "");
+    let team = Team::in_home(home);
+    let id = team.submit(&team.ada, &format!("rollback site --to {first} --submit"));
+    team.by(&team.bob, &format!("review approve {id}")).ok();
+
+    let stderr = team.by(&team.bob, &format!("review apply {id}")).exits(1).stderr;
+
+    assert!(stderr.contains("`url.secretContent` is not rolled back"), "{stderr}");
+    assert!(stderr.contains("rollback: incomplete"), "{stderr}");
+    assert_eq!(content(&team.home, "a").as_deref(), Some("one"));
 }
