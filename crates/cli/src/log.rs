@@ -37,7 +37,7 @@ pub(crate) fn install_if_debugging() {
     }
 }
 
-/// In a built-in plugin's process, also logs its inferences and programs if the host has asked for that.
+/// In a built-in plugin's process, also logs its inferences, programs and retries if the host has asked for that.
 /// The host redacts each line.
 pub(crate) fn install_in_plugin() {
     if !matches!(Environment::from_process().text(name::LOG), Ok(Some("debug"))) {
@@ -50,6 +50,8 @@ pub(crate) fn install_in_plugin() {
         .log_internal_errors(false);
     let wanted = Targets::new()
         .with_default(LevelFilter::INFO)
+        .with_target("formwork::call", LevelFilter::DEBUG)
+        .with_target("formwork::wait", LevelFilter::DEBUG)
         .with_target("formwork::inference", LevelFilter::DEBUG)
         .with_target("formwork::process", LevelFilter::DEBUG);
     let _ = tracing_subscriber::registry().with(lines).with(wanted).try_init();

@@ -95,7 +95,12 @@ impl Call {
                 Instant::now() + pause + self.pool.target.lock_timeout + BACKOFF.first < self.deadline;
             match outcome {
                 Err(Failure::Blocked { message }) if has_time && !self.effects.has_created() => {
-                    tracing::info!(%message, "blocked by another session; trying again");
+                    tracing::info!(
+                        target: "formwork::wait",
+                        reason = %message,
+                        wait_ms = pause.as_millis(),
+                        "blocked by another session; trying again"
+                    );
                 }
                 outcome => return outcome,
             }

@@ -7,7 +7,7 @@ use crate::wire::{
     variable,
 };
 use crate::{CallContext, PluginError, Private, ResourcePlugin, ValidateRequest};
-use formwork_model::Secret;
+use formwork_model::{Label, OperationId, Secret, StackId};
 use futures_util::FutureExt as _;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,6 +15,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Response, Status};
+use tracing::Instrument as _;
 
 /// A plugin as a service.
 pub(super) struct Service {
@@ -29,9 +30,20 @@ impl Service {
         Self { plugin, about, token: Mutex::new(Some(token)) }
     }
 
-    /// Awaits a call to the plugin, and turns a panic into an error.
-    async fn outcome<T>(&self, call: impl Future<Output = Result<T, PluginError>>) -> Result<T, PluginError> {
-        outcome(&*self.plugin, call).await
+    /// Awaits a call to the plugin, and turns a panic into an error. A debug log names its resource in each line.
+    async fn outcome<T>(
+        &self,
+        context: &CallContext,
+        call: impl Future<Output = Result<T, PluginError>>,
+    ) -> Result<T, PluginError> {
+        let span = tracing::debug_span!(
+            target: "formwork::call",
+            "call",
+            operation = context.operation.as_ref().map(OperationId::as_str),
+            stack = context.stack.as_ref().map(StackId::as_str),
+            resource = context.label.as_ref().map(Label::as_str)
+        );
+        outcome(&*self.plugin, call).instrument(span).await
     }
 
     /// Runs each validation in a task of its own, so that one which blocks its thread delays no other. Those that
@@ -105,7 +117,7 @@ impl pb::plugin_server::Plugin for Service {
 
     async fn scope(&self, request: Request<pb::ScopeRequest>) -> Result<Response<pb::ScopeResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.scope(&context, request)).await.into()))
+        Ok(Response::new(self.outcome(&context, self.plugin.scope(&context, request)).await.into()))
     }
 
     async fn get_call_limits(
@@ -121,12 +133,12 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::CreateRequest>,
     ) -> Result<Response<pb::ProgressResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.create(&context, request)).await.into()))
+        Ok(Response::new(self.outcome(&context, self.plugin.create(&context, request)).await.into()))
     }
 
     async fn read(&self, request: Request<pb::ReadRequest>) -> Result<Response<pb::ReadResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.read(&context, request)).await.into()))
+        Ok(Response::new(self.outcome(&context, self.plugin.read(&context, request)).await.into()))
     }
 
     async fn update(
@@ -134,7 +146,7 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::UpdateRequest>,
     ) -> Result<Response<pb::ProgressResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.update(&context, request)).await.into()))
+        Ok(Response::new(self.outcome(&context, self.plugin.update(&context, request)).await.into()))
     }
 
     async fn delete(
@@ -142,7 +154,7 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::DeleteRequest>,
     ) -> Result<Response<pb::ProgressResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.delete(&context, request)).await.into()))
+        Ok(Response::new(self.outcome(&context, self.plugin.delete(&context, request)).await.into()))
     }
 
     async fn review_change(
@@ -151,7 +163,7 @@ impl pb::plugin_server::Plugin for Service {
     ) -> Result<Response<pb::ReviewResponse>, Status> {
         let (context, request) = read(request)?;
         let mut response =
-            Response::new(self.outcome(self.plugin.review_change(&context, request)).await.into());
+            Response::new(self.outcome(&context, self.plugin.review_change(&context, request)).await.into());
         // Tell the host that it can skip this call from here on.
         if !self.plugin.reviews_changes() {
             response.metadata_mut().insert(crate::wire::NO_REVIEWS, MetadataValue::from_static("true"));
@@ -164,7 +176,7 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::ContentsRequest>,
     ) -> Result<Response<pb::ContentsResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.list_contents(&context, request)).await.into()))
+        Ok(Response::new(self.outcome(&context, self.plugin.list_contents(&context, request)).await.into()))
     }
 
     async fn identify_objects(
@@ -172,7 +184,9 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::IdentifyRequest>,
     ) -> Result<Response<pb::IdentifyResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.identify_objects(&context, request)).await.into()))
+        Ok(Response::new(
+            self.outcome(&context, self.plugin.identify_objects(&context, request)).await.into(),
+        ))
     }
 
     async fn delete_replaced(
@@ -180,7 +194,7 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::DeleteReplacedRequest>,
     ) -> Result<Response<pb::ProgressResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.delete_replaced(&context, request)).await.into()))
+        Ok(Response::new(self.outcome(&context, self.plugin.delete_replaced(&context, request)).await.into()))
     }
 
     async fn status(
@@ -188,12 +202,12 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::StatusRequest>,
     ) -> Result<Response<pb::ProgressResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.status(&context, request)).await.into()))
+        Ok(Response::new(self.outcome(&context, self.plugin.status(&context, request)).await.into()))
     }
 
     async fn list(&self, request: Request<pb::ListRequest>) -> Result<Response<pb::ListResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.list(&context, request)).await.into()))
+        Ok(Response::new(self.outcome(&context, self.plugin.list(&context, request)).await.into()))
     }
 
     async fn delete_blockers(
@@ -201,7 +215,9 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::DeleteBlockersRequest>,
     ) -> Result<Response<pb::DeleteBlockersResponse>, Status> {
         let (context, objects): (_, Vec<_>) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.delete_blockers(&context, &objects)).await.into()))
+        Ok(Response::new(
+            self.outcome(&context, self.plugin.delete_blockers(&context, &objects)).await.into(),
+        ))
     }
 
     async fn validate(
@@ -209,7 +225,7 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::ValidateRequest>,
     ) -> Result<Response<pb::ValidateResponse>, Status> {
         let request = request.into_inner().try_into().map_err(unreadable)?;
-        Ok(Response::new(self.outcome(self.plugin.validate(request)).await.into()))
+        Ok(Response::new(outcome(&*self.plugin, self.plugin.validate(request)).await.into()))
     }
 
     /// Validates several resources concurrently, with the timeout that the metadata gives for each.
@@ -243,19 +259,19 @@ impl pb::plugin_server::Plugin for Service {
         let outcome = match message.call.ok_or(WireError::Missing { field: "call" }).map_err(unreadable)? {
             Call::Create(call) => {
                 let (context, request) = read(Request::from_parts(metadata, extensions, call))?;
-                self.outcome(plugin.create_with_private(&context, request)).await
+                self.outcome(&context, plugin.create_with_private(&context, request)).await
             }
             Call::Update(call) => {
                 let (context, request) = read(Request::from_parts(metadata, extensions, call))?;
-                self.outcome(plugin.update_with_private(&context, request, private)).await
+                self.outcome(&context, plugin.update_with_private(&context, request, private)).await
             }
             Call::Delete(call) => {
                 let (context, request) = read(Request::from_parts(metadata, extensions, call))?;
-                self.outcome(plugin.delete_with_private(&context, request, private)).await
+                self.outcome(&context, plugin.delete_with_private(&context, request, private)).await
             }
             Call::Status(call) => {
                 let (context, request) = read(Request::from_parts(metadata, extensions, call))?;
-                self.outcome(plugin.status_with_private(&context, request)).await
+                self.outcome(&context, plugin.status_with_private(&context, request)).await
             }
         };
         Ok(Response::new(outcome.into()))
@@ -269,7 +285,7 @@ impl pb::plugin_server::Plugin for Service {
         let call = Request::from_parts(metadata, extensions, message.read.unwrap_or_default());
         let (context, request) = read(call)?;
         let call = self.plugin.read_with_private(&context, request, message.private.map(Private::new));
-        Ok(Response::new(self.outcome(call).await.into()))
+        Ok(Response::new(self.outcome(&context, call).await.into()))
     }
 
     async fn plan_change(
@@ -277,7 +293,7 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::PlanChangeRequest>,
     ) -> Result<Response<pb::PlanChangeResponse>, Status> {
         let (context, request) = read(request)?;
-        let answer = self.outcome(self.plugin.plan_change(&context, request)).await;
+        let answer = self.outcome(&context, self.plugin.plan_change(&context, request)).await;
         let mut metadata = MetadataMap::new();
         if let Ok(opinion) = &answer {
             findings::write(&opinion.findings, &mut metadata);
@@ -292,7 +308,7 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::ImportRequest>,
     ) -> Result<Response<pb::ImportResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.import(&context, request)).await.into()))
+        Ok(Response::new(self.outcome(&context, self.plugin.import(&context, request)).await.into()))
     }
 
     async fn read_data(
@@ -300,7 +316,7 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::DataRequest>,
     ) -> Result<Response<pb::DataResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.read_data(&context, request)).await.into()))
+        Ok(Response::new(self.outcome(&context, self.plugin.read_data(&context, request)).await.into()))
     }
 
     async fn attach_receipts(
@@ -308,7 +324,7 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::AttachReceiptsRequest>,
     ) -> Result<Response<pb::Acknowledgement>, Status> {
         let receipts = request.into_inner().try_into().map_err(unreadable)?;
-        let error = self.outcome(self.plugin.attach_receipts(receipts)).await.err();
+        let error = outcome(&*self.plugin, self.plugin.attach_receipts(receipts)).await.err();
         Ok(Response::new(pb::Acknowledgement { error: error.map(|error| error.to_string()) }))
     }
 

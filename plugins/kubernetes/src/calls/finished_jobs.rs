@@ -51,6 +51,7 @@ pub(super) async fn outcome(session: &Session, identity: &Identity, uid: &str) -
         if let Some(outcome) = items(&events["items"]).iter().find_map(readiness_of) {
             return Some(outcome);
         }
+        tracing::debug!(target: "formwork::wait", wait_ms = PAUSE.as_millis(), "waiting for a job");
         tokio::time::sleep(PAUSE).await;
     }
     None

@@ -142,6 +142,7 @@ async fn wait_until_observed(session: &Session, identity: &Identity) -> Result<(
             let message = format!("the controller has not released the claims of {identity} yet");
             return Err(Failure::new(Cause::Conflict, message));
         }
+        tracing::debug!(target: "formwork::wait", wait_ms = PAUSE.as_millis(), "waiting for a controller");
         tokio::time::sleep(PAUSE).await;
     }
     Ok(())

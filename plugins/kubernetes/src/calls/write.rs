@@ -53,6 +53,7 @@ pub(crate) async fn create(
         match try_create(session, declared, Mode::Write).await {
             Ok(answer) => return Ok(answer.body),
             Err(failure) if waits_for_definition(session, &declared.identity, &failure, started, context) => {
+                tracing::debug!(target: "formwork::wait", wait_ms = PAUSE.as_millis(), "repeating a create");
                 tokio::time::sleep(PAUSE).await;
             }
             Err(failure) => break failure,
@@ -166,6 +167,7 @@ pub(crate) async fn update(
             Err(failure) if waits_for_definition(session, identity, &failure, started, context) => {}
             Err(failure) => return Err(failure),
         }
+        tracing::debug!(target: "formwork::wait", wait_ms = PAUSE.as_millis(), "repeating an update");
         tokio::time::sleep(PAUSE).await;
     }
 }

@@ -204,6 +204,7 @@ impl Session {
             let pause = answer.as_ref().err().and_then(|failure| failure.retry_after);
             let left = self.deadline.saturating_duration_since(Instant::now()).saturating_sub(TIME_TO_ANSWER);
             let Some(pause) = pause.filter(|pause| *pause < left) else { return answer };
+            tracing::debug!(target: "formwork::wait", wait_ms = pause.as_millis(), "the cluster asks for a pause");
             tokio::time::sleep(pause).await;
         }
         self.send_once(request, writes).await

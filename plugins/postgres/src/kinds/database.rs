@@ -315,6 +315,7 @@ impl Kind for Database {
                 );
                 return Err(Failure::InDoubt { reason });
             }
+            tracing::debug!(target: "formwork::wait", wait_ms = POLL.as_millis(), "an earlier statement still runs");
             tokio::time::sleep(POLL).await;
             // Within a transaction, `pg_stat_activity` would otherwise keep showing the same snapshot.
             session.run("SELECT pg_stat_clear_snapshot()").await?;

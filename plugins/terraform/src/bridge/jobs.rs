@@ -21,6 +21,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tokio::sync::{OwnedMutexGuard, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tracing::Instrument as _;
 
 /// How long a call waits for a change that has started before it answers `IN_PROGRESS`.
 const FIRST_WAIT: Duration = Duration::from_secs(2);
@@ -313,7 +314,7 @@ impl Bridge {
         let progress = job.progress.subscribe();
         lock(&self.0.jobs.running)
             .insert(token, JobHandle { progress: progress.clone(), canceled: job.canceled.clone() });
-        tokio::spawn(self.caller(context).scope(job.run(change)));
+        tokio::spawn(self.caller(context).scope(job.run(change)).in_current_span());
         progress
     }
 

@@ -34,6 +34,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::time::{Instant, sleep};
+use tracing::Instrument as _;
 
 /// How often a run's state file, and a record, is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -218,7 +219,7 @@ impl Runner {
         let answer = in_progress(&job.id, &job.record);
         let (switch, orders) = watch::channel(RunSignal::Wait);
         lock(&self.0.jobs.running).insert(request.run, switch);
-        tokio::spawn(self.clone().work(job, held, orders));
+        tokio::spawn(self.clone().work(job, held, orders).in_current_span());
         Ok(answer)
     }
 

@@ -452,7 +452,7 @@ impl Runner {
                     return report;
                 }
                 // Another run may have crashed the provider.
-                tracing::info!("a module's run lost a provider, and is repeated with its own");
+                tracing::info!(target: "formwork::wait", "a module's run lost a provider, and is repeated with its own");
                 if let Some(recorder) = &root.recorder {
                     recorder.forget();
                 }

@@ -1,8 +1,12 @@
 //! `FORMWORK_LOG=debug` explains an apply.
 
+use crate::common::Home;
 use crate::planning::reach::World;
+use crate::plugins::real::targets;
 use formwork_plugin::{Operation, OperationErrorCode};
 use formwork_plugin_fake_cloud::{Rule, Script};
+use formwork_rig::TestPostgres;
+use serde_json::json;
 
 #[test]
 fn the_log_explains_a_replacement_and_its_delay_without_values() {
@@ -40,4 +44,31 @@ fn the_log_explains_a_replacement_and_its_delay_without_values() {
         assert!(log.contains(&format!("stage={phase} stacks=")), "{phase}\n{log}");
     }
     assert!(!log.contains("canary"), "{log}");
+}
+
+#[test]
+fn a_retry_inside_a_plugin_is_logged_with_its_resource() {
+    let Some(server) = TestPostgres::shared() else { return };
+    server.execute("postgres", "CREATE DATABASE logged_retry");
+    // Only the first statement fails, because a sequence is not rolled back.
+    server.execute(
+        "logged_retry",
+        "CREATE SEQUENCE attempts;
+         CREATE FUNCTION block() RETURNS event_trigger LANGUAGE plpgsql AS
+           $$ BEGIN IF nextval('public.attempts') = 1 THEN RAISE lock_not_available; END IF; END $$;
+         CREATE EVENT TRIGGER block ON ddl_command_start EXECUTE FUNCTION block()",
+    );
+    let home = Home::new();
+    let mut resources = targets(home.path(), server);
+    resources["App"] = json!({
+        "type": "POSTGRES::Database::Schema", "target": "Server",
+        "properties": { "database": "logged_retry", "name": "app" },
+    });
+    home.write("app.json", json!({ "resources": resources }).to_string());
+
+    let apply = ["apply", "app.json", "--stack", "shop", "--yes"];
+    let log = home.run_with(&apply, &[("FORMWORK_LOG", "debug")]).ok().stderr.replace(['"', '\\'], "");
+
+    let parts = ["formwork::wait", "stack=", "resource=App", "55P03", "wait_ms=500"];
+    assert!(log.lines().any(|line| parts.iter().all(|part| line.contains(part))), "{log}");
 }

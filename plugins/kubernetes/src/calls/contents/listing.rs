@@ -213,6 +213,7 @@ async fn list(session: &Session, kind: &Listable, namespace: &str) -> ListOutcom
         if listed.as_ref().is_err_and(|failure| {
             failure.code().may_pass() && failure.retry_after.is_none() && !is_permanent(failure)
         }) {
+            tracing::debug!(target: "formwork::wait", wait_ms = pause.as_millis(), "repeating a list");
             tokio::time::sleep(pause).await;
             listed = list_all(session, &kind.api, namespace).await;
         }
