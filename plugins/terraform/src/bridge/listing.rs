@@ -1,7 +1,7 @@
 //! Lists the native ids of a type for discovery, a page at a time.
 //!
 //! A provider streams the whole list at once, so the bridge does the paging. A listed identity can be spelled differently
-//! from the one that a read gives (a DNS name's final dot), so each is read once before it is reported.
+//! from the one that a read gives, so each is read once before it is reported.
 
 use super::Bridge;
 use crate::calls::ProviderSession;
@@ -10,6 +10,7 @@ use crate::naming::TypeKind;
 use crate::object::{ImportKey, identity_id};
 use crate::provider::pool::{Key, lock};
 use crate::type_facts::FACTS;
+use crate::value::Value;
 use formwork_model::{Json, NativeId, OperationErrorCode, Secret, TypeName};
 use formwork_plugin::{DataRequest, ListRequest, ListResult};
 use futures_util::future::join_all;
@@ -48,9 +49,12 @@ impl Bridge {
         // Ask the provider for the first page, or after a restart. Spellings that are known already are kept.
         if request.page_token.is_none() || !lock(listings).contains_key(&key) {
             let lists = self.list_arguments(&session.kind.name, request).await?;
-            let mut identities = Vec::new();
+            let mut identities: Vec<Value> = Vec::new();
             for arguments in &lists {
                 identities.extend(session.list(arguments).await?);
+            }
+            for identity in &mut identities {
+                respell_domains(&session.kind.name, identity);
             }
             let ids = identities.iter().filter_map(|identity| identity_id(&session.kind.schema, identity));
             let mut listings = lock(listings);
@@ -110,6 +114,17 @@ impl Bridge {
     }
 }
 
+/// Gives the domain names in a listed identity the spelling that a create stores: `*.shop.test` for `\052.shop.test.`.
+fn respell_domains(provider_type: &str, identity: &mut Value) {
+    let Some(domains) = FACTS.listed_domains.of(provider_type) else { return };
+    let Value::Map(members) = identity else { return };
+    for attribute in &domains.attributes {
+        if let Some(Value::String(name)) = members.get_mut(attribute) {
+            *name = name.trim_end_matches('.').replace(r"\052", "*");
+        }
+    }
+}
+
 /// The values of a parent that select its children.
 fn given_arguments(request: &ListRequest) -> Arguments {
     request
@@ -124,4 +139,16 @@ async fn as_read(mut session: ProviderSession, listed: &NativeId) -> Option<Nati
     let key = ImportKey::of(&session.kind.schema, listed.as_str());
     let object = session.import(key).await.ok()??;
     identity_id(&session.kind.schema, &object.identity)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_listed_record_has_the_name_that_a_create_stores() {
+        let mut identity = Value::Map([("name".to_owned(), Value::text(r"\052.shop.test."))].into());
+        respell_domains("aws_route53_record", &mut identity);
+        assert_eq!(identity.get("name").as_str(), Some("*.shop.test"));
+    }
 }

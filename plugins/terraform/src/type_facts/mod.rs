@@ -31,6 +31,8 @@ pub(crate) struct TypeFacts {
     parents: Section<discovery::Part>,
     /// The required arguments of lists that no parent supplies.
     pub(crate) list_arguments: Section<discovery::ListArgument>,
+    /// The members of listed identities that spell a domain name as a zone file does.
+    pub(crate) listed_domains: Section<Attributes>,
     /// The types that discovery scans only on request.
     scanned_on_request: Section,
     /// The objects that a cloud creates by itself.
