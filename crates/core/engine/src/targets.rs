@@ -3,7 +3,7 @@
 //!
 //! A credential is *renewed* by reading the data source that supplied it again.
 
-use crate::concurrency::{CALLS_OF_GROUP, Requester};
+use crate::concurrency::Requester;
 use crate::secrets::fetch::SecretFetcher;
 use crate::secrets::inject::fill;
 use crate::secrets::redact::OperationRedactor;
@@ -199,7 +199,7 @@ impl Config {
             let requester = Requester::current();
             config[REQUEST] = requester.id().into();
             config[TARGET] = self.name.as_str().into();
-            if let Some(calls) = requester.parallelism().filter(|calls| calls.get() < CALLS_OF_GROUP) {
+            if let Some(calls) = requester.parallelism() {
                 config[PARALLELISM] = calls.get().into();
             }
             let versions = VersionChoice::current().versions();

@@ -32,5 +32,5 @@ async fn usage_for(bridge: Bridge, request: LoanRequest) -> Option<Usage> {
     }
     let process = Caller::of_operation(operation.clone()).scope(bridge.process(&target)).await.ok()?;
     let write_lock = target.write_lock(&operation, &bridge.settings().address);
-    Some(Usage::new(process, Some(&operation.id), write_lock))
+    Some(Usage::new(process, Some(&operation.id), write_lock, request.parallelism))
 }

@@ -245,7 +245,7 @@ pub(super) struct Root {
     /// The secrets of the targets, the inputs and the state.
     pub(super) secrets: Secrets,
     pub(super) configuration: Json,
-    /// The most calls that the program makes to providers at once; `None` is its default.
+    /// The command's `--parallelism`. It can lower the program's own, but not raise it.
     pub(super) parallelism: Option<u64>,
     /// Unset while a root's applied code reads its objects, since the edit may upgrade the providers.
     pub(super) checks_versions: bool,

@@ -12,6 +12,7 @@ use super::root::{Module, NeededProvider, Root};
 use super::sent::SentCode;
 use super::sent_text::SentEdits;
 use crate::failure::Failure;
+use crate::provider::run_limits::CALLS_OF_RUN;
 use formwork_files::{Flush, Mode};
 use formwork_model::Json;
 use formwork_rules::shell_word;
@@ -121,7 +122,7 @@ impl Workspace {
         let mut path = directory.path().to_owned();
         path.extend(root.module.iter().filter(|module| module.manifest.is_root).map(layout::nesting));
         let mut environment = environment(&root.providers, root.sent.as_deref(), &path.join(SETTINGS));
-        if let Some(calls) = root.parallelism {
+        if let Some(calls) = root.parallelism.filter(|calls| *calls < u64::from(CALLS_OF_RUN)) {
             for name in ["TF_CLI_ARGS_plan", "TF_CLI_ARGS_apply"] {
                 environment.push((name.into(), format!("-parallelism={calls}").into()));
             }

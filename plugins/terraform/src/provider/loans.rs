@@ -48,6 +48,8 @@ pub(crate) struct LoanRequest {
     pub(crate) config: Json,
     /// The directory in which the process must run.
     pub(crate) directory: PathBuf,
+    /// The command's `--parallelism`.
+    pub(crate) parallelism: Option<u64>,
 }
 
 /// Finds or starts the process for a request; `None` refuses the loan.
@@ -160,11 +162,13 @@ impl Loan {
         settings: &Settings,
         config: &Secret<Json>,
         directory: &Path,
+        parallelism: Option<u64>,
     ) -> Option<Self> {
         let request = LoanRequest {
             operation: operation.id.clone(),
             config: config.expose().clone(),
             directory: directory.to_owned(),
+            parallelism,
         };
         for sockets in orphans::recorded(&operation.directory.lenders()) {
             let Ok(key) = fs::read(sockets.join(key_file(settings))) else { continue };

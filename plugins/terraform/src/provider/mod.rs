@@ -8,7 +8,7 @@ pub(crate) mod orphans;
 mod output;
 pub(crate) mod pool;
 mod process;
-mod run_limits;
+pub(crate) mod run_limits;
 mod tls;
 pub(crate) mod usage;
 pub(crate) mod writers;

@@ -7,51 +7,112 @@ use super::pool::lock;
 use crate::type_facts::FACTS;
 use formwork_model::OperationId;
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
-use tokio::sync::Semaphore;
+use std::time::Duration;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// Terraform's default `-parallelism`.
-const CAUTIOUS_CALLS: usize = 10;
+pub(crate) const CALLS_OF_RUN: u16 = 10;
+/// If no permit is granted for this long, slow calls hold them all.
+const STANDSTILL: Duration = Duration::from_secs(2);
 
 /// The limits of one process. Each operation has its own, so that none waits for another's slow writes.
 pub(crate) struct RunLimits {
-    calls: usize,
-    in_use: Mutex<HashMap<Option<OperationId>, Weak<Semaphore>>>,
+    takes_many: bool,
+    in_use: Mutex<HashMap<Option<OperationId>, Weak<Permits>>>,
 }
 
 impl RunLimits {
     /// The limits for the provider with a name such as `aws`.
     pub(crate) fn new(provider: &str) -> Self {
-        let takes_many = FACTS.many_writes.has(&format!("{provider}_"));
-        Self {
-            calls: if takes_many { Semaphore::MAX_PERMITS } else { CAUTIOUS_CALLS },
-            in_use: Mutex::default(),
-        }
+        Self { takes_many: FACTS.many_writes.has(&format!("{provider}_")), in_use: Mutex::default() }
     }
 
-    /// The permits that the runs of an operation share, or those of plans.
-    pub(crate) fn of(&self, operation: Option<&OperationId>) -> Arc<Semaphore> {
+    /// The permits that the runs of an operation share, or those of plans. The engine enforces a `parallelism` itself.
+    pub(crate) fn of(&self, operation: Option<&OperationId>, parallelism: Option<u64>) -> Arc<Permits> {
+        if self.takes_many || parallelism.is_some_and(|calls| calls > u64::from(CALLS_OF_RUN)) {
+            return Arc::new(Permits::new(Semaphore::MAX_PERMITS));
+        }
         let mut in_use = lock(&self.in_use);
         in_use.retain(|_, permits| permits.strong_count() > 0);
         let known = in_use.entry(operation.cloned()).or_default();
-        let permits = known.upgrade().unwrap_or_else(|| Arc::new(Semaphore::new(self.calls)));
+        let permits = known.upgrade().unwrap_or_else(|| Arc::new(Permits::new(CALLS_OF_RUN.into())));
         *known = Arc::downgrade(&permits);
         permits
+    }
+}
+
+/// The permits for calls. Their semaphores are never closed, so none is refused.
+pub(crate) struct Permits {
+    shared: Semaphore,
+    /// How often a shared one was granted.
+    grants: AtomicU64,
+    spare: Semaphore,
+}
+
+impl Permits {
+    fn new(calls: usize) -> Self {
+        Self { shared: Semaphore::new(calls), grants: AtomicU64::new(0), spare: Semaphore::new(1) }
+    }
+
+    /// Waits for one of the shared permits.
+    pub(crate) async fn acquire(&self) -> Option<SemaphorePermit<'_>> {
+        let permit = self.shared.acquire().await.ok();
+        self.grants.fetch_add(1, Ordering::Relaxed);
+        permit
+    }
+
+    /// Like [`Self::acquire`], but takes the spare permit at a standstill. A run that reads or plans has a time limit,
+    /// which another run's slow creates would outlast.
+    pub(crate) async fn acquire_to_read(&self) -> Option<SemaphorePermit<'_>> {
+        tokio::select! {
+            biased;
+            permit = self.acquire() => permit,
+            permit = self.spare_at_standstill() => permit,
+        }
+    }
+
+    async fn spare_at_standstill(&self) -> Option<SemaphorePermit<'_>> {
+        loop {
+            let before = self.grants.load(Ordering::Relaxed);
+            tokio::time::sleep(STANDSTILL).await;
+            if self.grants.load(Ordering::Relaxed) == before {
+                return self.spare.acquire().await.ok();
+            }
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures_util::FutureExt as _;
 
     #[test]
-    fn the_runs_of_an_operation_share_ten_calls_unless_the_provider_retries() {
+    fn the_runs_of_an_operation_share_ten_calls_unless_the_provider_retries_or_the_user_asks() {
         let operation = OperationId::from("op_one");
-        for (provider, has_room) in [("consul", false), ("aws", true)] {
+        for (provider, parallelism, has_room) in [
+            ("consul", None, false),
+            ("consul", Some(10), false),
+            ("consul", Some(50), true),
+            ("aws", None, true),
+        ] {
             let limits = RunLimits::new(provider);
-            let _taken = limits.of(Some(&operation)).try_acquire_many_owned(10).expect("ten are free");
-            assert_eq!(limits.of(Some(&operation)).available_permits() > 0, has_room, "{provider}");
-            assert!(limits.of(None).available_permits() >= 10);
+            let first = limits.of(Some(&operation), parallelism);
+            let _taken = first.shared.try_acquire_many(10).expect("ten are free");
+            let second = limits.of(Some(&operation), parallelism);
+            assert_eq!(second.shared.available_permits() > 0, has_room, "{provider}, {parallelism:?}");
+            assert!(limits.of(None, None).shared.available_permits() >= 10);
         }
+    }
+
+    #[tokio::test]
+    async fn a_read_does_not_wait_for_the_end_of_slow_changes() {
+        let permits = Permits::new(1);
+        let _change = permits.acquire().await;
+        assert!(permits.acquire_to_read().now_or_never().is_none());
+        let read = tokio::time::timeout(STANDSTILL * 10, permits.acquire_to_read()).await;
+        assert!(read.expect("the spare permit").is_some());
     }
 }

@@ -4,6 +4,7 @@
 //! is stopped or killed once the others have ended.
 
 use super::pool::lock;
+use super::run_limits::Permits;
 use super::writers::WriteLock;
 use super::{ChangeRegistration, Process};
 use crate::wire::Method;
@@ -12,7 +13,7 @@ use prost::bytes::Bytes;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tonic::Status;
 use tonic::body::Body;
@@ -26,7 +27,7 @@ pub(crate) struct Usage {
     process: Arc<Process>,
     write_lock: Option<WriteLock>,
     /// The permits for calls, which it shares with other runs.
-    permits: Arc<Semaphore>,
+    permits: Arc<Permits>,
     /// Keeps the cancel of another change from stopping the process.
     registration: Mutex<Option<ChangeRegistration>>,
     /// Once set, no further change is sent.
@@ -41,10 +42,11 @@ impl Usage {
         process: Arc<Process>,
         operation: Option<&OperationId>,
         write_lock: Option<WriteLock>,
+        parallelism: Option<u64>,
     ) -> Self {
         Self {
             registration: Mutex::new(process.register_change(operation)),
-            permits: process.run_limits.of(operation),
+            permits: process.run_limits.of(operation, parallelism),
             process,
             write_lock,
             is_closed: watch::Sender::new(false),
@@ -56,7 +58,7 @@ impl Usage {
     /// Passes a call on. A change first waits until no other process writes with the same configuration.
     pub(crate) async fn forward(&self, request: Request<Body>) -> Result<Response<Body>, Status> {
         if request.uri().path() != Method::Apply.path(self.process.protocol()) {
-            let _permit = self.permits.acquire().await;
+            let _permit = self.permits.acquire_to_read().await;
             return send(&self.process, request).await;
         }
         let mut is_closed = self.is_closed.subscribe();
@@ -85,7 +87,7 @@ impl Usage {
 
     /// Makes a call that changes nothing. The process is retired if it does not answer.
     pub(crate) async fn exchange(&self, path: &str, message: Bytes) -> Result<Bytes, Status> {
-        let _permit = self.permits.acquire().await;
+        let _permit = self.permits.acquire_to_read().await;
         self.process.connection().exchange(path, message).await.inspect_err(|_| self.process.retire())
     }
 

@@ -65,8 +65,8 @@ async fn a_module_borrows_the_process_of_its_operation_unless_it_needs_another_d
     let work = rig.home.path().join("work");
     let config = Secret::new(json!({ "workingDirectory": work }));
     let settings = rig.bridge.settings();
-    assert!(Loan::take(&operation, settings, &config, Path::new("/")).await.is_none());
-    let loan = Loan::take(&operation, settings, &config, &work).await.expect("a loan");
+    assert!(Loan::take(&operation, settings, &config, Path::new("/"), None).await.is_none());
+    let loan = Loan::take(&operation, settings, &config, &work, None).await.expect("a loan");
     assert_eq!(fake.started().len(), 1);
 
     let mut shutdown = rig.bridge.shut_down();

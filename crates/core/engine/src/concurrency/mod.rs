@@ -32,7 +32,7 @@ use tokio::time::Instant;
 /// The most reads that any target gets at once.
 pub(crate) const MAX_READS: usize = Bounds::PROVIDER_READS.max as usize;
 /// The calls that one call of a group makes at once, which is Terraform's default.
-pub(crate) const CALLS_OF_GROUP: u16 = 10;
+const CALLS_OF_GROUP: u16 = 10;
 /// The number of targets that one batch of queries works on at once.
 const TARGETS_AT_ONCE: usize = 32;
 /// The time after which an unused limit starts afresh, as an idle TCP connection does. It also bounds the table.

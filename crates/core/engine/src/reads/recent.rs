@@ -1,6 +1,6 @@
 //! Lets an operation reuse a read that its plan has only just made.
 //!
-//! The reads belong to one request. A prompt or a wait for a lock ends in a new request, so no read outlasts either.
+//! The reads belong to one request. A prompt or a wait for a lock ends in a new request, or in a plan that reads again.
 //! Any write of this engine outdates them all, since two targets may lead to one place.
 
 use crate::calls::answer::RawResponse;

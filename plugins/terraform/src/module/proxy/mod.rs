@@ -185,7 +185,7 @@ impl Proxies {
             });
             entries.insert(needed.address.clone(), entry);
             let may_borrow = !is_apart && !needed.provider.is_bare() && has_only_own_variables(needed, root);
-            let upstreams = Arc::new(Upstreams::new(needed, operation.clone(), may_borrow));
+            let upstreams = Arc::new(Upstreams::new(needed, operation.clone(), may_borrow, root.parallelism));
             all_upstreams.push(Arc::clone(&upstreams));
             let route = Route {
                 processes: Arc::clone(&processes),

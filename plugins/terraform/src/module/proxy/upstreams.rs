@@ -64,18 +64,26 @@ pub(super) struct Upstreams {
     directory: PathBuf,
     operation: Option<HostOperation>,
     may_borrow: bool,
+    /// The command's `--parallelism`.
+    parallelism: Option<u64>,
     pub(super) targets: Vec<KnownTarget>,
     in_use: Mutex<Vec<Upstream>>,
 }
 
 impl Upstreams {
-    pub(super) fn new(needed: &NeededProvider, operation: Option<HostOperation>, may_borrow: bool) -> Self {
+    pub(super) fn new(
+        needed: &NeededProvider,
+        operation: Option<HostOperation>,
+        may_borrow: bool,
+        parallelism: Option<u64>,
+    ) -> Self {
         let known = |block: &TargetBlock| KnownTarget { block: block.clone(), loan: OnceCell::new() };
         Self {
             provider: Arc::clone(&needed.provider),
             directory: needed.directory.clone(),
             operation,
             may_borrow,
+            parallelism,
             targets: needed.targets.values().map(known).collect(),
             in_use: Mutex::default(),
         }
@@ -98,7 +106,9 @@ impl Upstreams {
         let operation = self.operation.as_ref().filter(|_| self.may_borrow)?;
         let borrow = || async {
             let settings = &self.provider.installed.settings;
-            let loan = Loan::take(operation, settings, &target.block.declared, &self.directory).await?;
+            let loan =
+                Loan::take(operation, settings, &target.block.declared, &self.directory, self.parallelism)
+                    .await?;
             Some(self.add(Upstream::Borrowed(Arc::new(loan))))
         };
         target.loan.get_or_init(borrow).await.clone()
@@ -107,7 +117,8 @@ impl Upstreams {
     /// Begins to use a process of this plugin, which `request` has configured.
     pub(super) fn own(&self, process: Arc<Process>, request: &Bytes) -> Upstream {
         let operation = self.operation.as_ref().map(|operation| &operation.id);
-        self.add(Upstream::Own(Arc::new(Usage::new(process, operation, self.write_lock(request)))))
+        let usage = Usage::new(process, operation, self.write_lock(request), self.parallelism);
+        self.add(Upstream::Own(Arc::new(usage)))
     }
 
     fn write_lock(&self, request: &Bytes) -> Option<WriteLock> {
