@@ -210,6 +210,24 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
             && !definition.modifiers.contains(ModifierKind::Const)
     }
 
+    /// The expression that a property's declaration in a class has as its default, even if the object amends it.
+    pub fn code_of_default(&mut self, value: Handle, name: &str) -> Option<CodeSpan> {
+        let Value::Object(mut object) = value.0 else { return None };
+        let vm = self.vm();
+        let symbol = vm.store.symbol(name);
+        loop {
+            let index = vm.heap.find_property(object, crate::heap::PropertyKey::Named(symbol))?;
+            let definition = vm.slot_at(MemberRef::Property(index)).member;
+            if definition.ty.is_some() {
+                let MemberSource::Expr(expr) = definition.source else { return None };
+                let span = vm.store.module(definition.module).ast[expr].span;
+                let source = SourceId(definition.module);
+                return Some(CodeSpan { source, start: span.start, end: span.end, name: None });
+            }
+            object = vm.heap.object(object).parent?;
+        }
+    }
+
     /// The class of a value.
     ///
     /// # Errors

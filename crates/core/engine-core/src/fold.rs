@@ -6,7 +6,7 @@ use formwork_core_model::{
     Action, Certainty, EditRole, Entry, Failure, IntentKind, JournalEntry, NativeId, Object,
     OperationErrorCode, Outcome, Path, Plan, Row, RowId, RowStatus, Step, StepId,
 };
-use formwork_planner::with_values;
+use formwork_planner::{PatchMark, with_values};
 
 /// Applies an entry to a row, and returns whether the row changed. The store updates the row's revision.
 /// `minted` holds the ids of the plan's new rows, from the journal's `started` entry.
@@ -17,6 +17,9 @@ pub fn fold(row: &mut Row, entry: &JournalEntry, plan: &Plan, minted: &[RowId]) 
         Entry::Intent { row: id, intent } if *id == row.id => {
             if let Some(step) = plan.step(intent.step) {
                 add_references(row, step, minted);
+                if step.action == Action::Create && row.current.is_none() {
+                    copy_patch_mark(row, step);
+                }
             }
             row.intent = Some((**intent).clone());
             true
@@ -59,6 +62,16 @@ pub fn fold(row: &mut Row, entry: &JournalEntry, plan: &Plan, minted: &[RowId]) 
             true
         }
         _ => false,
+    }
+}
+
+/// Marks the row of a patch's create before the call, which may leave an object even if it never succeeds.
+fn copy_patch_mark(row: &mut Row, step: &Step) {
+    let mark = PatchMark::of(&step.metadata);
+    if mark != PatchMark::of(row.declared_metadata()) {
+        let mut metadata = row.declared_metadata().clone();
+        mark.unwrap_or_default().write_to(&mut metadata);
+        row.declare_metadata(metadata);
     }
 }
 

@@ -373,3 +373,16 @@ fn an_object_with_the_id_of_its_replacement_is_deposed_and_cleaned_up_alone() {
         assert!(cleaned.deposed.is_empty());
     }
 }
+
+#[test]
+fn the_create_of_a_patch_marks_its_row_before_it_ends() {
+    let mut patch = plan(Action::Create);
+    patch.steps[0].metadata = Some(serde_json::json!({"$patch": {"is_created": true}})).into();
+    let mut row = row(None);
+    let intent = intent("form_op_1", IntentKind::Create).into();
+    let begun = entry(Entry::Intent { row: row.id.clone(), intent });
+    fold(&mut row, &begun, &patch, &["minted_0".into()]);
+    assert!(formwork_planner::PatchMark::of(row.declared_metadata()).is_some_and(|mark| mark.is_created));
+    fold(&mut row, &begun, &plan(Action::Create), &["minted_0".into()]);
+    assert!(row.declared_metadata().is_empty());
+}

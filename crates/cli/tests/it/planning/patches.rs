@@ -62,3 +62,16 @@ fn a_patch_stops_an_apply_until_it_is_absorbed() {
     assert_eq!(["one", "two"].map(|name| world.value("a", name, "value")), ["urgent"; 2]);
     world.home.run(&["drift", "--detailed-exitcode"]).ok();
 }
+
+#[test]
+fn the_rest_of_an_amended_default_is_not_written() {
+    let world = world();
+    let schema = std::fs::read_to_string(world.home.path().join("generic.pkl")).expect("the schema");
+    let nested = "region: Dynamic = new { kept = 1; edited = 1 }";
+    world.home.write("generic.pkl", schema.replacen("region: String?", nested, 1));
+    world.write("patch.pkl", "net", ELSEWHERE, &resource("one", "region { edited = 2 }"));
+    let forma =
+        world.home.run(&["eval", "patch.pkl", "--mode", "patch", "--output-consumer", "machine"]).ok().json();
+    let defaults = forma["Resources"][0]["Defaults"].to_string();
+    assert!(defaults.contains("kept") && !defaults.contains("edited"), "{defaults}");
+}

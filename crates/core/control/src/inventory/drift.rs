@@ -10,7 +10,7 @@ use formwork_core_model::{
     Action, Observation, OperationStatus, ProjectId, Row, RowId, StackId, WireCode, target_stack,
 };
 use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose};
-use formwork_deploy::observe::drift::patches::add_patches;
+use formwork_deploy::observe::drift::patches::{add_patches, patches_of};
 use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
 use formwork_deploy::observe::pasted::SecretSources;
 use formwork_deploy::pipeline::Pipeline;
@@ -18,7 +18,6 @@ use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::Principal;
-use formwork_planner::PatchMark;
 use formwork_rules::Law;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
@@ -285,13 +284,7 @@ impl DriftReports {
         drift: &mut BTreeMap<RowId, ResourceDrift>,
     ) -> Result<(), ControlError> {
         for row in rows {
-            let (Some(object), Some(mark)) = (&row.current, PatchMark::of(row.declared_metadata())) else {
-                continue;
-            };
-            let patched = mark.properties(&object.sent);
-            if patched.is_empty() && !mark.is_created {
-                continue;
-            }
+            let Some((mark, patched)) = patches_of(row) else { continue };
             let Some(empty) = self.pipeline.drift.describe_drift(row, DriftFound::Changed(Vec::new()), &[])
             else {
                 continue;

@@ -83,7 +83,7 @@ impl Overview {
                 }
                 let Some(known) = self.known_drift(stack).await? else { continue };
                 for (_, row) in rows.iter().filter(|(_, row)| row.stack == stack.id) {
-                    if let Some(found) = self.pipeline.drift.synced_drift(row, &known) {
+                    if let Some(found) = self.pipeline.drift.stored_drift(row, &known) {
                         drift.insert(row.id.clone(), found.found);
                     }
                 }

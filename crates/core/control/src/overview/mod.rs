@@ -112,7 +112,7 @@ impl Overview {
                 let rows = self.live_rows(&stack).await?;
                 let known = KnownDrift::load(&*self.reader, &stack.id).await?;
                 let drifted =
-                    || rows.iter().filter_map(|row| self.pipeline.drift.synced_drift(row, &known)).count();
+                    || rows.iter().filter_map(|row| self.pipeline.drift.stored_drift(row, &known)).count();
                 let expiry = stack
                     .record
                     .as_ref()

@@ -66,7 +66,7 @@ impl Overview {
                 for row in self.live_rows(&stack).await? {
                     let listed = (stack.name.clone(), row);
                     let whole_drift = LazyCell::new(|| {
-                        known.as_ref().and_then(|known| self.pipeline.drift.synced_drift(&listed.1, known))
+                        known.as_ref().and_then(|known| self.pipeline.drift.stored_drift(&listed.1, known))
                     });
                     let mut entries = vec![(entry(&listed), None)];
                     if filter.objects && stack.may_plan {

@@ -103,3 +103,26 @@ async fn auto_reconcile_restores_a_patch_as_its_plan_says() {
     assert_eq!(live(&world, "a0"), "urgent");
     assert!(drift(&world).await[0].patch.is_some());
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_overview_counts_a_patch_as_drift() {
+    let world = patched(valued(2, "urgent")).await;
+    assert_eq!(world.control.overview().stacks(&world.admin, None).await.unwrap()[0].drifted, Some(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_patch_edits_the_element_that_it_names() {
+    let listing = |elements: Json| {
+        let mut declared = forma("a", 1);
+        declared["Resources"][0]["Properties"]["value"] = elements;
+        declared
+    };
+    let source = listing(json!([{ "name": "x", "size": 1, "on": true }, { "name": "y", "path": "/a" }]));
+    let world = World::with(Cloud::default(), source.clone()).await;
+    patch(&world, listing(json!([{ "name": "x", "size": 2 }, { "name": "y", "path": "/b" }]))).await;
+    let elements = live(&world, "a0");
+    assert_eq!(elements[0], json!({ "name": "x", "size": 2, "on": true }));
+    assert_eq!([&elements[1]["path"], &elements[2]["path"]], ["/a", "/b"]);
+    assert_eq!(world.apply(source).await.unwrap_err().code, WireCode::Drifted);
+    world.apply(listing(elements)).await.unwrap();
+}

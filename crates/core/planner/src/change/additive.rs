@@ -5,9 +5,10 @@ use super::compare_hinted::{CompareOptions, Hints, Operands, compare_hinted};
 use super::rule::hint;
 use super::view::View;
 use formwork_core_model::{
-    Leaf, Planned, PlannedLeaf, Schema, Segment, Stored, StoredLeaf, Tree, UpdateMethod,
+    Json, Leaf, Planned, PlannedLeaf, Schema, Segment, Stored, StoredLeaf, Tree, UpdateMethod,
 };
 use indexmap::IndexMap;
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 /// A leaf type that stored leaves can be converted to.
@@ -110,8 +111,8 @@ fn merge_objects<L: Lifted>(
     Tree::object(merged)
 }
 
-/// Keeps all existing elements, and appends the declared ones that match none. In an entity set, an
-/// existing element is merged with its match.
+/// Keeps all existing elements, and appends the declared ones that match none. An existing element
+/// is merged with the one that has its key or name.
 fn merge_arrays<L: Lifted>(
     base: &[Stored],
     desired: &[Planned],
@@ -120,13 +121,17 @@ fn merge_arrays<L: Lifted>(
 ) -> Tree<L> {
     let mut taken = vec![false; desired.len()];
     let mut merged = Vec::with_capacity(base.len() + declared.len());
-    for item in base {
-        let found = desired.iter().position(|wanted| is_same_element(item, wanted, rules));
+    let old_names: Vec<_> = base.iter().map(|item| element_name(&item.masked())).collect();
+    let new_names: Vec<_> = desired.iter().map(|item| element_name(&item.masked())).collect();
+    let is_keyed = matches!(rules.method, UpdateMethod::EntitySet(_));
+    for (index, item) in base.iter().enumerate() {
+        let same = desired.iter().position(|wanted| is_same_element(item, wanted, rules));
+        let found = if is_keyed { same } else { same.or_else(|| namesake(&old_names, index, &new_names)) };
         if let Some(at) = found {
             taken[at] = true;
         }
-        merged.push(match (found, rules.method) {
-            (Some(at), UpdateMethod::EntitySet(_)) if at < declared.len() => {
+        merged.push(match found {
+            Some(at) if (is_keyed || same.is_none()) && at < declared.len() => {
                 merge(item, &desired[at], &declared[at], rules.element())
             }
             _ => lift(item),
@@ -135,6 +140,30 @@ fn merge_arrays<L: Lifted>(
     let rest = declared.iter().zip(&taken).filter(|(_, taken)| !**taken);
     merged.extend(rest.map(|(item, _)| item.clone()));
     Tree::array(merged)
+}
+
+/// The members that name an element of a list without a key. It is empty for an unnamed element.
+pub(super) type ElementName = BTreeMap<String, Json>;
+
+/// An element's `name` or `id`, with the members by which elements of one name usually differ.
+pub(super) fn element_name(element: &Json) -> ElementName {
+    let is_named = element["name"].is_string() || element["id"].is_string();
+    let mut name = ElementName::new();
+    for (key, value) in element.as_object().filter(|_| is_named).into_iter().flatten() {
+        if ["name", "id", "namespace", "kind", "type"].contains(&key.as_str())
+            || key.to_lowercase().ends_with("path")
+        {
+            name.insert(key.clone(), value.clone());
+        }
+    }
+    name
+}
+
+/// The index in `others` of the name at an index of `own`, if each list has that name exactly once.
+pub(super) fn namesake(own: &[ElementName], index: usize, others: &[ElementName]) -> Option<usize> {
+    let name = own.get(index).filter(|name| !name.is_empty())?;
+    let has_once = |list: &[ElementName]| list.iter().filter(|other| *other == name).count() == 1;
+    others.iter().position(|other| other == name).filter(|_| has_once(own) && has_once(others))
 }
 
 /// Whether an existing element is the declared one: by key in an entity set, and otherwise by value.

@@ -48,6 +48,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             has_failed_item: false,
             nodes: Nodes::default(),
             defaults: formwork_forma_model::ClassDefaults::new(),
+            amended_defaults: Vec::new(),
             hints: Hints::default(),
         };
         let forma = walk.forma().map_err(|stop| walk.explain_stop(stop))?;

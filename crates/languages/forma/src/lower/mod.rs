@@ -222,6 +222,8 @@ struct Walk<'w, 's, 'ir> {
     has_failed_item: bool,
     nodes: Nodes,
     defaults: formwork_forma_model::ClassDefaults,
+    /// For each field around the current value, the code of the class default that it amends or replaces.
+    amended_defaults: Vec<Option<pkl_core::CodeSpan>>,
     hints: hints::Hints,
 }
 

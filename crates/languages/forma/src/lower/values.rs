@@ -248,10 +248,13 @@ impl Walk<'_, '_, '_> {
                 },
             };
             let mut lowered = self.member(member, at)?;
-            if let (Key::Property(name), None) = (&member.key, member.place)
-                && !lowered.is_null()
-                && self.session.has_class_default(value, name)
-            {
+            let is_default = match (&member.key, member.place) {
+                (Key::Property(name), None) => {
+                    !lowered.is_null() && self.session.has_class_default(value, name)
+                }
+                (_, code) => !is_array && self.is_in_amended_default(code),
+            };
+            if is_default {
                 lowered.defaults = vec![Path::root()];
             }
             // A null property counts as not declared.
@@ -264,6 +267,13 @@ impl Walk<'_, '_, '_> {
         } else {
             self::object(members, at.span)
         })
+    }
+
+    /// Whether some code is part of the class default of an enclosing field, as in `= new { … }`.
+    fn is_in_amended_default(&self, code: Option<CodeSpan>) -> bool {
+        let Some(code) = code else { return false };
+        let mut defaults = self.amended_defaults.iter().flatten();
+        defaults.any(|outer| outer.source == code.source && (outer.start..outer.end).contains(&code.start))
     }
 
     /// Lowers a member of an object. One that cannot be evaluated is reported and becomes null.
@@ -308,11 +318,14 @@ impl Walk<'_, '_, '_> {
             let value = self.session.property(object, &field.name);
             let Some(value) = self.evaluated(value, within.span)? else { continue };
             let mistakes = self.found.error_count();
+            let amended = code.and_then(|_| self.session.code_of_default(object, &field.name));
+            self.amended_defaults.push(amended);
             let lowered = if field.takes_resources {
                 self.dependencies_as_value(value, within)
             } else {
                 self.shaped(value, field.shaping, within)
             };
+            self.amended_defaults.pop();
             let Some(mut lowered) = lowered? else {
                 // A value that failed to evaluate has already been reported, so do not also call it missing.
                 if field.required && self.found.error_count() == mistakes {
@@ -320,7 +333,9 @@ impl Walk<'_, '_, '_> {
                 }
                 continue;
             };
-            if code.is_none() && self.session.has_class_default(object, &field.name) {
+            if code.is_none() && self.session.has_class_default(object, &field.name)
+                || self.is_in_amended_default(code)
+            {
                 lowered.defaults = vec![Path::root()];
             }
             if field.opaque {

@@ -6,6 +6,7 @@ use formwork_core_model::{Action, Label, Plan, ResourceDesired, RowRef, StackId,
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::import::import_calls::Instances;
 use formwork_deploy::locate::scopes::Scopes;
+use formwork_forma_model::ClassDefaults;
 use formwork_planner::{Import, ImportKey, PlanOutput};
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
@@ -19,6 +20,7 @@ impl Adopter {
     pub(in crate::forma) async fn plan_adopting_found(
         &self,
         clearance: &Clearance,
+        defaults: &ClassDefaults,
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
         let first = self.planner.consulted_plan(clearance, input).await;
@@ -26,7 +28,7 @@ impl Adopter {
         if !self.adopt_discovered(clearance, input, &created).await? {
             return first;
         }
-        self.patches.complete_patch(input).await?;
+        self.patches.complete_patch(defaults, input).await?;
         self.planner.consulted_plan(clearance, input).await
     }
 

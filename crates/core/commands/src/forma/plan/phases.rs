@@ -453,7 +453,7 @@ impl ApplyPlanner {
         forma: &Forma,
         replacements: &TargetReplacements,
     ) -> Result<PlanOutput, ControlError> {
-        let output = self.adopter.plan_adopting_found(clearance, input).await?;
+        let output = self.adopter.plan_adopting_found(clearance, &forma.defaults, input).await?;
         self.planner
             .check_replacements_portable(clearance, forma, replacements, &output.plan, &input.rows)
             .await?;

@@ -126,6 +126,7 @@ pub(in crate::forma) fn narrowed(
     Ok(Some(Forma {
         resources: resources.into_iter().map(with_stack_safeguards).collect(),
         targets: forma.targets.iter().filter(|target| targets.contains(&target.label)).cloned().collect(),
+        defaults: forma.defaults.clone(),
         known_stacks: forma.known_stacks.clone(),
         known_targets: forma.known_targets.clone(),
         selection: Selection { only, ..forma.selection.clone() },

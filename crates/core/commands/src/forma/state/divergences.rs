@@ -255,7 +255,7 @@ impl Comparison<'_> {
         let replaced_by = if is_tainted { Vec::new() } else { replaced_by };
         let (declared, drift) = match self.without_provider(step, row, &self.input.observed) {
             Some(found) => found,
-            None => (change.diff?.desired, change.drift),
+            None => (change.diff.map(|diff| diff.desired).unwrap_or_default(), change.drift),
         };
         (drift.is_some() || !replaced_by.is_empty()).then(|| Divergence {
             stack: stack.key.name.to_string(),

@@ -264,6 +264,15 @@ impl DriftFinder {
         self.recorded_drift(row)
     }
 
+    /// Like [`synced_drift`](Self::synced_drift), and with the patches that the stack's source lacks.
+    pub fn stored_drift(&self, row: &Row, known: &known_drift::KnownDrift) -> Option<ResourceDrift> {
+        let synced = self.synced_drift(row, known);
+        let Some((mark, patched)) = patches::patches_of(row) else { return synced };
+        let mut drift = synced.or_else(|| self.describe_drift(row, DriftFound::Changed(Vec::new()), &[]))?;
+        patches::add_values(&mark, patched, &mut drift);
+        Some(drift)
+    }
+
     /// Builds the drift report for a row's object, with the times between which the drift occurred.
     pub fn describe_drift(
         &self,

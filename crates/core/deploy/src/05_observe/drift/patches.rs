@@ -38,13 +38,8 @@ pub async fn add_patches(
     patched: Vec<PatchedProperty>,
     drift: &mut ResourceDrift,
 ) -> Result<(), ControlError> {
-    let DriftFound::Changed(changes) = &mut drift.found else { return Ok(()) };
-    let mut origin = PatchOrigin { is_created: mark.is_created, properties: Vec::new(), applied: Vec::new() };
-    for (at, property) in patched.into_iter().enumerate() {
-        let [was, is] = [property.before, property.patched].map(|value| (!value.is_null()).then_some(value));
-        changes.insert(at, DriftChange { path: Path::of([&property.name]), was, is });
-        origin.properties.push(property.name);
-    }
+    add_values(mark, patched, drift);
+    let Some(origin) = &mut drift.patch else { return Ok(()) };
     for number in mark.numbers() {
         let entry = reader.history(&HistorySubject::Patched(&row.id, number).key(), None, 1).await?.pop();
         let Some(record) = entry.and_then(|entry| entry.operation.ok()) else { continue };
@@ -53,6 +48,24 @@ pub async fn add_patches(
         let author = person.unwrap_or_else(|| record.actor.to_string());
         origin.applied.push(AppliedPatch { operation: record.id, author, at: record.started_at });
     }
-    drift.patch = Some(origin);
     Ok(())
+}
+
+/// Like [`add_patches`], without the authors.
+pub(super) fn add_values(mark: &PatchMark, patched: Vec<PatchedProperty>, drift: &mut ResourceDrift) {
+    let DriftFound::Changed(changes) = &mut drift.found else { return };
+    let mut origin = PatchOrigin { is_created: mark.is_created, properties: Vec::new(), applied: Vec::new() };
+    for (at, property) in patched.into_iter().enumerate() {
+        let [was, is] = [property.before, property.patched].map(|value| (!value.is_null()).then_some(value));
+        changes.insert(at, DriftChange { path: Path::of([&property.name]), was, is });
+        origin.properties.push(property.name);
+    }
+    drift.patch = Some(origin);
+}
+
+/// A row's mark and its patched properties; `None` if no patch remains.
+pub fn patches_of(row: &Row) -> Option<(PatchMark, Vec<PatchedProperty>)> {
+    let mark = PatchMark::of(row.declared_metadata())?;
+    let patched = mark.properties(&row.current.as_ref()?.sent);
+    (mark.is_created || !patched.is_empty()).then_some((mark, patched))
 }

@@ -8,13 +8,15 @@ use crate::prepare::PreparedPlan;
 use formwork_core_model::{
     Action, Condition, Observation, OperationStatus, Planned, Row, RowId, RowRef, Step,
 };
+use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many of a project's latest operations are searched.
 pub(super) const MAX_OPERATIONS: usize = 200;
 
-/// By unready row, the declarations that were sent for it.
+/// By unready row, the declarations that were sent for it. Those of patches are left out, so that their values are
+/// drift. A row with an interrupted patch has an entry too.
 pub(super) type Attempts = BTreeMap<RowId, Vec<Planned>>;
 
 impl OverwriteFinder {
@@ -28,6 +30,14 @@ impl OverwriteFinder {
         let unready: Vec<&Row> =
             prepared.rows.iter().filter(|row| row.is_unready() && is_present(row)).collect();
         let mut attempts = Attempts::new();
+        let is_reconcile = prepared.overwrite_consent.as_ref().is_some_and(|consent| consent.is_reconcile);
+        for row in &prepared.rows {
+            let (true, Some(intent)) = (is_reconcile && is_present(row), &row.intent) else { continue };
+            let Some(plan) = self.reader.plan(&intent.operation).await? else { continue };
+            if plan.step(intent.step).is_some_and(|step| is_new_patch(step, row)) {
+                attempts.insert(row.id.clone(), Vec::new());
+            }
+        }
         if unready.is_empty() {
             return Ok(attempts);
         }
@@ -42,7 +52,10 @@ impl OverwriteFinder {
             for step in &plan.steps {
                 if let (Some(row), Some(after)) = (unready.iter().find(|row| writes(step, row)), &step.after)
                 {
-                    attempts.entry(row.id.clone()).or_default().push(after.clone());
+                    let sent = attempts.entry(row.id.clone()).or_default();
+                    if !(is_reconcile && is_new_patch(step, row)) {
+                        sent.push(after.clone());
+                    }
                     if step.action != Action::Update && step.when == Condition::Always {
                         created.insert(&row.id);
                     }
@@ -52,6 +65,12 @@ impl OverwriteFinder {
         attempts.retain(|row, _| !created.contains(row));
         Ok(attempts)
     }
+}
+
+/// Whether a step is that of a patch which the row does not record.
+fn is_new_patch(step: &Step, row: &Row) -> bool {
+    let mark = PatchMark::of(&step.metadata);
+    mark.is_some() && mark != PatchMark::of(row.declared_metadata())
 }
 
 /// Whether a step creates, updates or replaces the object of this row.

@@ -5,6 +5,7 @@
 
 mod attempts;
 mod lost;
+mod old_patches;
 pub mod patches;
 
 use crate::observe::drift::read_marks::{has_declared_checksum, is_unwritten, may_be_stale, mixed_parts};
@@ -140,8 +141,9 @@ impl OverwriteFinder {
                         && !self.stands_for_content(row, &change.path)
                         && steps.iter().any(|step| !self.keeps_live_value(step, row, seen, change))
                 };
+                let is_unfinished_patch = attempts.get(&row.id).is_some_and(Vec::is_empty);
                 let is_own = |change: &DriftChange| {
-                    is_own_change(row, seen, &change.path)
+                    !is_unfinished_patch && is_own_change(row, seen, &change.path)
                         || self.is_attempted(row, seen, &change.path, attempts)
                 };
                 changes.retain(|change| !is_own(change) && (is_reverted(change) || is_lost(change)));

@@ -1,8 +1,8 @@
 //! Finds the patches that a stack's source lacks, and those of them that its plan would undo.
 
 use super::{Overwrite, OverwriteFinder, final_patch};
-use crate::observe::drift::DriftFound;
 use crate::observe::drift::patches::add_patches;
+use crate::observe::drift::{DriftFound, ResourceDrift};
 use crate::prepare::PreparedPlan;
 use crate::shared::steps::key_of;
 use formwork_core_model::{
@@ -33,12 +33,12 @@ pub fn missing_patches<'a>(plan: &'a Plan, rows: &'a [Row]) -> BTreeMap<&'a RowI
     let mut found: BTreeMap<&RowId, MissingPatch<'a>> = BTreeMap::new();
     for step in &plan.steps {
         let Some((row, mark)) = step.row.existing().and_then(|id| marked.get(id)).cloned() else { continue };
-        let Some(object) = &row.current else { continue };
         let mut missing = MissingPatch { row, step, mark, edits: Vec::new(), undone: Vec::new() };
-        if missing.is_deleted() {
-            missing.undone = missing.mark.properties(&object.sent);
-        } else if PatchMark::of(&step.metadata).is_none() {
-            missing.compare(plan, object);
+        match &row.current {
+            Some(object) if missing.is_deleted() => missing.undone = missing.mark.properties(&object.sent),
+            Some(object) if PatchMark::of(&step.metadata).is_none() => missing.compare(plan, object),
+            None if row.intent.is_none() => continue,
+            _ => {}
         }
         // A later step of the row is only a fallback.
         let is_first = !found.get(&row.id).is_some_and(MissingPatch::is_undone);
@@ -145,6 +145,22 @@ fn may_change(plan: &Plan, step: &Step, path: &Path) -> bool {
     }
 }
 
+/// An empty report for the object that an interrupted create may have left.
+fn interrupted_create(row: &Row) -> Option<ResourceDrift> {
+    let intent = row.intent.as_ref()?;
+    Some(ResourceDrift {
+        row: row.id.clone(),
+        logical_id: row.label.to_string(),
+        resource_type: intent.type_name.clone(),
+        physical_resource_id: intent.native_id.clone().unwrap_or_else(|| "".into()),
+        found: DriftFound::Changed(Vec::new()),
+        changed_after: None,
+        first_seen: None,
+        place: None,
+        patch: None,
+    })
+}
+
 impl OverwriteFinder {
     /// Adds the patches that a plan would undo. The state shows them, so they are found without a read.
     pub(super) async fn add_undone_patches(
@@ -154,10 +170,24 @@ impl OverwriteFinder {
     ) -> Result<(), ControlError> {
         let mut all = missing_in(prepared);
         all.retain(|_, missing| missing.is_undone());
+        for (step, row) in self.deletes_of_old_patches(prepared).await {
+            let mut mark = PatchMark::default();
+            mark.is_created = true;
+            all.entry(&row.id).or_insert(MissingPatch {
+                row,
+                step,
+                mark,
+                edits: Vec::new(),
+                undone: Vec::new(),
+            });
+        }
         let all: Vec<MissingPatch<'_>> = all.into_values().collect();
         for MissingPatch { row, step, mark, edits, undone } in all {
             if found.iter().all(|overwrite| overwrite.drift.row != row.id)
-                && let Some(drift) = self.drift.describe_drift(row, DriftFound::Changed(Vec::new()), &[])
+                && let Some(drift) = self
+                    .drift
+                    .describe_drift(row, DriftFound::Changed(Vec::new()), &[])
+                    .or_else(|| interrupted_create(row))
             {
                 found.push(Overwrite {
                     resource: key_of(step),

@@ -1,6 +1,6 @@
 //! Keeps the defaults of a patch's classes from changing an object that exists.
 
-use crate::change::additive::{MergeRules, items, property_of};
+use crate::change::additive::{MergeRules, element_name, items, namesake, property_of};
 use crate::change::compare::entity_key;
 use crate::change::rule::{hint, is_private};
 use crate::change::view::View;
@@ -54,17 +54,20 @@ impl Defaults<'_> {
             }
             return Expr::object(result);
         }
-        // Only a key can say that an element exists already.
-        let (UpdateMethod::EntitySet(index), Some(elements), Some(old)) =
-            (rules.method, items(&value), items(existing))
-        else {
-            return value;
-        };
-        let key_of = |element: &Stored| entity_key(&index.0, View::of(element));
+        let (Some(elements), Some(old)) = (items(&value), items(existing)) else { return value };
+        let old_names: Vec<_> = old.iter().map(|item| element_name(&item.masked())).collect();
+        let new_names: Vec<_> = elements.iter().map(|item| element_name(&literals(item).masked())).collect();
         let mut result = Vec::new();
         for (at, element) in elements.into_iter().enumerate() {
-            let key = key_of(&literals(&element));
-            result.push(match old.iter().find(|other| key.is_some() && key_of(other) == key) {
+            // Only a key or a name can say that an element exists already.
+            let found = if let UpdateMethod::EntitySet(index) = rules.method {
+                let key_of = |item: &Stored| entity_key(&index.0, View::of(item));
+                let key = key_of(&literals(&element));
+                old.iter().find(|other| key.is_some() && key_of(other) == key)
+            } else {
+                namesake(&new_names, at, &old_names).map(|other| &old[other])
+            };
+            result.push(match found {
                 Some(other) => self.replaced(element, &path.index(at), other, rules.element()),
                 None => element,
             });

@@ -1,6 +1,6 @@
 //! The mark in a row's metadata that says what patches have changed since the stack's source was last applied.
 //!
-//! It is written with the step that it describes, so a failed patch leaves none. A declaration that is rebuilt from the row
+//! It is written with the step that it describes, so a failed update leaves none. A declaration that is rebuilt from the row
 //! keeps it, and one from the source has none.
 
 use super::merge::Merge;
@@ -206,7 +206,13 @@ impl Earlier {
         let is_reordered = is_same(after, self.live.as_ref())
             && items.len() == answered.len()
             && items.iter().all(|item| answered.contains(item));
-        let extends_sent = before.as_array().is_some_and(|sent| !sent.is_empty() && items.starts_with(sent))
+        // A list that was merged into the response has all of its members.
+        let lacks_members = answered.iter().zip(&items).any(|(full, item)| {
+            full.as_object().is_some_and(|members| members.keys().any(|key| item.get(key).is_none()))
+        });
+        let extends_sent = before
+            .as_array()
+            .is_some_and(|sent| !sent.is_empty() && (lacks_members || items.starts_with(sent)))
             && !items.starts_with(&answered);
         if !is_reordered {
             changes.push((

@@ -49,13 +49,20 @@ impl Merge {
             }
             return;
         }
+        // A provider may have answered in another order.
+        let mut aligned = before.to_vec();
+        aligned.sort_by_cached_key(|item| {
+            patched.iter().position(|other| other["name"] == item["name"]).unwrap_or(usize::MAX)
+        });
+        let names: BTreeSet<&str> = before.iter().filter_map(|item| item["name"].as_str()).collect();
+        let before = if names.len() == before.len() { aligned.as_slice() } else { before };
         for at in 0..before.len().max(patched.len()) {
             let old = before.get(at).filter(|item| !has(patched, item));
             let new = patched.get(at).filter(|item| !has(before, item) && !has(declared, item));
             let own = declaring(declared, old).or_else(|| declaring(declared, new));
             match (own.filter(|own| !has(patched, &declared[*own])), new) {
                 (Some(own), Some(new)) => {
-                    self.value(&path.index(own), old.unwrap_or(&Json::Null), new, &declared[own])
+                    self.value(&path.index(own), old.unwrap_or(&Json::Null), new, &declared[own]);
                 }
                 (Some(own), None) => self.push(path.index(own), Amend::Remove),
                 (None, Some(new)) => {
