@@ -15,6 +15,7 @@ mod docs;
 mod edits;
 mod example_rules;
 mod import_examples;
+mod journeys;
 mod k8s_project;
 mod k8s_sweep;
 mod lsp;
@@ -152,6 +153,7 @@ fn main() -> ExitCode {
         ["test", "--suite", "translate", rest @ ..] => terraform_trials::translate(rest),
         ["test", "--suite", "round-trip", rest @ ..] => terraform_trials::round_trip(rest),
         ["test", "--suite", "modules", rest @ ..] => modules::run(rest),
+        ["test", "--suite", "journey", name, rest @ ..] => journeys::run(name, rest),
         ["test", "--suite", "by-hand", rest @ ..] => webapp::by_hand::run(rest),
         ["test", "--suite", "webapp", rest @ ..] => webapp::run(rest),
         ["test", "--suite", "operators", rest @ ..] => operators::run(rest),

@@ -63,9 +63,9 @@ impl Batch {
         Self { variables, line: format!("test {filter}") }
     }
 
-    /// Whether it takes `--bin`. A test uses the build of the tests.
+    /// Whether it takes `--bin`. A test outside a suite uses the build of the tests.
     pub(super) fn takes_programs(&self) -> bool {
-        self.line.starts_with("sweep ")
+        self.line.starts_with("sweep ") || self.line.starts_with("test --suite ")
     }
 }
 
@@ -108,6 +108,9 @@ pub(super) fn of_round(round: u64) -> Vec<Batch> {
     // With its first seeds, this campaign also asserts that it tries nearly every kind of refactoring.
     let first_seeds = vec![("FORMWORK_SEED", "1".to_owned()), ("FORMWORK_REFACTORINGS", "25".to_owned())];
     batches.push(Batch::test("metamorphic::refactor::", first_seeds));
+    for name in crate::journeys::names() {
+        batches.push(Batch::test(&format!("--suite journey {name}"), Vec::new()));
+    }
     batches.push(Batch::sweep("fleet"));
     batches
 }

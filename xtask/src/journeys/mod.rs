@@ -1,0 +1,70 @@
+//! `cargo xtask test --suite journey NAME`: a whole job from its start to its end, as its users would do it.
+//!
+//! This starts the servers. The journey is the script of its name, and `jobs.py` has the conditions that all share.
+
+use crate::{TaskError, cargo, process, root};
+use formwork_rig::{Moto, NetworkPostgres, Part, Terraform, TestPostgres, close_environment};
+use std::io;
+use std::process::Command;
+
+/// A script, and the numbers of empty servers that it needs.
+struct Journey {
+    name: &'static str,
+    postgres_servers: usize,
+    /// `--quick` starts none, since the AWS provider alone takes half a minute to install.
+    emulators: usize,
+}
+
+const JOURNEYS: [Journey; 1] = [Journey { name: "adopt", postgres_servers: 2, emulators: 2 }];
+
+/// The names of all journeys.
+pub(crate) fn names() -> impl Iterator<Item = &'static str> {
+    JOURNEYS.iter().map(|journey| journey.name)
+}
+
+/// Runs a journey in a closed environment. Its script gets the options other than `--bin` and `--quick`.
+pub(crate) fn run(name: &str, arguments: &[&str]) -> Result<(), TaskError> {
+    let journey = JOURNEYS.iter().find(|journey| journey.name == name).ok_or(TaskError::Usage)?;
+    let mut options = arguments.to_vec();
+    let flag = options.windows(2).position(|pair| pair[0] == "--bin");
+    let directory = flag.and_then(|at| options.drain(at..at + 2).next_back());
+    let is_quick = options.contains(&"--quick");
+    options.retain(|option| *option != "--quick");
+    let formwork = cargo::formwork(directory, if is_quick { "dev" } else { cargo::FAST })?;
+    let home = tempfile::tempdir().map_err(TaskError::file("temporary directory"))?;
+
+    // The emulator's Python has the AWS SDK.
+    let mut python = Command::new(Part::Moto.locate()?.join("bin/python"));
+    close_environment(&mut python, home.path());
+    python.arg("-B").arg(root().join(format!("xtask/src/journeys/{name}.py")));
+    python.arg("--formwork").arg(formwork);
+
+    let states =
+        state_server().map_err(|source| TaskError::Run { command: "postgres".to_owned(), source })?;
+    python.arg("--state-port").arg(states.port().to_string());
+    let servers: Result<Vec<_>, _> = (0..journey.postgres_servers).map(|_| TestPostgres::start()).collect();
+    let servers = servers
+        .map_err(|reason| TaskError::Failed { command: "postgres".to_owned(), stderr: reason.to_string() })?;
+    for server in &servers {
+        python.arg("--postgres").arg(server.directory());
+    }
+    let mut emulators = Vec::new();
+    if !is_quick {
+        python.arg("--mirror").arg(Terraform::locate()?.mirror());
+        for _ in 0..journey.emulators {
+            emulators.push(Moto::start()?);
+        }
+    }
+    for emulator in &emulators {
+        python.arg("--emulator").arg(emulator.url());
+    }
+    process::run(python.args(options))
+}
+
+/// A server for shared states. It has a port, since a `formwork.json` cannot name a socket.
+fn state_server() -> io::Result<NetworkPostgres> {
+    let mut server = NetworkPostgres::create().ok_or(io::ErrorKind::NotFound)?;
+    server.configure("host all postgres 127.0.0.1/32 trust", None, None)?;
+    server.start()?;
+    Ok(server)
+}
