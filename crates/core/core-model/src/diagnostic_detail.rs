@@ -82,4 +82,6 @@ pub enum DiagnosticDetail {
     MayBeLost,
     /// A resource differs from the object that it imports, in a way that would replace the object.
     MismatchedImport,
+    /// The object that a resource imports does not exist.
+    MissingImport,
 }

@@ -1,8 +1,8 @@
-//! The facts with which an extract shortens and comments the objects of providers.
+//! The facts with which an extract shortens, links and comments the objects of providers.
 
 use super::{FACTS, Patterns};
 use crate::naming::resource_type_name;
-use formwork_core_model::{ExtractFact, ExtractHint, InlineParts, Json, PartForm, PluginHints};
+use formwork_core_model::{ExtractFact, ExtractHint, InlineParts, Json, PartForm, PluginHints, StatedLink};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -19,6 +19,14 @@ pub(super) struct Parts {
     /// Whether the whole cannot be created without its `lists`.
     #[serde(default)]
     needed: bool,
+}
+
+/// The file's spelling of a [`StatedLink`]. Its attributes have the same names in both types.
+#[derive(Deserialize)]
+pub(super) struct CompoundLink {
+    to: String,
+    by: String,
+    within: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -48,11 +56,14 @@ pub(super) fn add(hints: &mut PluginHints, namespace: &str, own: &dyn Fn(&Patter
             state(&entry.types, ExtractHint { when: None, fact });
         }
     }
-    for entry in FACTS.service_defaults.entries() {
-        for (key, value) in &entry.fact.values {
-            let fact = ExtractFact::Default(key.clone(), value.clone());
-            state(&entry.types, ExtractHint { when: None, fact });
-        }
+    for entry in FACTS.compound_links.entries() {
+        let CompoundLink { to, by, within } = &entry.fact;
+        let fact = ExtractFact::Link(StatedLink {
+            to: resource_type_name(namespace, to).as_str().into(),
+            names: vec![(by.clone(), by.clone())],
+            scope: within.iter().map(|name| (name.clone(), name.clone())).collect(),
+        });
+        state(&entry.types, ExtractHint { when: None, fact });
     }
     for entry in FACTS.unread.entries() {
         let fact = ExtractFact::Unread(entry.fact.comment.clone());

@@ -47,8 +47,8 @@ pub(crate) struct TypeFacts {
     fully_described: Section,
     /// The properties that repeat the objects of other types.
     inline_parts: Section<extracts::Parts>,
-    /// The values that a service gives to computed attributes which are not declared.
-    service_defaults: Section<Defaults>,
+    /// The objects, beside its parent, that an object names by several attributes together.
+    compound_links: Section<extracts::CompoundLink>,
     /// The defaults of the options that only a state holds, and that an import leaves unset.
     pub(crate) local_options: Section<Defaults>,
     /// The types whose reads lack something that a create needs.

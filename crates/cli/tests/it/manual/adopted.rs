@@ -105,11 +105,17 @@ fn extracted_tables_functions_and_grants_are_rebuilt_in_order() {
     server.execute("postgres", "DROP DATABASE blog WITH (FORCE)");
     server.execute("postgres", "DROP ROLE reader");
     home.run(&["discover"]).ok();
+    let refused = home.run(&["apply", "blog/main.pkl", "--mode", "reconcile", "--yes"]);
+    assert!(refused.stderr.contains("remove `importId`"), "{}", refused.stderr);
     let lines: Vec<&str> = code.lines().filter(|line| !line.contains("importId")).collect();
     fs::write(home.path().join("blog/main.pkl"), lines.join("\n")).expect("written");
     home.run(&["apply", "blog/main.pkl", "--mode", "reconcile", "--yes"]).ok();
     let works = "SELECT (amount() = 0 AND has_sequence_privilege('reader', 'users_id_seq', 'SELECT'))::text";
     assert_eq!(server.ask("blog", works), "true");
+
+    server.execute("postgres", "ALTER ROLE reader CONNECTION LIMIT 3");
+    let drift = home.run(&["drift", "blog/main.pkl"]);
+    assert!(drift.stdout.contains("connectionLimit"), "a default stays watched: {}", drift.stdout);
 }
 
 #[test]

@@ -16,8 +16,6 @@ pub struct ExtractHint {
 /// A fact about an object that its schema cannot state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExtractFact {
-    /// A new object gets this value if the top-level property is not declared.
-    Default(String, Json),
     /// No read returns a part of the object. The text is the comment that says so.
     Unread(String),
     /// A property repeats the objects of another type.

@@ -1,4 +1,4 @@
-//! The facts with which an extract links and shortens the objects of POSTGRES. No schema can declare them.
+//! The facts with which an extract links and comments the objects of POSTGRES. No schema can declare them.
 
 use formwork_core_model::{ExtractFact, ExtractHint, Json, PluginHints, SqlFact, StatedLink};
 use serde_json::json;
@@ -27,33 +27,11 @@ const PRINTED: [(&str, &str); 9] = [
 ];
 
 pub(super) fn add(hints: &mut PluginHints) {
-    add_defaults(hints);
     add_links(hints);
     add_sql(hints);
     let note =
         "Its password cannot be read, and stays as it is. Set `password` to create the role elsewhere.";
     add_when(hints, ROLE, "login", json!(true), ExtractFact::Unread(note.to_owned()));
-}
-
-/// Owners, encodings and versions are not among the defaults, since another server may choose others.
-fn add_defaults(hints: &mut PluginHints) {
-    for (type_name, property, value) in [
-        (ROLE, "inherit", json!(true)),
-        (ROLE, "connectionLimit", json!(-1)),
-        (DATABASE, "tablespace", json!("pg_default")),
-        (DATABASE, "connectionLimit", json!(-1)),
-        (DATABASE, "allowConnections", json!(true)),
-        (DATABASE, "isTemplate", json!(false)),
-        (FUNCTION, "returnsSet", json!(false)),
-        (FUNCTION, "rows", json!(1000)),
-        (PUBLICATION, "publish", json!(["insert", "update", "delete", "truncate"])),
-    ] {
-        add_always(hints, type_name, ExtractFact::Default(property.to_owned(), value));
-    }
-    for (language, cost) in [("sql", 100), ("plpgsql", 100), ("c", 1), ("internal", 1)] {
-        let default = ExtractFact::Default("cost".to_owned(), json!(cost));
-        add_when(hints, FUNCTION, "language", json!(language), default);
-    }
 }
 
 fn add_links(hints: &mut PluginHints) {

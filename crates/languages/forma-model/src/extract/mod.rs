@@ -29,5 +29,5 @@ pub use shape::{
     Alternative, ClassShape, Kind, MemberShape, ReferenceKind, ReferenceShape, SourceShape, TypeShape,
 };
 pub use terraform::{PUBLIC_WORDS_KEY, TerraformInstance};
-pub use tidy::{ManagedObject, apply_facts, declare_parts_once};
+pub use tidy::{ManagedObject, declare_parts_once, note_unread};
 pub use writer::{ExtractWriter, Parents};

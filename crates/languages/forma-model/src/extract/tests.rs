@@ -3,7 +3,7 @@
 use super::*;
 use formwork_core_model::{
     DeletionPolicy, ExtractFact, ExtractHint, InlineParts, Json, Lifecycle, Operand, PartForm, Path,
-    PluginHints, ProjectId, Secret,
+    PluginHints, ProjectId, RefTarget, Secret, StatedLink,
 };
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -15,6 +15,7 @@ const RULE: &str = "T::Vpc::Rule";
 struct Account {
     resources: Vec<FoundResource>,
     imports: Imports,
+    hints: PluginHints,
 }
 
 impl Account {
@@ -72,7 +73,7 @@ impl Account {
         let context = LinkContext {
             project: &ProjectId::from("p"),
             parents: &Parents::new(),
-            hints: &PluginHints::default(),
+            hints: &self.hints,
             imports: &self.imports,
             matches_ids: true,
             writes_documents: true,
@@ -163,4 +164,25 @@ fn an_id_outside_the_extract_is_noted() {
     account.add(GROUP, "web", json!({"vpc_id": "vpc-0a1b2c3d"}), &json!({}));
     account.link();
     assert_eq!(account.resources[0].notes, ["It needs `vpc-0a1b2c3d`, which is not part of this extract."]);
+}
+
+#[test]
+fn an_object_refers_to_one_that_only_passes_a_value_on() {
+    let mut account = Account::default();
+    for name in ["Method", "Integration", "Response"] {
+        account.add(name, name, json!({"request": {"verb": "GET"}}), &json!({}));
+    }
+    for (from, to) in [("Integration", "Method"), ("Response", "Integration")] {
+        let names = vec![("request.verb".to_owned(), "request.verb".to_owned())];
+        let fact = ExtractFact::Link(StatedLink { to: to.into(), names, scope: Vec::new() });
+        account.hints.add_extract_hint(from.into(), ExtractHint { when: None, fact });
+    }
+    account.link();
+    for (position, expected) in [(1, "Method"), (2, "Integration")] {
+        let verb = account.resources[position].properties.at(&Path::of(["request", "verb"]));
+        let Some(Observed::Leaf(ObservedLeaf::Reference { to, .. })) = verb else {
+            panic!("nothing refers to {expected}");
+        };
+        assert!(matches!(&to.to, RefTarget::Resource { label, .. } if label.as_str() == expected));
+    }
 }

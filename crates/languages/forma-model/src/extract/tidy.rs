@@ -1,10 +1,10 @@
-//! Leaves out of discovered objects what a person would not write: defaults, and the second declaration of a part.
+//! Leaves out the second declaration of each part of a discovered object, and notes what the code lacks.
 //!
 //! A *part*, such as a firewall rule, can be declared as a resource or in a property of its *whole*. With both, each undoes
 //! the other's changes. The resource is preferred, since two groups that admit each other could not be created otherwise.
 
 use super::{FoundResource, Imports, Loss, Observed, Report};
-use formwork_core_model::{ExtractFact, InlineParts, Json, PartForm, Path, PluginHints, TypeName, same};
+use formwork_core_model::{ExtractFact, InlineParts, Json, PartForm, Path, PluginHints, TypeName};
 use std::collections::{HashMap, HashSet};
 
 /// An object that a stack manages, whether or not it is extracted.
@@ -23,16 +23,12 @@ pub struct ManagedObject {
 /// The target and type of some parts, and the id of their whole.
 type PartsKey = (String, TypeName, String);
 
-/// Removes the defaults from unmanaged resources, and notes the parts of them that no read returns.
-pub fn apply_facts(resources: &mut [FoundResource], imports: &Imports, hints: &PluginHints) {
+/// Notes the parts of unmanaged resources that no read returns.
+pub fn note_unread(resources: &mut [FoundResource], imports: &Imports, hints: &PluginHints) {
     for resource in resources.iter_mut().filter(|resource| resource.managed_stack().is_none()) {
         for fact in hints.extract_facts(&resource.type_name, &imports.properties_of(resource)) {
-            match fact {
-                ExtractFact::Default(key, default) if declares(resource, key, default) => {
-                    remove(resource, key)
-                }
-                ExtractFact::Unread(note) => resource.notes.push(note.clone()),
-                _ => {}
+            if let ExtractFact::Unread(note) = fact {
+                resource.notes.push(note.clone());
             }
         }
     }
@@ -122,10 +118,6 @@ fn key_of_part(
 ) -> Option<PartsKey> {
     let whole = properties[&hints.as_inline_part(type_name)?.by].as_str()?;
     Some((target.to_owned(), type_name.clone(), whole.to_owned()))
-}
-
-fn declares(resource: &FoundResource, key: &str, value: &Json) -> bool {
-    matches!(resource.properties.at(&Path::of([key])), Some(Observed::Plain(own)) if same(&own, value))
 }
 
 fn remove(resource: &mut FoundResource, key: &str) {

@@ -180,6 +180,9 @@ pub(in crate::forma) fn unplannable(found: &Diagnostics) -> ControlError {
             (_, Some(DiagnosticDetail::MismatchedImport)) => {
                 Some("declare the object's current values, or remove `importId`")
             }
+            (_, Some(DiagnosticDetail::MissingImport)) => {
+                Some("check the id and the target, or remove `importId` to create a new object")
+            }
             _ => diagnostic.hint.as_deref(),
         };
         Diagnostic { hint: hint.map(str::to_owned), ..diagnostic.clone() }

@@ -6,7 +6,7 @@ use formwork_core_model::{Catalog as _, Expr, Json, Path, ProjectId, TypeName, W
 use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::{
     ExtractRequest, ExtractWriter, Extracted, ExtractedFile, FoundResource, ImportIds, LinkContext,
-    ObservedLeaf, PackageShapes, Parents, Report, apply_facts, deletions,
+    ObservedLeaf, PackageShapes, Parents, Report, deletions, note_unread,
 };
 use formwork_forma_model::versions::{Dispatch, Narrowing, SchemaLocation};
 use formwork_services::error::ControlError;
@@ -58,7 +58,7 @@ impl Renderer {
             matches_ids: true,
             writes_documents: self.request.format == ExtractFormat::Pkl,
         };
-        apply_facts(&mut input.resources, context.imports, context.hints);
+        note_unread(&mut input.resources, context.imports, context.hints);
         self.writer.link(&mut input.resources, &packages, &context);
         if self.request.format == ExtractFormat::Pkl {
             return self.pkl(&input, &packages);

@@ -68,7 +68,10 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             }
             None => match self.importable(case, native_id) {
                 Ok(row) => self.adopt(case, native_id, row),
-                Err(why) => self.reject_import(case, native_id, &why, None),
+                Err(why) => {
+                    let is_missing = matches!(found, Some(Import::Gone(gone)) if *gone == why);
+                    self.reject_import(case, native_id, &why, is_missing.then_some(Remedy::CorrectOrCreate));
+                }
             },
         }
         true
@@ -217,6 +220,7 @@ enum Remedy {
     RemoveImport,
     MatchOrRemoveImport,
     MatchOrRelabel,
+    CorrectOrCreate,
 }
 
 impl Remedy {
@@ -226,6 +230,7 @@ impl Remedy {
             Self::RemoveImport => "take `import` off",
             Self::MatchOrRemoveImport => "declare the object's current values, or take `import` off",
             Self::MatchOrRelabel => "declare the object's current values, or use another label",
+            Self::CorrectOrCreate => "check the id, or take `import` off to create a new object",
         }
     }
 
@@ -235,6 +240,7 @@ impl Remedy {
             Self::RemoveImport => Some(DiagnosticDetail::StaleImport),
             Self::MatchOrRemoveImport => Some(DiagnosticDetail::MismatchedImport),
             Self::MatchOrRelabel => None,
+            Self::CorrectOrCreate => Some(DiagnosticDetail::MissingImport),
         }
     }
 }

@@ -322,7 +322,7 @@ impl<'a> Linker<'a> {
         if !is_added {
             let label = &self.objects[to].label;
             let note = format!(
-                "It and `{label}` need each other. To create them elsewhere, first apply this without its use of `{label}`."
+                "It and `{label}` need each other. To create them elsewhere, apply this without its use of `{label}`, then with it."
             );
             self.notes.insert((from, note));
         }

@@ -5,7 +5,7 @@ use super::{LinkContext, Linkable, Linker, Outline};
 use crate::extract::{ObservedLeaf, Parents};
 use crate::references::path as parsed;
 use formwork_core_model::{ExtractFact, Json, Parent, Path, Ref, RefPath, StatedLink, TypeName};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::iter::successors;
 
 /// The longest chain of parents that is followed.
@@ -40,11 +40,15 @@ pub(super) fn references(
     }
     links.retain(|((user, path), _)| outlines[*user].accepts_reference(path));
     let sources: HashMap<Property, Property> = links.iter().cloned().collect();
+    let to_origins = links.iter().filter(|(_, named)| !sources.contains_key(named));
+    let mut ordered: HashSet<(usize, usize)> = to_origins.map(|(own, named)| (own.0, named.0)).collect();
     let mut leaves = vec![BTreeMap::new(); objects.len()];
     for ((user, path), named) in &links {
         // Refer to the object where the value originates: a table takes its database from the database, not its schema.
+        // But one reference must stay with the named object, or nothing would order the two.
+        let levels = if ordered.insert((*user, named.0)) { 1 } else { MAX_LEVELS };
         let chain = successors(Some(named), |property| sources.get(*property));
-        let (source, property) = chain.take(MAX_LEVELS).last().unwrap_or(named);
+        let (source, property) = chain.take(levels).last().unwrap_or(named);
         if linker.try_order(*user, *source) {
             let to = Ref { path: RefPath::Property(property.clone()), ..linker.object(*source) };
             let gave = path.get(objects[*user].declaration.expose()).cloned();
