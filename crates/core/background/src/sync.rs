@@ -12,6 +12,7 @@ use formwork_access::stacks::{PLAN, stack_request};
 use formwork_access::{Authoriser, authorise};
 use formwork_commands::forma::FormaStacks;
 use formwork_commands::forma::state::reaped::ReapedTargets;
+use formwork_core_model::group::is_module_call;
 use formwork_core_model::provider_work::SYNC_ACTOR;
 use formwork_core_model::{Observation, ProjectId, Row, RowId, StackId, TargetName, target_stack};
 use formwork_deploy::authorise::{Clearance, Effects, Purpose};
@@ -41,6 +42,8 @@ const CONCURRENT_TARGETS: usize = 4;
 /// How many of those targets may be providers', each of which needs a process. It is below a server's default cap on
 /// processes, since a call's timeout runs while it waits for one.
 const CONCURRENT_PROVIDERS: usize = 6;
+/// How many of those turns a target's module calls take. Beside the target's own provider, they run a program and another provider.
+const TURNS_OF_MODULES: u32 = 2;
 /// How many objects are read before the observations are stored.
 const CHUNK_SIZE: usize = 128;
 /// How many objects of a target are read first. If all of these fail, the rest are not read.
@@ -358,7 +361,9 @@ impl Syncer {
             let plugin = self.registry.plugin(&object.type_name);
             plugin.is_some_and(|plugin| plugin.abilities(&object.type_name).plans)
         });
-        let _turn = if needs_provider { sync.provider_turns.acquire().await.ok() } else { None };
+        let has_modules = rows.first().is_some_and(|row| is_module_call(&row.type_name));
+        let turns = if has_modules { TURNS_OF_MODULES } else { 1 };
+        let _turn = if needs_provider { sync.provider_turns.acquire_many(turns).await.ok() } else { None };
         let request =
             self.pipeline.locator.observing(sync.clearance, sync.project, rows, group.targets, Share::Spare);
         let _forecast = formwork_engine::progress::forecast_reads(&request.rows, &*request.types);

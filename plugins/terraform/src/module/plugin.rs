@@ -444,7 +444,10 @@ impl ResourcePlugin for Runner {
     /// earlier process left there.
     async fn attach_receipts(&self, given: Receipts) -> PluginResult<()> {
         workspace::sweep(&given.directory);
-        orphans::end_all(&proxy::records(&given.directory)).await;
+        // A killed run may have borrowed a bridge's provider, and a plan of only calls does not start that bridge.
+        for receipts in CommonDirectory::above(&given.directory).entries() {
+            orphans::end_all(&proxy::records(&receipts)).await;
+        }
         self.0.journal.get_or_init(|| Journal::new(given.directory, given.key));
         Ok(())
     }

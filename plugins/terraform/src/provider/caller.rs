@@ -25,6 +25,11 @@ impl CommonDirectory {
         Self(receipts.parent().unwrap_or(receipts).to_owned())
     }
 
+    /// The directories of the plugins' receipts, among other entries.
+    pub(crate) fn entries(&self) -> Vec<PathBuf> {
+        std::fs::read_dir(&self.0).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
+    }
+
     /// The records of the sockets at which bridges lend their processes.
     pub(crate) fn lenders(&self) -> PathBuf {
         self.0.join(".lenders")

@@ -23,7 +23,7 @@ const REMEMBER_FAILURE: Duration = Duration::from_secs(3);
 /// How often a process is checked for calls that still use it.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a process must be unused before it counts as idle under the cap, and not as between two calls.
-const SHORTEST_IDLE: Duration = Duration::from_secs(1);
+const SHORTEST_IDLE: Duration = Duration::from_millis(750);
 /// How long background work waits for room before it exceeds the cap. The host takes a target that has not answered within
 /// a minute for unreachable.
 const LONGEST_WAIT: Duration = Duration::from_secs(30);
@@ -111,13 +111,13 @@ impl State {
         self.slots.len() + renewed.count()
     }
 
-    /// Ends processes that have been unused for `idle`, the longest first, until at most `wanted` are left. Returns
+    /// Ends idle processes, the longest unused first, until at most `wanted` are left. Returns
     /// whether that was reached.
-    fn shrink_to(&mut self, wanted: usize, idle: Duration) -> bool {
+    fn shrink_to(&mut self, wanted: usize) -> bool {
         while self.count() > wanted {
             let unused = self.slots.iter_mut().filter_map(|(key, slot)| Some((slot.unused_for()?, *key)));
             match unused.max() {
-                Some((time, key)) if time >= idle => self.end(key),
+                Some((time, key)) if time >= SHORTEST_IDLE => self.end(key),
                 _ => return false,
             }
         }
@@ -167,7 +167,7 @@ impl Pool {
                 let must_wait = caller.is_background
                     && asked.elapsed() < LONGEST_WAIT
                     && !state.slots.contains_key(&key)
-                    && !state.shrink_to(self.limits.max_processes - 1, SHORTEST_IDLE)
+                    && !state.shrink_to(self.limits.max_processes - 1)
                     && !state.is_all_kept();
                 if !must_wait {
                     break self.find_or_start(&mut state, key, &caller, start);
@@ -182,7 +182,7 @@ impl Pool {
         })
     }
 
-    /// The start of the process that gets new work. A new one takes the place of an unused one, if the pool is full.
+    /// The start of the process that gets new work. A new one takes the place of an idle one, if the pool is full.
     fn find_or_start<F>(
         &self,
         state: &mut State,
@@ -212,7 +212,7 @@ impl Pool {
         state.slots.insert(key, Slot { started: started.clone(), created: now, used: now });
         let watch = IdleWatch { key, created: now, limits: self.limits, directory: caller.directory.clone() };
         tokio::spawn(watch.run(Arc::downgrade(&self.state)));
-        state.shrink_to(self.limits.max_processes, Duration::ZERO);
+        state.shrink_to(self.limits.max_processes);
         started
     }
 
@@ -312,7 +312,7 @@ impl IdleWatch {
             tokio::time::sleep(POLL_INTERVAL).await;
             let Some(shared) = state.upgrade() else { return };
             let mut state = lock(&shared);
-            state.shrink_to(self.limits.max_processes, SHORTEST_IDLE);
+            state.shrink_to(self.limits.max_processes);
             let Some(slot) = state.slots.get_mut(&self.key).filter(|slot| slot.created == self.created)
             else {
                 return;

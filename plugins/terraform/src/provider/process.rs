@@ -165,6 +165,10 @@ impl Process {
         self.child.exit.borrow().is_some()
     }
 
+    pub(super) async fn wait_for_exit(&self, limit: Duration) {
+        self.child.exit_within(limit).await;
+    }
+
     /// Makes a call. An apply needs an [`apply_permit`](Self::apply_permit) and has no limit. Any other call first waits for its
     /// turn, which does not count against its `limit`. The error's text is the provider's, and must be redacted.
     pub(crate) async fn call<Q, A>(

@@ -5,7 +5,7 @@
 
 use super::pool::lock;
 use super::run_limits::Permits;
-use super::writers::WriteLock;
+use super::writers::{WriteLock, WriteTurn};
 use super::{ChangeRegistration, Process};
 use crate::wire::Method;
 use formwork_model::OperationId;
@@ -13,7 +13,7 @@ use prost::bytes::Bytes;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tonic::Status;
 use tonic::body::Body;
@@ -75,13 +75,18 @@ impl Usage {
             () = closed => Err("canceled before it was sent".to_owned()),
             turn = admitted => turn.map_err(|failure| failure.to_string()),
         };
-        let _turn = match turn {
-            Ok(turn) => turn,
+        let (turn, _permit) = match turn {
+            Ok(admission) => admission,
             Err(reason) => return Ok(Status::aborted(reason).into_http()),
         };
+        let (answered, answer) = oneshot::channel();
+        if let Some(turn) = turn {
+            tokio::spawn(hold_turn(turn, answer, Arc::clone(&self.process)));
+        }
         self.unanswered.fetch_add(1, Ordering::SeqCst);
         let response = send(&self.process, request).await?;
         self.unanswered.fetch_sub(1, Ordering::SeqCst);
+        let _ = answered.send(());
         Ok(response)
     }
 
@@ -129,6 +134,15 @@ impl Drop for Usage {
             runtime.spawn(async move { process.kill_when_all_canceled().await });
         }
     }
+}
+
+/// Holds a change's turn until its answer. If the run dies first, the provider may still be writing, so the turn lasts until
+/// the process exits. That wait has a limit, since the runs that keep the process alive may be waiting for another writer.
+async fn hold_turn(turn: WriteTurn, answer: oneshot::Receiver<()>, process: Arc<Process>) {
+    if answer.await.is_err() {
+        process.wait_for_exit(STOP_GRACE).await;
+    }
+    drop(turn);
 }
 
 /// Passes a call on as it is. The program takes `UNAVAILABLE` for the death of a provider, and does not repeat the call.

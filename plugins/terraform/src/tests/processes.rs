@@ -4,17 +4,25 @@ use super::crashes::until;
 use super::fake::{Fake, THING};
 use super::support::{Rig, context};
 use crate::Limits;
+use crate::provider::Process;
 use crate::provider::caller::CommonDirectory;
 use crate::provider::loans::Loan;
+use crate::provider::usage::Usage;
+use crate::provider::writers::WriteLock;
+use crate::wire::Method;
 use formwork_core_model::provider_work::{RUNNING_OPERATIONS, SYNC_ACTOR};
 use formwork_model::Secret;
 use formwork_plugin::{CallContext, PlanChangeRequest, ResourcePlugin as _};
+use futures_util::FutureExt as _;
 use rustix::process::test_kill_process;
 use serde_json::json;
 use std::fs::{self, File};
 use std::num::{NonZeroU16, NonZeroU32};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
+use tonic::body::Body;
+use tonic::codegen::http::Request;
 
 const OPERATION: &str = "op_one";
 
@@ -75,6 +83,26 @@ async fn a_module_borrows_the_process_of_its_operation_unless_it_needs_another_d
     drop(loan);
     shutdown.await;
     assert_eq!(fake.running(), 0);
+}
+
+#[tokio::test]
+async fn no_other_process_writes_while_the_change_of_a_dead_run_may_go_on() {
+    let (rig, fake) = Fake::serving(Limits::default()).await;
+    let operation = CommonDirectory::above(&rig.home.path().join("modules")).operation(OPERATION.into());
+    let write_lock = WriteLock::new(&operation, "hashicorp/fake", b"settings");
+    let process = Arc::new(Process::start(&fake.launch()).await.expect("a process"));
+    let change =
+        Request::post(Method::Apply.path(process.protocol())).body(Body::empty()).expect("a request");
+    let other_change = process.register_change(None);
+    let usage = Usage::new(process, Some(&operation.id), Some(write_lock.clone()), None);
+    assert!(usage.forward(change).now_or_never().is_none());
+    drop(usage);
+
+    assert!(tokio::time::timeout(Duration::from_millis(200), write_lock.acquire()).await.is_err());
+    drop(other_change);
+    assert!(write_lock.acquire().await.is_ok());
+    assert_eq!(fake.running(), 0);
+    rig.bridge.shut_down().await;
 }
 
 #[tokio::test]

@@ -111,7 +111,7 @@ pub(super) struct Proxy {
     pub(super) peers: Arc<Peers>,
 }
 
-/// The directory with the records of sockets, in the plugin's own.
+/// The directory with the records of sockets, in this plugin's own or in a bridge's.
 pub(super) fn records(directory: &Path) -> PathBuf {
     directory.join("processes")
 }

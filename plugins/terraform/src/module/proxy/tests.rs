@@ -284,6 +284,20 @@ async fn the_runs_of_an_operation_share_a_provider_without_a_bridge() {
 }
 
 #[tokio::test]
+async fn the_plugin_clears_away_the_providers_of_a_dead_bridge() {
+    let Some(machine) = Machine::with("local").await else { return };
+    let sockets = machine.home.path().join("formwork-provider-left");
+    let records = machine.home.path().join("tflocal/processes");
+    for directory in [&sockets, &records] {
+        fs::create_dir_all(directory).expect("created");
+    }
+    let record = records.join("formwork-provider-left");
+    fs::write(&record, sockets.as_os_str().as_encoded_bytes()).expect("written");
+    machine.runner().await.shut_down().await;
+    assert!(!sockets.exists() && !record.exists());
+}
+
+#[tokio::test]
 async fn a_create_whose_provider_is_killed_stays_in_doubt() {
     let Some(machine) = Machine::with("local").await else { return };
     let runner = machine.runner().await;
