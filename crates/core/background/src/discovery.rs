@@ -1,7 +1,7 @@
 //! Discovery: lists the unmanaged objects on the targets of a project and records them, so that declaring one
 //! imports it.
 
-use crate::discovery_coverage::{TargetCoverage, check_patterns, selected};
+use crate::discovery_coverage::{TargetCoverage, check_patterns, keep_default_marks, selected};
 use crate::health::HealthMonitor;
 use crate::nested_roots::NestedRoots;
 use formwork_access::actors::system_principal;
@@ -240,7 +240,8 @@ impl Discovery {
         let effect = Effect::UseTarget(target.label.to_string());
         let clearance =
             &self.pipeline.authoriser.authorise(principal, project, Purpose::Apply, effect.into()).await?;
-        let mut request = self.discover_request(clearance, project, target).await?;
+        let earlier = self.earlier_docs(project, target).await?;
+        let mut request = self.discover_request(clearance, project, target, &earlier).await?;
         // The request has chosen the provider's version, and with it the types.
         let types = selected(self.catalog.types_at(target), patterns);
         request.types.clone_from(&types.listed);
@@ -255,6 +256,7 @@ impl Discovery {
         self.health.sample(project, target, discoveries.reachability).await?;
         // Only the records of types that were listed in full are removed.
         let mut complete: BTreeSet<TypeName> = types.listed.iter().cloned().collect();
+        complete.retain(|name| !discoveries.unlistable.contains(name));
         let mut coverage = TargetCoverage::of(target.label.as_str(), types, &discoveries);
         for left_out in discoveries.left_out {
             complete.retain(|name| *name != left_out.type_name && left_out.type_name.as_str() != "*");
@@ -278,11 +280,22 @@ impl Discovery {
         }
         // Listing unmanaged resources calls no plugin, so it needs the scopes used here on record.
         scopes.record().await?;
+        keep_default_marks(&mut docs, &earlier);
         coverage.types.listed.retain(|name| complete.contains(name));
         coverage.defaults = docs.iter().filter(|doc| doc.is_default).count();
         all.coverage.push(coverage);
         all.found.extend(docs.iter().map(FoundResource::of));
         self.store_found(project, target, complete, &docs).await
+    }
+
+    /// The results of a target's earlier scans, without the damaged records, which this scan replaces.
+    async fn earlier_docs(
+        &self,
+        project: &ProjectId,
+        target: &Row,
+    ) -> Result<Vec<UnmanagedDoc>, ControlError> {
+        let found = self.reader.objects(&records(project, Some(target.label.as_str()))).await?.items;
+        Ok(found.iter().map(UnmanagedDoc::read).filter_map(reported).collect())
     }
 
     /// A target's roots, compared with those of the targets of every project.
@@ -307,12 +320,12 @@ impl Discovery {
         principal: &Principal,
         project: &ProjectId,
         target: &Row,
+        earlier: &[UnmanagedDoc],
     ) -> Result<DiscoverRequest, ControlError> {
-        let found = self.reader.objects(&records(project, Some(target.label.as_str()))).await?.items;
-        // This scan replaces a damaged record.
-        let found = found.iter().map(UnmanagedDoc::read).filter_map(reported);
-        let mut labels: BTreeMap<_, _> =
-            found.map(|doc| ((doc.type_name, doc.native_id), doc.label)).collect();
+        let mut labels: BTreeMap<_, _> = earlier
+            .iter()
+            .map(|doc| ((doc.type_name.clone(), doc.native_id.clone()), doc.label.clone()))
+            .collect();
         let mut managed = BTreeSet::new();
         let rows = self.pipeline.locator.rows_of(project).await?;
         let is_on_target =

@@ -1,10 +1,12 @@
 //! Chooses the types that a discovery scans, and accounts for the others.
 
+use formwork_commands::forma::state::unmanaged::UnmanagedDoc;
 use formwork_core_model::{Suggest, TypeName};
 use formwork_engine::{Discoveries, Unsupported};
 use formwork_rules::Wildcards;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TargetTypes;
+use std::collections::BTreeMap;
 
 /// The most types that one request may name.
 const MAX_PATTERNS: usize = 256;
@@ -75,6 +77,19 @@ pub(crate) fn check_patterns(patterns: &[String], targets: &[TargetTypes]) -> Re
     Ok(())
 }
 
+/// Keeps a default object marked while it is unchanged. The evidence is often in another type, which a narrowed or
+/// failed scan lacks.
+pub(crate) fn keep_default_marks(docs: &mut [UnmanagedDoc], earlier: &[UnmanagedDoc]) {
+    let key = |doc: &UnmanagedDoc| (doc.type_name.clone(), doc.native_id.clone());
+    let defaults: BTreeMap<_, _> =
+        earlier.iter().filter(|doc| doc.is_default).map(|doc| (key(doc), doc)).collect();
+    for doc in docs {
+        if defaults.get(&key(doc)).is_some_and(|default| default.properties == doc.properties) {
+            doc.is_default = true;
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -92,6 +107,21 @@ mod tests {
         let listed = |pattern: &str| selected(types(), &[pattern.to_owned()]).listed;
         assert_eq!(listed("C::S3::*"), [TypeName::from("C::S3::Bucket")]);
         assert_eq!(listed("C::S3::Object"), [TypeName::from("C::S3::Object")]);
+    }
+
+    #[test]
+    fn a_default_object_stays_one_until_it_changes() {
+        let route = |gateway: &str, is_default: bool| UnmanagedDoc {
+            target: "aws".into(),
+            type_name: "C::Route::Route".into(),
+            native_id: "r-1".into(),
+            label: "route".to_owned(),
+            properties: formwork_core_model::Stored::Plain(serde_json::json!({ "gateway_id": gateway })),
+            is_default,
+        };
+        let mut docs = [route("igw-1", false), route("igw-2", false)];
+        keep_default_marks(&mut docs, &[route("igw-1", true)]);
+        assert_eq!(docs.map(|doc| doc.is_default), [true, false]);
     }
 
     #[test]

@@ -120,6 +120,18 @@ mod tests {
     }
 
     #[test]
+    fn only_the_default_networks_route_to_the_internet_is_a_default() {
+        let hints = aws();
+        let of_routes = hints.defaults_of(&"A::Route::Route".into());
+        let ids = std::collections::BTreeSet::from(["rtb-1", "igw-1"].map(str::to_owned));
+        for (gateway, expected) in [("igw-1", true), ("igw-2", false)] {
+            let route = json!({ "destination_cidr_block": "0.0.0.0/0", "route_table_id": "rtb-1", "gateway_id": gateway });
+            assert_eq!(of_routes.iter().any(|hint| hint.joins_defaults(&route, &ids)), expected);
+            assert!(!is_default("A::Route::Route", &route, None));
+        }
+    }
+
+    #[test]
     fn a_parent_that_could_not_be_listed_proves_no_default() {
         let gateway = json!({ "vpc_id": "vpc-1" });
         assert!(is_default("A::Internet::Gateway", &gateway, Some(&Json::Null)));

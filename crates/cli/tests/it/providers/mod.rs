@@ -5,6 +5,7 @@ mod bridged;
 mod credentials;
 #[cfg(feature = "terraform")]
 mod discovery;
+#[cfg(feature = "terraform")]
 mod local_files;
 mod lookups;
 #[cfg(feature = "terraform")]

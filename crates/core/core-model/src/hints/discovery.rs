@@ -113,14 +113,23 @@ pub struct DefaultHint {
     pub when_parent: BTreeMap<String, String>,
     /// The object's values that equal one of its parent's.
     pub same_as_parent: BTreeMap<String, String>,
+    /// The object's values that are the ids of other default objects.
+    pub joins: Vec<String>,
     /// Whether the object shows that its parent is a default too.
     pub marks_parent: bool,
 }
 
 impl DefaultHint {
-    /// Whether an object is a default. `parent` is `None` if nothing is known of it.
+    /// Whether an object is a default because it joins those with these ids.
+    pub fn joins_defaults(&self, object: &Json, ids: &BTreeSet<String>) -> bool {
+        !self.joins.is_empty()
+            && all_match(&self.when, object)
+            && self.joins.iter().all(|pointer| ids.contains(&text_at(object, pointer)))
+    }
+
+    /// Whether an object and its parent show it to be a default. `parent` is `None` if nothing is known of it.
     pub fn matches(&self, object: &Json, parent: Option<&Json>) -> bool {
-        if !all_match(&self.when, object) {
+        if !self.joins.is_empty() || !all_match(&self.when, object) {
             return false;
         }
         let Some(parent) = parent else {

@@ -266,7 +266,21 @@ impl DiscoveryRun<'_> {
                 self.discovery.left_out.push(Undiscovered { type_name, failure });
             }
         }
+        self.mark_joins_of_defaults();
         self.discovery
+    }
+
+    /// Marks the objects that join default objects, such as the default network's route to its gateway.
+    fn mark_joins_of_defaults(&mut self) {
+        let defaults = self.discovery.found.iter().filter(|object| object.is_default);
+        let ids: BTreeSet<String> = defaults
+            .filter_map(|object| object.properties.masked()["id"].as_str().map(str::to_owned))
+            .collect();
+        for object in &mut self.discovery.found {
+            for hint in self.hints.defaults_of(&object.type_name) {
+                object.is_default |= hint.joins_defaults(&object.properties.masked(), &ids);
+            }
+        }
     }
 
     /// The types to list, each after its parent type. They include the parts that show an object to be a default.
