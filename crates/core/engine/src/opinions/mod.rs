@@ -71,7 +71,7 @@ impl Observer {
                     Err(failure)
                 } else {
                     let choice = self.versions().for_reading(&question.stack).await;
-                    choice.scope(self.ask_with_stand_ins(resolver, question)).await
+                    choice.scope(Box::pin(self.ask_with_stand_ins(resolver, question))).await
                 };
                 let opinion = answer.unwrap_or_else(|failure| {
                     if failure.code == WireCode::RequestTimeout.as_str() {
