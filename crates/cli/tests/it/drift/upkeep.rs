@@ -201,7 +201,14 @@ fn a_target_that_stays_out_of_reach_is_reaped_and_comes_back_whole() {
     let reap = "reap = new formae.ReapAfter { maxUnreachable = 1.s }\n    config";
     world.write("here.pkl", "net", &world.target("a", "token-1").replace("config", reap), "");
     world.apply("here.pkl", &[]).ok();
-    let before = (inventory(&world.home, "resources"), world.effects("a"));
+    let without_read_times = || {
+        let mut listed = inventory(&world.home, "resources");
+        for resource in listed.as_array_mut().expect("a list") {
+            resource["ReadAt"] = json!(null);
+        }
+        listed
+    };
+    let before = (without_read_times(), world.effects("a"));
     let down = Told { code: OperationErrorCode::ServiceUnavailable, message: "no route".to_owned() };
     world.cloud("a").script(&counted(Operation::Read, Outcome::Refuse(down))).expect("written");
     let health = || inventory(&world.home, "targets")[0]["Health"].clone();
@@ -222,5 +229,5 @@ fn a_target_that_stays_out_of_reach_is_reaped_and_comes_back_whole() {
 
     world.cloud("a").script(&Script::default()).expect("written");
     wait_for("the reaper to make way", || world.apply("net.pkl", &[]).code == Some(0));
-    assert_eq!((inventory(&world.home, "resources"), world.effects("a")), before);
+    assert_eq!((without_read_times(), world.effects("a")), before);
 }
