@@ -52,15 +52,12 @@ impl Bridge {
             let target = self.target(&request.target_config)?;
             // The members that other resources of Terraform's state manage, or else those that the service has filled.
             // The declaration leaves them out.
-            let delegated: Vec<&str> = match &request.source {
-                ImportSource::TerraformState(instance) => {
-                    let listed = instance.expose()[DELEGATED_KEY].as_array();
-                    listed.into_iter().flatten().filter_map(Json::as_str).collect()
-                }
-                _ => {
-                    let assigned = FACTS.assigned.of(&session.kind.name);
-                    assigned.into_iter().flat_map(|fact| &fact.attributes).map(String::as_str).collect()
-                }
+            let delegated: Vec<&str> = if let ImportSource::TerraformState(instance) = &request.source {
+                let listed = instance.expose()[DELEGATED_KEY].as_array();
+                listed.into_iter().flatten().filter_map(Json::as_str).collect()
+            } else {
+                let assigned = FACTS.assigned.of(&session.kind.name);
+                assigned.into_iter().flat_map(|fact| &fact.attributes).map(String::as_str).collect()
             };
             let found = search(&mut session, &object, &earlier, &delegated, &target.config).await?;
             let mut rendered =
