@@ -13,6 +13,7 @@ use crate::provider::ChangeRegistration;
 use crate::provider::caller::Caller;
 use crate::provider::pool::lock;
 use crate::receipts::{ChangeOutcome, ChangeStart, Receipt, ReceiptState, Receipts};
+use crate::wire::Method;
 use formwork_model::{ClientToken, Json, OperationErrorCode as Code, OperationId, Secret, TypeName};
 use formwork_plugin::{CallContext, Operation, OperationStatus, ProgressResult, StatusRequest};
 use std::collections::HashMap;
@@ -127,9 +128,12 @@ impl Job {
         let address = &self.bridge.settings().address;
         let write_lock =
             Caller::current().operation().and_then(|operation| target.write_lock(&operation, address));
+        let permits = process.run_limits.of_resource(self.operation.as_ref());
         let turn = async {
             let permit = process.apply_permit().await;
-            process.write_turns.take(write_lock.as_ref()).await.map(|turn| (permit, turn))
+            let turn = process.write_turns.take(write_lock.as_ref()).await;
+            let beside_runs = Box::pin(permits.acquire(Method::Apply)).await;
+            turn.map(|turn| (permit, turn, beside_runs))
         };
         let _turn = tokio::select! {
             biased;
@@ -139,7 +143,7 @@ impl Job {
         };
         if let Some(identity) = start.absent.take() {
             // A session of its own, so that the probe's warnings are not shown.
-            let mut probe = session.clone();
+            let mut probe = ProviderSession { has_permit: true, ..session.clone() };
             let found = probe.import(ImportKey::Identity(identity.clone())).await;
             start.existed |= matches!(found, Ok(Some(_)));
             start.absent = matches!(found, Ok(None)).then_some(identity);

@@ -159,6 +159,7 @@ impl Bridge {
             directory,
             address: self.address_in_variables(),
             limit,
+            has_permit: false,
             secrets: target.secrets.clone(),
             warnings: Vec::new(),
         })

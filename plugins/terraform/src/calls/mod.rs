@@ -13,6 +13,7 @@ use crate::installed::Installed;
 use crate::kinds::LoadedType;
 use crate::object::{Object, StoredObject};
 use crate::provider::Process;
+use crate::provider::caller::Caller;
 use crate::secrets::Secrets;
 use crate::value::Value;
 use crate::value::properties::{Rendered, View, render};
@@ -40,6 +41,8 @@ pub(crate) struct ProviderSession {
     pub(crate) address: TargetAddress,
     /// How long each call other than an apply may take.
     pub(crate) limit: Duration,
+    /// Whether its calls use the permit that a change holds already.
+    pub(crate) has_permit: bool,
     pub(crate) secrets: Secrets,
     /// The provider's warnings so far.
     pub(crate) warnings: Vec<String>,
@@ -71,6 +74,13 @@ impl ProviderSession {
         A: Message + Default + 'static,
     {
         let limit = (method != Method::Apply).then_some(self.limit);
+        let operation = Caller::current().operation().map(|operation| operation.id);
+        let permits = self.process.run_limits.of_resource(operation.as_ref());
+        // An apply has its change's permit, and the remaining calls make no requests.
+        let is_query =
+            matches!(method, Method::Read | Method::Import | Method::ReadDataSource | Method::Plan);
+        let _permit =
+            if is_query && !self.has_permit { Box::pin(permits.acquire(method)).await } else { None };
         let answer = self.process.call(method, request, limit).await;
         answer.map_err(|error| self.answers().broken(&error))
     }

@@ -46,7 +46,7 @@ pub(crate) struct Process {
     applies: Semaphore,
     calls: Semaphore,
     pub(crate) write_turns: WriteTurns,
-    pub(super) run_limits: RunLimits,
+    pub(crate) run_limits: RunLimits,
     /// Its working directory, with the inode that the path had at its start.
     directory: Option<(PathBuf, Option<u64>)>,
     retired: AtomicBool,

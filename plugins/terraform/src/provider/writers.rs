@@ -12,7 +12,7 @@ use std::collections::HashMap;
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tokio::sync::OnceCell;
@@ -20,56 +20,96 @@ use tokio::sync::OnceCell;
 /// How often a lock that another process holds is tried.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// The lock of one configuration. Whoever needs several takes them in their order.
+/// The lock of one configuration, or of all that a provider has. Whoever needs several takes them in their order.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct WriteLock(PathBuf);
+pub(crate) struct WriteLock {
+    /// The writers of single configurations share this file's lock.
+    provider: PathBuf,
+    configuration: Option<PathBuf>,
+}
 
 /// A lock that is held until this is dropped.
 pub(crate) struct HeldLock {
-    path: PathBuf,
-    _file: File,
+    _configuration: Option<LockedFile>,
+    _provider: LockedFile,
 }
 
 impl WriteLock {
     /// The lock of the provider with this address and these encoded settings.
     pub(crate) fn new(operation: &HostOperation, address: &str, settings: &[u8]) -> Self {
-        let name = digest(&[operation.id.as_str().as_bytes(), short(address).as_bytes(), settings]);
-        Self(operation.directory.writers().join(hex(&name)))
+        let provider = Self::of_provider(operation, address).provider;
+        let configuration = provider.with_extension(hex(&digest(&[settings])));
+        Self { provider, configuration: Some(configuration) }
+    }
+
+    /// The lock for a writer whose settings are not known. It excludes all others that use the provider.
+    pub(crate) fn of_provider(operation: &HostOperation, address: &str) -> Self {
+        let name = digest(&[operation.id.as_str().as_bytes(), short(address).as_bytes()]);
+        Self { provider: operation.directory.writers().join(hex(&name)), configuration: None }
     }
 
     /// Waits until no other process writes.
     pub(crate) async fn acquire(&self) -> Result<HeldLock, Failure> {
         loop {
-            let held = self.try_acquire().map_err(|error| {
-                Failure::Unavailable(format!("cannot lock `{}`: {error}", self.0.display()))
-            })?;
-            match held {
-                Some(held) => return Ok(held),
-                None => tokio::time::sleep(POLL_INTERVAL).await,
+            match self.try_acquire() {
+                Ok(held) => return Ok(held),
+                Err(TryLockError::WouldBlock) => {}
+                Err(TryLockError::Error(error)) => {
+                    let path = self.provider.display();
+                    return Err(Failure::Unavailable(format!("cannot lock `{path}`: {error}")));
+                }
             }
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    fn try_acquire(&self) -> io::Result<Option<HeldLock>> {
-        if let Some(directory) = self.0.parent() {
-            fs::create_dir_all(directory)?;
-        }
-        let file = File::create(&self.0)?;
-        match file.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => return Ok(None),
-            Err(TryLockError::Error(error)) => return Err(error),
-        }
-        // The last holder may have removed the file since it was opened.
-        let inode = file.metadata()?.ino();
-        let is_current = self.0.metadata().is_ok_and(|named| named.ino() == inode);
-        Ok(is_current.then(|| HeldLock { path: self.0.clone(), _file: file }))
+    fn try_acquire(&self) -> Result<HeldLock, TryLockError> {
+        let Some(configuration) = &self.configuration else {
+            let provider = LockedFile::take(&self.provider, File::try_lock)?;
+            return Ok(HeldLock { _configuration: None, _provider: provider });
+        };
+        let provider = LockedFile::take(&self.provider, File::try_lock_shared)?;
+        let configuration = LockedFile::take(configuration, File::try_lock)?;
+        Ok(HeldLock { _configuration: Some(configuration), _provider: provider })
     }
 }
 
-impl Drop for HeldLock {
+/// A locked file, which its last holder removes.
+struct LockedFile {
+    path: PathBuf,
+    file: File,
+}
+
+impl LockedFile {
+    fn take(path: &Path, try_lock: fn(&File) -> Result<(), TryLockError>) -> Result<Self, TryLockError> {
+        let file = Self::open(path).map_err(TryLockError::Error)?;
+        try_lock(&file)?;
+        let locked = Self { path: path.to_owned(), file };
+        if locked.is_current() { Ok(locked) } else { Err(TryLockError::WouldBlock) }
+    }
+
+    fn open(path: &Path) -> io::Result<File> {
+        if let Some(directory) = path.parent() {
+            fs::create_dir_all(directory)?;
+        }
+        File::options().read(true).append(true).create(true).open(path)
+    }
+
+    /// Whether the path still names the file. Another holder may have removed it since it was opened.
+    fn is_current(&self) -> bool {
+        match (self.file.metadata(), self.path.metadata()) {
+            (Ok(opened), Ok(named)) => opened.ino() == named.ino(),
+            _ => false,
+        }
+    }
+}
+
+impl Drop for LockedFile {
     fn drop(&mut self) {
-        let _ = fs::remove_file(&self.path);
+        let is_last = self.file.unlock().is_ok() && self.file.try_lock().is_ok();
+        if is_last && self.is_current() {
+            let _ = fs::remove_file(&self.path);
+        }
     }
 }
 
@@ -119,5 +159,28 @@ mod tests {
         assert!(other.take(Some(&here)).now_or_never().is_none());
         drop(second);
         assert!(other.take(Some(&here)).await.unwrap().is_some());
+    }
+
+    #[test]
+    fn a_writer_with_unknown_settings_takes_turns_with_every_configuration_of_its_provider() {
+        let home = tempfile::tempdir().unwrap();
+        let operation = CommonDirectory::above(&home.path().join("plugin")).operation("op_one".into());
+        let here = WriteLock::new(&operation, "hashicorp/vault", b"here");
+        let there = WriteLock::new(&operation, "hashicorp/vault", b"there");
+        let anywhere = WriteLock::of_provider(&operation, "hashicorp/vault");
+
+        let first = here.try_acquire().unwrap();
+        let second = there.try_acquire().unwrap();
+        drop(first);
+        assert!(anywhere.try_acquire().is_err());
+        drop(second);
+
+        let root = anywhere.try_acquire().unwrap();
+        assert!(here.try_acquire().is_err());
+        assert!(anywhere.try_acquire().is_err());
+        assert!(WriteLock::new(&operation, "hashicorp/consul", b"here").try_acquire().is_ok());
+        drop(root);
+        assert!(here.try_acquire().is_ok());
+        assert_eq!(fs::read_dir(operation.directory.writers()).unwrap().count(), 0);
     }
 }

@@ -319,15 +319,18 @@ pub(super) async fn lock_targets(
     directory: &Path,
 ) -> Result<Vec<HeldLock>, Failure> {
     let Some(operation) = sharing.operation(directory) else { return Ok(Vec::new()) };
+    // Only the program knows the settings in the code's own `provider` blocks.
+    let has_own_settings = root.as_is.is_some()
+        || root.module.as_ref().is_some_and(|module| module.mentions(&["provider \"", "\"provider\""]));
     let mut wanted = BTreeSet::new();
     for needed in root.providers.iter().filter(|needed| !needed.provider.is_bare()) {
         let address = &needed.provider.installed.settings.address;
-        for target in needed.targets.values() {
-            wanted.insert(WriteLock::new(&operation, address, &target.encoded));
-        }
-        // The settings of a root's providers are not known, and its target has only a directory.
-        if root.as_is.is_some() {
-            wanted.insert(WriteLock::new(&operation, address, root.directory.as_os_str().as_encoded_bytes()));
+        if has_own_settings {
+            wanted.insert(WriteLock::of_provider(&operation, address));
+        } else {
+            for target in needed.targets.values() {
+                wanted.insert(WriteLock::new(&operation, address, &target.encoded));
+            }
         }
     }
     let mut held = Vec::new();
