@@ -1,8 +1,11 @@
 //! A patch changes only what it writes, and is drift until the stack's source has it.
 
+use crate::generators::rollback_to;
 use crate::world::{Cloud, World, forma};
-use formwork_control::{ApplyForma, PlannedForma, ResourceDrift};
-use formwork_core_model::{Json, Mode, NativeId, WireCode};
+use formwork_control::{
+    ApplyForma, PlannedForma, Proposal, RequestOptions, ResourceDrift, RollBack, Submission,
+};
+use formwork_core_model::{ErrorCode, Json, Mode, NativeId, WireCode};
 use serde_json::json;
 
 /// The stack `a`, with this value in its first resource.
@@ -125,4 +128,35 @@ async fn a_patch_edits_the_element_that_it_names() {
     assert_eq!([&elements[1]["path"], &elements[2]["path"]], ["/a", "/b"]);
     assert_eq!(world.apply(source).await.unwrap_err().code, WireCode::Drifted);
     world.apply(listing(elements)).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_of_patches_alone_does_not_warn_of_the_source() {
+    let world = World::with(Cloud::default(), forma("a", 1)).await;
+    let applied = world.control.formae().apply(&world.admin, world.request(valued(1, "good"))).await.unwrap();
+    let good = applied.operation.unwrap();
+    world.succeeds(&good).await;
+    let request = RollBack { simulate: true, ..rollback_to(good) };
+    let warns = async || {
+        let planned = world.control.formae().roll_back(&world.admin, &request).await.unwrap().planned;
+        planned.warnings.iter().any(|warning| warning.precise_code == Some(ErrorCode::SourceDiffers))
+    };
+    patch(&world, valued(1, "urgent")).await;
+    assert!(!warns().await);
+    world.apply(valued(1, "urgent")).await.unwrap();
+    assert!(warns().await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_author_of_a_reviewed_patch_is_its_submitter() {
+    let world = World::with(Cloud::default(), forma("a", 1)).await;
+    let proposal = Proposal::Apply(ApplyForma { mode: Mode::Patch, ..world.request(valued(1, "urgent")) });
+    let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
+    let reviews = world.control.reviews();
+    let id = reviews.submit(&world.admin, submission, |_| Json::Null).await.unwrap().id;
+    let approver = world.approver().await;
+    reviews.approve(&approver, &id, None, None).await.unwrap();
+    let review = reviews.apply(&approver, &id, &RequestOptions::default()).await.unwrap();
+    world.succeeds(&review.operation.unwrap()).await;
+    assert_eq!(drift(&world).await.remove(0).patch.unwrap().applied[0].author, "admin");
 }

@@ -30,6 +30,7 @@ mod moves;
 pub(super) mod notes;
 mod patch;
 mod patch_marks;
+mod patch_references;
 pub(super) mod phases;
 mod restorable;
 pub(super) mod safeguards;

@@ -2,11 +2,12 @@
 //! therefore filled in from the live state, so that nothing is removed.
 
 use super::FormaPlanInput;
+use super::patch_references::{Referents, is_required, lost_references, restore_repeated};
 use crate::forma::state::from_rows::{Rows, expression};
 use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::{
     Catalog as _, Diagnostic, DiagnosticCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
-    Ownership, Path, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,
+    Ownership, Path, RefTarget, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::pipeline::Pipeline;
@@ -90,6 +91,12 @@ impl PatchCompleter {
                 own.extend(row.map(|row| ((stack, row.type_name.clone(), moved.label.clone()), row)));
             }
         }
+        let patched: BTreeSet<_> = desired
+            .stacks
+            .iter()
+            .flat_map(|stack| &stack.resources)
+            .map(|resource| resource.label.clone())
+            .collect();
         for stack in desired.stacks.iter_mut().filter(|stack| stack.ownership == Ownership::Additive) {
             for resource in &mut stack.resources {
                 let type_name = resource.type_name.clone();
@@ -127,10 +134,31 @@ impl PatchCompleter {
                         kept_drift_warning(resource, &name).at(desired.source_map.place(&resource.path)),
                     );
                 }
+                let referents = Referents::of(row, &known, &patched);
+                lifecycle.depends_on.extend(self.keep_references(resource, row, &before, &referents));
                 resource.set_lifecycle(lifecycle, None);
             }
         }
         Ok(warnings)
+    }
+
+    /// Restores the references of the required properties that a patch only repeats. Returns the other resources whose
+    /// values stay in the object, and on which it therefore still depends.
+    fn keep_references(
+        &self,
+        patch: &mut ResourceDesired,
+        row: &Row,
+        before: &Expr,
+        referents: &Referents<'_>,
+    ) -> Vec<RefTarget> {
+        let (Some(rules), Some(object)) = (self.catalog.get(&patch.type_name), &row.current) else {
+            return Vec::new();
+        };
+        restore_repeated(&mut patch.properties, before, |name, reference| {
+            referents.settled_value(reference).filter(|_| is_required(rules.schema(), name))
+        });
+        let lost = lost_references(&patch.properties, before, &object.sent);
+        lost.into_iter().filter(|reference| referents.has(reference)).map(|reference| reference.to).collect()
     }
 
     /// Removes the values that the patch has only from its classes, so that they count as omitted.

@@ -175,7 +175,10 @@ impl Formae {
         let groups = undone.iter().filter(|resource| self.catalog.is_group(&resource.row().type_name));
         warnings.extend(groups.filter_map(|group| group_defaults::warning(group, &planned.output.plan)));
         warnings.extend(root_files_stay(&undone, &planned.output));
-        if !planned.output.plan.is_no_op() {
+        // Damaged history must not block a rollback for the sake of a warning.
+        let undoes_only_patches =
+            past::has_only_patches_since(&*self.reader, &stack.id, &request.to).await.unwrap_or(false);
+        if !planned.output.plan.is_no_op() && !undoes_only_patches {
             warnings.push(source_differs(request));
         }
         let (mut prepared, checks) = self.planner.prepare(clearance, planned, warnings).await?;

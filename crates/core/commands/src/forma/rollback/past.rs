@@ -2,9 +2,12 @@
 
 use super::secrets::lost_secret;
 use crate::forma::stacks::NamedStack;
-use formwork_core_model::{InstanceKey, Object, OperationId, ProjectId, Row, RowId, Stored, WireCode};
+use formwork_core_model::{
+    InstanceKey, Object, OperationId, Ownership, ProjectId, Row, RowId, StackId, Stored, WireCode,
+};
 use formwork_deploy::shared::history::{EarlierRows, HistorySubject, read_entry};
 use formwork_deploy::shared::takeover::Takeover;
+use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{HistoryKey, Reader};
@@ -141,6 +144,29 @@ pub(super) fn taken_over(all: &[Undone], catalog: &TypeCatalog) -> BTreeMap<RowI
     let mut takeovers = Takeover::among(&created, catalog);
     takeovers.retain(|_, takeover| !earlier.iter().any(|object| takeover.is_recorded_as(object)));
     takeovers.into_iter().map(|(row, takeover)| (row, takeover.reason())).collect()
+}
+
+/// Whether a stack is known to have had nothing but patches since the operation `to`, so that its source is still the same.
+pub(super) async fn has_only_patches_since(
+    reader: &dyn Reader,
+    stack: &StackId,
+    to: &OperationId,
+) -> Result<bool, ControlError> {
+    let total = reader.operations(stack, 1, 0).await?.total;
+    let mut latest = reader.operations(stack, BATCH, total.saturating_sub(BATCH)).await?.items;
+    let Some(at) = latest.iter().position(|operation| operation.id == *to) else { return Ok(false) };
+    let later = latest.split_off(at + 1);
+    for operation in &later {
+        let Some(plan) = reader.plan_outline(&operation.id).await? else { return Ok(false) };
+        let is_additive =
+            plan.stacks.iter().any(|own| own.id == *stack && own.ownership == Ownership::Additive);
+        let is_marked =
+            plan.steps.iter().any(|step| step.action.has_effect() && PatchMark::of(&step.metadata).is_some());
+        if !is_additive || !is_marked {
+            return Ok(false);
+        }
+    }
+    Ok(!later.is_empty())
 }
 
 /// Walks a stack's history back to the operation `to`, and collects the changes of the later ones.

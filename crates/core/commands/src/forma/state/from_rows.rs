@@ -279,7 +279,7 @@ fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
 }
 
 /// The value that a reference to this part of a row resolves to.
-fn resolved_value(row: &Row, part: &RefPath) -> Option<Json> {
+pub(in crate::forma) fn resolved_value(row: &Row, part: &RefPath) -> Option<Json> {
     let object = row.current.as_ref()?;
     match part {
         RefPath::NativeId => Some(object.native_id.as_str().into()),

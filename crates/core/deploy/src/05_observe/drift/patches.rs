@@ -44,7 +44,8 @@ pub async fn add_patches(
         let entry = reader.history(&HistorySubject::Patched(&row.id, number).key(), None, 1).await?.pop();
         let Some(record) = entry.and_then(|entry| entry.operation.ok()) else { continue };
         let about = reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
-        let person = about.and_then(|body| read_entry::<Provenance>(body).ok()?.person);
+        let about = about.and_then(|body| read_entry::<Provenance>(body).ok());
+        let person = about.and_then(|about| about.submitted_by.or(about.person));
         let author = person.unwrap_or_else(|| record.actor.to_string());
         origin.applied.push(AppliedPatch { operation: record.id, author, at: record.started_at });
     }

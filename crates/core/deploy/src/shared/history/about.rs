@@ -24,6 +24,9 @@ pub struct Provenance {
     pub variables: BTreeMap<String, Json>,
     /// The review that it applies.
     pub review_id: Option<String>,
+    /// The person who submitted that review.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub submitted_by: Option<String>,
     /// The person who approved that review.
     pub approved_by: Option<String>,
     /// The reason that was given for applying it without the approval that a stack requires.
