@@ -17,7 +17,7 @@ pub(super) fn identify(resources: &[ResourceProperties]) -> Vec<ObjectIdentity> 
     for (index, resource) in resources.iter().enumerate() {
         if resource.resource_type.as_str() != TYPE {
             let kind = NormalisedType::of_resource_type(&resource.resource_type);
-            identities.push(ProviderObject { kind, attributes: &resource.properties }.identity(index));
+            identities.extend(ProviderObject { kind, attributes: &resource.properties }.identities(index));
             continue;
         }
         let objects = &resource.properties[RESOURCES];
@@ -28,10 +28,11 @@ pub(super) fn identify(resources: &[ResourceProperties]) -> Vec<ObjectIdentity> 
             }
             let object =
                 ProviderObject { kind: NormalisedType::of_provider_type(type_in(address)), attributes };
-            let mut identity = object.identity(index);
-            identity.address = Some(address.clone());
-            identity.has_generated_name |= object.has_random_name(&random_values);
-            identities.push(identity);
+            for mut identity in object.identities(index) {
+                identity.address = Some(address.clone());
+                identity.has_generated_name |= object.has_random_name(&random_values);
+                identities.push(identity);
+            }
         }
     }
     identities
@@ -105,6 +106,34 @@ struct ProviderObject<'a> {
 }
 
 impl ProviderObject<'_> {
+    /// Its identity, or one for each element that it adds to a shared list.
+    fn identities(&self, resource: usize) -> Vec<ObjectIdentity> {
+        let Some((list, elements)) = self.own_elements() else { return vec![self.identity(resource)] };
+        let mut identities = Vec::new();
+        for element in elements {
+            let mut identity = self.identity(resource);
+            // The check of deletes compares this list. The approval guard compares only texts, so it still guards the
+            // whole object.
+            let attribute = IdentifyingAttribute::new(
+                list.to_owned(),
+                Json::Array(vec![element.clone()]),
+                AttributeRole::Parent,
+            );
+            identity.attributes.push(attribute);
+            identities.push(identity);
+        }
+        identities
+    }
+
+    /// The name of a shared list with the elements that it has there; `None` if it may manage more than those.
+    fn own_elements(&self) -> Option<(&str, &[Json])> {
+        let shared = &FACTS.shared_lists.entries().find(|entry| self.kind.is_one_of(&entry.types))?.fact;
+        let elements = self.attributes[&shared.list].as_array()?;
+        let is_whole = self.attributes[&shared.unless].as_bool()?;
+        let are_known = !elements.is_empty() && elements.iter().all(Json::is_string);
+        (are_known && !is_whole).then_some((shared.list.as_str(), elements.as_slice()))
+    }
+
     /// Collects the facts that identify the object. `resource` is the index of its resource in the request.
     fn identity(&self, resource: usize) -> ObjectIdentity {
         let mut identity = ObjectIdentity::new(resource, self.kind.provider.clone(), self.kind.usual_name());
@@ -252,6 +281,19 @@ mod tests {
         );
         let object = identity("aws_s3_bucket_object", &json!({ "bucket": "a", "key": "b" }));
         assert!(object.kind == "s3object" && object.is_identified_by_name);
+    }
+
+    #[test]
+    fn each_element_of_a_shared_list_is_an_object_unless_the_resource_has_the_whole_list() {
+        for (exclusive, expected) in [(false, json!([["blog"], ["shop"]])), (true, json!([null]))] {
+            let attributes = json!({ "id": "group", "exclusive": exclusive, "policies": ["blog", "shop"] });
+            let mut policies = Vec::new();
+            for object in in_module(&json!({ "vault_identity_group_policies.this": attributes })) {
+                let policy = object.attributes.into_iter().find(|attribute| attribute.name == "policies");
+                policies.push(policy.map(|attribute| attribute.value));
+            }
+            assert_eq!(json!(policies), expected);
+        }
     }
 
     #[test]

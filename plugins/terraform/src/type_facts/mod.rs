@@ -65,6 +65,8 @@ pub(crate) struct TypeFacts {
     pub(crate) names: Section<Attributes>,
     /// The types that manage many links, each of which another type manages singly.
     pub(crate) link_lists: Section<LinkLists>,
+    /// The types that manage some elements of a list, beside other resources with the same id.
+    pub(crate) shared_lists: Section<SharedList>,
     /// The types whose objects only link their parents, and are identified by them.
     pub(crate) links: Section,
     /// The types whose create takes over an object that exists.
@@ -171,6 +173,14 @@ pub(crate) fn matches_pattern(pattern: &str, name: &str) -> bool {
 #[derive(Deserialize)]
 pub(crate) struct Attributes {
     pub(crate) attributes: Vec<String>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct SharedList {
+    /// The attribute with the resource's own elements.
+    pub(crate) list: String,
+    /// The flag with which it manages the whole list.
+    pub(crate) unless: String,
 }
 
 #[derive(Deserialize)]
