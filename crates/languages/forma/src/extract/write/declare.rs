@@ -117,8 +117,6 @@ pub(super) fn sorted<'a>(
 struct StacksAndTargets {
     stacks: BTreeMap<Arc<str>, Option<FoundStack>>,
     targets: BTreeMap<Arc<str>, Option<FoundTarget>>,
-    /// The new stack for unmanaged resources, if there are any.
-    new: Option<Arc<str>>,
 }
 
 impl StacksAndTargets {
@@ -136,20 +134,17 @@ impl StacksAndTargets {
             .iter()
             .map(|target| (target.label.as_str().into(), Some(target.clone())))
             .collect();
-        let mut new = None;
         for resource in resources {
             let is_managed = resource.found.managed_stack().is_some();
             stacks.entry(Arc::clone(&resource.stack)).or_insert_with(|| {
-                (!is_managed).then(|| {
-                    new = Some(Arc::clone(&resource.stack));
-                    FoundStack { label: Arc::clone(&resource.stack), ..FoundStack::default() }
-                })
+                (!is_managed)
+                    .then(|| FoundStack { label: Arc::clone(&resource.stack), ..FoundStack::default() })
             });
             if resource.found.has_target() {
                 targets.entry(resource.found.target.as_str().into()).or_default();
             }
         }
-        Self { stacks, targets, new }
+        Self { stacks, targets }
     }
 
     /// Declares the symbols of everything except resources.
@@ -248,10 +243,12 @@ impl DeclarationWriter<'_, '_> {
                 None => values.existing("StackResolvable", label),
             });
             reports.extend(loss_reports(label, &found));
-            let is_new = places.new.as_ref() == Some(label);
-            let note = "The resources in this stack were unmanaged: give the stack a name.".to_owned();
-            let notes = if is_new { vec![note] } else { Vec::new() };
-            declared.push(Declaration { symbol: self.known.stacks[label], kind: Kind::Stack, notes, code });
+            declared.push(Declaration {
+                symbol: self.known.stacks[label],
+                kind: Kind::Stack,
+                notes: Vec::new(),
+                code,
+            });
         }
         declared
     }

@@ -270,7 +270,7 @@ fn things_that_nobody_is_in_charge_of_come_into_a_new_stack_with_labels_of_their
     let written = world.written(Split::None);
     let text = &written.files[0].text;
     assert!(text.contains("label = \"same\"") && text.contains("label = \"same_2\""), "{text}");
-    assert!(text.contains("// The resources in this stack were unmanaged"), "{text}");
+    assert!(text.contains("label = \"my-stack\""), "{text}");
     assert!(written.reports.iter().any(|report| report.loss == Loss::Renamed));
     assert_eq!(world.lowered(&written).resources.len(), 2);
 }
