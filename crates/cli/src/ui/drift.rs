@@ -117,6 +117,9 @@ pub(super) fn listed(resources: &[DriftedResource], values: Values, style: Style
             if rest.is_empty() {
                 continue;
             }
+            if since(resource).is_none() {
+                let _ = writeln!(text, "      {}", "changed outside Formwork".style(style.quiet));
+            }
             by_hand = rest;
         }
         if let Some(reason) = &resource.reason {

@@ -258,6 +258,10 @@ impl Discovery {
         let mut complete: BTreeSet<TypeName> = types.listed.iter().cloned().collect();
         complete.retain(|name| !discoveries.unlistable.contains(name));
         let mut coverage = TargetCoverage::of(target.label.as_str(), types, &discoveries);
+        // Such a type has no objects of its own: its effects on those that it covers are found singly.
+        if !coverage.types.listed.is_empty() {
+            coverage.types.unlistable.retain(|name| self.catalog.hints().coverage(name).is_empty());
+        }
         for left_out in discoveries.left_out {
             complete.retain(|name| *name != left_out.type_name && left_out.type_name.as_str() != "*");
             all.left_out.push((target.label.to_string(), left_out));

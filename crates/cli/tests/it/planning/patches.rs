@@ -75,3 +75,23 @@ fn the_rest_of_an_amended_default_is_not_written() {
     let defaults = forma["Resources"][0]["Defaults"].to_string();
     assert!(defaults.contains("kept") && !defaults.contains("edited"), "{defaults}");
 }
+
+#[test]
+fn a_patched_value_that_an_apply_leaves_is_drift_until_it_is_forced_or_absorbed() {
+    let world = world();
+    let patch_and_apply = |tier: &str| {
+        world.write("patch.pkl", "net", ELSEWHERE, &resource("one", &format!("tier = \"{tier}\"")));
+        world.home.run(&["apply", "patch.pkl", "--mode", "patch", "--yes"]).ok();
+        world.apply("net.pkl", &[]).ok();
+        world.home.run(&["drift", "--detailed-exitcode"]).exits(10);
+    };
+    patch_and_apply("silver");
+    world.apply("net.pkl", &["--force=one"]).ok();
+    world.home.run(&["drift", "--detailed-exitcode"]).ok();
+
+    patch_and_apply("gold");
+    world.home.run(&["drift", "--absorb", "--file", "net.pkl", "--yes"]).ok();
+    world.apply("net.pkl", &[]).ok();
+    world.home.run(&["drift", "--detailed-exitcode"]).ok();
+    assert_eq!(world.value("a", "one", "tier"), "gold");
+}

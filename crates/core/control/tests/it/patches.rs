@@ -160,3 +160,14 @@ async fn the_author_of_a_reviewed_patch_is_its_submitter() {
     world.succeeds(&review.operation.unwrap()).await;
     assert_eq!(drift(&world).await.remove(0).patch.unwrap().applied[0].author, "admin");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_manual_change_that_a_patch_keeps_is_not_attributed_to_it() {
+    let world = World::with(Cloud::default(), forma("a", 1)).await;
+    world.put("a0", "by hand");
+    let mut declared = forma("a", 1);
+    declared["Resources"][0]["Properties"] = json!({ "name": "a0", "uses": "urgent" });
+    patch(&world, declared).await;
+    assert_eq!(drift(&world).await.remove(0).patch.unwrap().properties.join(","), "uses");
+    assert_eq!(world.apply(forma("a", 1)).await.unwrap_err().code, WireCode::Drifted);
+}

@@ -5,7 +5,7 @@
 
 use crate::calls::answer::QueryError;
 use crate::progress::{self, CallKind};
-use crate::reads::discovery_filters::{Labels, Queries, excludes_all};
+use crate::reads::discovery_filters::{Labels, Queries, excludes_all, joined_label};
 use crate::reads::discovery_lists::{ListScope, ReadObject, TypeScan};
 use crate::reads::observe::Observer;
 use crate::secrets::inject::without_secrets;
@@ -519,8 +519,12 @@ impl DiscoveryRun<'_> {
         // Labels are visible to everyone, so they must not be made of secrets.
         let public = without_secrets(properties);
         let part = self.hints.parts.get(type_name).filter(|part| !part.label.is_empty());
+        let joined =
+            self.hints.names.get(type_name.as_str()).and_then(|pieces| joined_label(pieces, &public));
         queries
             .label(type_name, &public)
+            .filter(|label| joined.is_none() || label != native_id.as_str())
+            .or(joined)
             .or_else(|| Some(part?.label_below(&parent?.label, &public)))
             .or_else(|| self.hints.name_of(type_name, &public))
             .unwrap_or_else(|| native_id.to_string())

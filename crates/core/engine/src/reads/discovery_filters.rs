@@ -63,6 +63,14 @@ impl Queries {
     }
 }
 
+/// The label of an object without a name: the strings at these JSON pointers, as in `table-orders-reader`.
+pub(crate) fn joined_label(pointers: &[String], properties: &Json) -> Option<String> {
+    let pieces: Vec<&str> =
+        pointers.iter().filter_map(|pointer| properties.pointer(pointer)?.as_str()).collect();
+    let label = pieces.join("-").to_lowercase();
+    (!label.is_empty() && formwork_core_model::name_problem(&label).is_none()).then_some(label)
+}
+
 impl Filter {
     fn new(filter: &MatchFilter) -> Result<Self, BadQuery> {
         let conditions = filter.conditions.iter();
@@ -199,6 +207,14 @@ mod tests {
         assert_eq!(label("C::S::T", tags.clone()), "web");
         assert_eq!(label("C::S::Role", tags), "");
         assert_eq!(label("C::S::Role", json!({ "RoleName": ["", "first", "second"] })), "first");
+    }
+
+    #[test]
+    fn a_joined_label_skips_missing_pieces() {
+        let pointers = ["/kind", "/schema", "/role"].map(str::to_owned);
+        let label = joined_label(&pointers, &json!({ "kind": "TABLES", "role": "reader" }));
+        assert_eq!(label.as_deref(), Some("tables-reader"));
+        assert_eq!(joined_label(&pointers, &json!({})), None);
     }
 
     #[test]

@@ -111,6 +111,11 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
         types: vec!["POSTGRES::Database::Grant".into(), "POSTGRES::Database::GrantOnAll".into()],
         shared: strings(&["database", "schema", "role"]),
     });
+    // Privileges have no names. Under a type's name, the pointers are the pieces of one label.
+    for (kind, subject) in [("Grant", "/object"), ("DefaultPrivileges", "/schema")] {
+        let pieces = ["/objectType", subject, "/role"].map(str::to_owned).to_vec();
+        hints.discovery_mut().names.insert(format!("POSTGRES::Database::{kind}"), pieces);
+    }
     super::postgres_extracts::add(hints);
     for coverage in grant_coverage() {
         hints.add_coverage("POSTGRES::Database::GrantOnAll".into(), coverage);

@@ -1,20 +1,23 @@
-//! `--on-drift keep`: plans as if the source had the patches that it lacks. They keep their marks, and so stay drift.
+//! Plans as if the source had the patches that an apply leaves in place. They keep their marks, and so stay drift.
 
 use super::FormaPlanInput;
 use super::forced::by_names;
 use crate::forma::FormaPlanner;
 use formwork_core_model::{
-    Amend, Amendment, Desired, Diagnostic, DiagnosticCode, Expr, Json, Path, Segment, amend, mask,
+    Amend, Amendment, Desired, Diagnostic, DiagnosticCode, Expr, Json, Observation, Path, ResourceDesired,
+    Segment, Step, Stored, amend, mask,
 };
 use formwork_deploy::assess::overwrite::patches::{MissingPatch, missing_patches};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::shared::steps::key_of;
 use formwork_forma_model::Forma;
 use formwork_planner::PatchMark;
+use formwork_rules::shell_word;
 use indexmap::IndexMap;
 
-/// Keeps the patches that a plan of the input would undo, and returns a warning for each. One that conflicts with an
-/// edit, or concerns a secret or a reference, stops the plan as usual.
+/// Keeps the patches that a plan of the input would leave alone and, with `--on-drift keep`, those that it would undo.
+/// Returns a warning for each. Undoing one that conflicts with an edit, or concerns a secret or a reference, stops the
+/// plan as usual.
 pub(super) async fn keep(
     planner: &FormaPlanner,
     clearance: &Clearance,
@@ -35,6 +38,14 @@ pub(super) async fn keep(
         if consent.forced.contains(&key_of(missing.step)) {
             continue;
         }
+        if !missing.is_undone() {
+            let seen = input.observed.get(&missing.row.id);
+            warnings.extend(keep_omitted(&missing, seen, &mut input.desired));
+            continue;
+        }
+        if !forma.selection.keep_drift {
+            continue;
+        }
         if missing.is_deleted() && missing.mark.is_created {
             input.observed.remove(&missing.row.id);
             input.exclusion.add(missing.row.clone());
@@ -48,16 +59,59 @@ pub(super) async fn keep(
         let warning = Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["Selection"]), message);
         warnings.push(warning.hint("`formwork drift` shows the change"));
     }
-    input.exclusion.set_aside(&mut input.rows);
+    if forma.selection.keep_drift {
+        input.exclusion.set_aside(&mut input.rows);
+    }
     warnings
+}
+
+/// Declares the patched values that stay although the source omits them, and returns the warning if there are any.
+fn keep_omitted(
+    missing: &MissingPatch<'_>,
+    seen: Option<&Observation>,
+    desired: &mut Desired,
+) -> Option<Diagnostic> {
+    let object = missing.row.current.as_ref()?;
+    let resource = declaration(missing.step, desired)?;
+    let mut members: IndexMap<_, _> = resource.properties.members()?.into_iter().collect();
+    let mut kept = Vec::new();
+    for edit in &missing.edits {
+        let path = Path::of([&edit.name]);
+        // Declaring a value that was changed again would make the apply overwrite that change.
+        if let Some(Observation::Present { properties, .. }) = seen
+            && properties.at(&path) != object.echo.at(&path)
+        {
+            continue;
+        }
+        if let Some(value) = object.sent.at(&path).and_then(Stored::into_plain) {
+            members.insert(edit.name.clone(), Expr::Plain(value));
+            kept.push(path);
+        }
+    }
+    if kept.is_empty() {
+        return None;
+    }
+    resource.properties = Expr::object(members);
+    let mut mark = missing.mark.clone();
+    mark.narrow_to(&kept);
+    mark.write_to(&mut resource.metadata);
+
+    let message = format!("`{}` keeps patched values that the source omits", resource.label);
+    let hint = format!(
+        "`formwork drift --absorb` writes them into the source; `--force={}` leaves them and ends the drift",
+        shell_word(resource.label.as_str())
+    );
+    Some(Diagnostic::warning(DiagnosticCode::Drifted, resource.path.clone(), message).hint(hint))
+}
+
+fn declaration<'d>(step: &Step, desired: &'d mut Desired) -> Option<&'d mut ResourceDesired> {
+    let stack = desired.stacks.iter_mut().find(|stack| stack.id == step.stack)?;
+    stack.resources.iter_mut().find(|own| own.label == step.label && own.type_name == step.type_name)
 }
 
 /// Gives a resource's declaration its patches; `None` if it cannot have all of them.
 fn declare(missing: &MissingPatch<'_>, desired: &mut Desired) -> Option<()> {
-    let step = missing.step;
-    let stack = desired.stacks.iter_mut().find(|stack| stack.id == step.stack)?;
-    let resource =
-        stack.resources.iter_mut().find(|own| own.label == step.label && own.type_name == step.type_name)?;
+    let resource = declaration(missing.step, desired)?;
     let mut properties = resource.properties.clone();
     for edit in &missing.edits {
         if edit.conflict || edit.amendments.iter().any(|amendment| amendment.op == Amend::Replace(mask())) {

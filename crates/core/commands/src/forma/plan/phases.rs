@@ -290,7 +290,7 @@ impl ApplyPlanner {
     ) -> Result<Planned<'a>, ControlError> {
         let Selected { whole, request, .. } = selected;
         let Completed { mut input, mut findings } = completed;
-        if whole.mode == Mode::Reconcile && whole.forma.selection.keep_drift && !whole.options.force {
+        if whole.mode == Mode::Reconcile && !whole.options.force {
             let keeping = kept_patches::keep(&self.planner, clearance, &whole.forma, &mut input);
             findings.warnings.extend(Box::pin(keeping).await);
         }

@@ -56,10 +56,17 @@ pub async fn add_patches(
 pub(super) fn add_values(mark: &PatchMark, patched: Vec<PatchedProperty>, drift: &mut ResourceDrift) {
     let DriftFound::Changed(changes) = &mut drift.found else { return };
     let mut origin = PatchOrigin { is_created: mark.is_created, properties: Vec::new(), applied: Vec::new() };
-    for (at, property) in patched.into_iter().enumerate() {
+    for property in patched {
         let [was, is] = [property.before, property.patched].map(|value| (!value.is_null()).then_some(value));
-        changes.insert(at, DriftChange { path: Path::of([&property.name]), was, is });
-        origin.properties.push(property.name);
+        let path = Path::of([&property.name]);
+        let is_patched = mark.has_changed(&path);
+        changes.insert(origin.properties.len(), DriftChange { path, was, is });
+        if is_patched {
+            origin.properties.push(property.name);
+        } else {
+            // This manual change is older than the patch that kept it.
+            drift.changed_after = None;
+        }
     }
     drift.patch = Some(origin);
 }

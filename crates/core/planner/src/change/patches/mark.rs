@@ -32,6 +32,9 @@ struct PatchedValue {
     before: Json,
     /// The number of the last patch that changed it, counted for this row from 1.
     patch: u32,
+    /// Whether the object had the value already, so that the patch only kept it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_manual: bool,
 }
 
 /// A property that patches have changed, with secrets masked.
@@ -61,6 +64,16 @@ impl PatchMark {
         self.values.iter().map(|value| value.patch).chain(self.is_created.then_some(1)).collect()
     }
 
+    /// Forgets the changes outside these paths.
+    pub fn narrow_to(&mut self, paths: &[Path]) {
+        self.values.retain(|value| paths.iter().any(|path| path.contains(&value.path)));
+    }
+
+    /// Whether a patch changed something below a path, instead of only keeping a manual change.
+    pub fn has_changed(&self, path: &Path) -> bool {
+        self.values.iter().any(|value| !value.is_manual && path.contains(&value.path))
+    }
+
     /// Adds the changes of a patch's step to its mark. `object` is that of its row.
     pub fn record(step: &mut Step, object: Option<&Object>) {
         let Some(after) = &step.after else { return };
@@ -78,9 +91,15 @@ impl PatchMark {
             earlier.diff_members(&Path::root(), after, &mut changes);
         }
         for (path, before) in changes {
+            let live = step.before.as_ref().filter(|_| object.is_some());
+            let is_manual =
+                live.is_some_and(|live| is_same(after.at(&path).as_ref(), live.at(&path).as_ref()));
             match mark.values.iter_mut().find(|value| value.path.contains(&path)) {
-                Some(value) => value.patch = patch,
-                None => mark.values.push(PatchedValue { path, before, patch }),
+                Some(value) => {
+                    value.patch = patch;
+                    value.is_manual &= is_manual;
+                }
+                None => mark.values.push(PatchedValue { path, before, patch, is_manual }),
             }
         }
         let shown = after.masked();
