@@ -3,7 +3,7 @@
 use crate::common::{Home, Ran};
 use crate::plugins::processes::repository;
 use crate::plugins::real::install;
-use formwork_rig::{TestPostgres, or_skip};
+use formwork_rig::TestPostgres;
 use std::fs;
 
 fn example(name: &str) -> String {
@@ -87,7 +87,9 @@ fn extracted_blog(server: &TestPostgres, sql: &str) -> (Home, String) {
 
 #[test]
 fn extracted_tables_functions_and_grants_are_rebuilt_in_order() {
-    let Some(server) = or_skip(TestPostgres::start()) else { return };
+    let Ok(server) = TestPostgres::start().inspect_err(|reason| eprintln!("skipped: {reason}")) else {
+        return;
+    };
     let (home, code) = extracted_blog(
         &server,
         "CREATE FUNCTION slug() RETURNS text LANGUAGE sql AS $$SELECT 'new'$$;
@@ -120,7 +122,9 @@ fn extracted_tables_functions_and_grants_are_rebuilt_in_order() {
 
 #[test]
 fn comments_mark_a_cycle_of_foreign_keys_and_a_type_that_is_not_extracted() {
-    let Some(server) = or_skip(TestPostgres::start()) else { return };
+    let Ok(server) = TestPostgres::start().inspect_err(|reason| eprintln!("skipped: {reason}")) else {
+        return;
+    };
     let (_home, code) = extracted_blog(
         &server,
         "CREATE TYPE mood AS ENUM ('glad');
