@@ -316,6 +316,9 @@ fn is_within(path: &str, directories: &[PathBuf]) -> bool {
 #[cfg(test)]
 #[path = "../../../../hosting/plugin-host/src/hints/defaults.rs"]
 mod defaults;
+#[cfg(test)]
+#[path = "../../../../hosting/plugin-host/src/hints/postgres_extracts.rs"]
+mod postgres_extracts;
 
 #[cfg(test)]
 mod tests {
