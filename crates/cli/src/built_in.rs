@@ -225,7 +225,10 @@ mod tests {
                 Staged::of(&plugin.files().expect("written"), Some(&program())).expect("it is valid");
             assert_eq!(written.name, name);
         }
-        assert_eq!(plugins.hints(), Plugins::none().hints());
+        let mut expected = Plugins::none().hints();
+        // An older build cannot list the objects that it does not support.
+        expected.discovery_mut().reports_unsupported.insert("POSTGRES::Database::Table".into());
+        assert_eq!(plugins.hints(), expected);
     }
 
     #[test]
