@@ -4,7 +4,7 @@
 
 use super::Assessor;
 use super::overwrite::Overwrite;
-use super::overwrite::patches::missing_in;
+use super::overwrite::patches::{kept_in, missing_in};
 use crate::authorise::Clearance;
 use crate::describe::changes::PlanChange;
 use crate::observe::drift::{DriftChange, DriftFound};
@@ -78,7 +78,7 @@ impl Assessor {
             }
             conceal_change(&prepared.stack_secrets, change, &self.key);
         }
-        for patch in missing_in(prepared).values() {
+        for patch in missing_in(prepared).into_values().chain(kept_in(prepared)) {
             if let Some(change) = changes.iter_mut().rfind(|change| shows(change, patch.step)) {
                 patch.add_edits(&mut change.drift, &prepared.rows);
                 if let Some(drift) = &mut change.drift {

@@ -58,6 +58,31 @@ pub(crate) fn missing_in(prepared: &PreparedPlan) -> BTreeMap<&RowId, MissingPat
     }
 }
 
+/// The patches that a reconcile's plan keeps in the source's stead. Their steps still have marks.
+pub(crate) fn kept_in(prepared: &PreparedPlan) -> Vec<MissingPatch<'_>> {
+    if !prepared.overwrite_consent.as_ref().is_some_and(|consent| consent.is_reconcile) {
+        return Vec::new();
+    }
+    prepared.plan.steps.iter().filter_map(|step| kept_by(step, &prepared.rows)).collect()
+}
+
+fn kept_by<'a>(step: &'a Step, rows: &'a [Row]) -> Option<MissingPatch<'a>> {
+    let mark = PatchMark::of(&step.metadata)?;
+    let row = rows.iter().find(|row| step.row.existing() == Some(&row.id))?;
+    let sent = &row.current.as_ref()?.sent;
+    let edit = |property: PatchedProperty| {
+        let path = Path::of([&property.name]);
+        let op = Amend::Add(sent.at(&path)?.into_plain()?);
+        Some(DriftedProperty {
+            name: property.name,
+            conflict: false,
+            amendments: vec![Amendment { path, op }],
+        })
+    };
+    let edits = mark.properties(sent).into_iter().filter_map(edit).collect();
+    Some(MissingPatch { row, step, mark, edits, undone: Vec::new() })
+}
+
 impl MissingPatch<'_> {
     /// Whether the plan deletes the object.
     pub fn is_deleted(&self) -> bool {
