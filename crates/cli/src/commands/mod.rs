@@ -25,6 +25,7 @@ mod formation_name;
 mod graph;
 mod history;
 mod import;
+mod incomplete_rollback;
 mod kubernetes;
 mod language;
 #[cfg(feature = "agents")]

@@ -5,7 +5,7 @@
 use super::answer::{exit_code, print_decoded, print_output, send_request};
 use super::applied_outputs;
 use super::deploy::{follow, unknown_outcomes};
-use super::forma::{fail_as_incomplete, is_incomplete_rollback};
+use super::incomplete_rollback::{fail_as_incomplete, is_incomplete_rollback};
 use crate::args::{self, FormaDecisions, FormaOutput, PlanFormat, ReviewId, StateScope, Verdict};
 use crate::context::context;
 use crate::error::CommandError;

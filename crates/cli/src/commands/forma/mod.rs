@@ -45,7 +45,6 @@ pub(crate) use terraform::import_terraform;
 #[cfg(feature = "mcp")]
 pub(super) use validate::check;
 pub(crate) use validate::validate;
-pub(super) use work::{fail_as_incomplete, is_incomplete_rollback};
 
 use super::answer::{query_source, request_error, send_request};
 use super::language::{self, Language};

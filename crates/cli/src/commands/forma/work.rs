@@ -11,6 +11,7 @@ use crate::args::{Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::answer::{exit_code, response_body, send_request};
 use crate::commands::applied_outputs;
 use crate::commands::deploy::{Followed, follow_to_end, unknown_outcomes};
+use crate::commands::incomplete_rollback::{fail_as_incomplete, is_incomplete_rollback};
 use crate::commands::{refusals, restore};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -716,21 +717,6 @@ fn takes_target_over(planned: &FormaResult) -> bool {
         .warnings
         .iter()
         .any(|warning| warning.precise_code() == Some(ErrorCode::WrongCluster.as_str()))
-}
-
-/// Turns the success of an [incomplete rollback](is_incomplete_rollback) into a failure, and says why.
-pub(crate) fn fail_as_incomplete(exit: Exit) -> Exit {
-    if exit != Exit::Done {
-        return exit;
-    }
-    say(format_args!("rollback: incomplete; the warnings name the properties that are not rolled back"));
-    Exit::Failed
-}
-
-/// Whether the plan is that of a rollback which cannot return some property.
-pub(crate) fn is_incomplete_rollback(planned: &FormaResult) -> bool {
-    let warnings = &planned.plan.warnings;
-    warnings.iter().any(|warning| warning.precise_code() == Some(ErrorCode::CannotRollBack.as_str()))
 }
 
 fn needs_approval(planned: &FormaResult) -> bool {
