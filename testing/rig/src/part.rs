@@ -19,7 +19,8 @@ const TERRAFORM_PACKAGES: [&str; 7] = [
     "terraform-provider-tls=4.3.0",
 ];
 const HASHICORP_TERRAFORM: &str = "terraform=1.15.5";
-const VAULT_PACKAGES: [&str; 2] = ["vault=2.0.1", "terraform-provider-vault=5.9.0"];
+const VAULT_PACKAGES: [&str; 3] =
+    ["vault=2.0.1", "terraform-provider-vault=5.9.0", "terraform-provider-time=0.14.0"];
 const DNS_PROVIDER: &str = "terraform-provider-dns=3.5.0";
 const HELM_3: &str = "kubernetes-helm=3.19.0";
 const HELM_4: &str = "kubernetes-helm=4.2.0";
@@ -46,7 +47,7 @@ pub enum Part {
     Terraform,
     /// HashiCorp's Terraform, which uses the providers beside OpenTofu.
     HashicorpTerraform,
-    /// Vault and its provider.
+    /// Vault, its provider, and the time provider for slow steps.
     Vault,
     /// The dns provider.
     Dns,

@@ -82,7 +82,7 @@ impl Terraform {
     /// The mirror that has a provider. `vault` and `dns` are parts of their own.
     pub fn mirror_with(&self, name: &str) -> Result<PathBuf, RigError> {
         match name {
-            "vault" => Ok(Part::Vault.locate()?.join("plugins")),
+            "vault" | "time" => Ok(Part::Vault.locate()?.join("plugins")),
             "dns" => Ok(Part::Dns.locate()?.join("plugins")),
             _ => Ok(self.mirror()),
         }

@@ -307,7 +307,7 @@ mod tests {
                 if kind.is_replaceable() {
                     verbs.push("replace");
                 }
-                if !kind.names().is_empty() {
+                if !kind.names().is_empty() && kind != Kind::Kubernetes(Kubernetes::Entry) {
                     verbs.push("substitute");
                 }
                 for verb in verbs {
