@@ -320,7 +320,6 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     extend::<wire::TokenDetails>(&mut all, "Token");
     extend::<wire::IssueToken>(&mut all, "CreateToken");
     extend::<wire::CommandDetails>(&mut all, "CommandStatus");
-    extend::<wire::DriftOrigin>(&mut all, "ResourceDrift");
     extend::<wire::ScannedTargets>(&mut all, "DiscoverAnswer");
     extend::<wire::LastSync>(&mut all, "Graph");
     for report in ["ProjectDrift", "StackDrift", "FormationDrift", "Synchronized", "DiscoverAnswer"] {
@@ -329,6 +328,8 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     for report in ["StackDrift", "FormationDrift"] {
         extend::<wire::ComputedChanges>(&mut all, report);
     }
+    // After the types that contain it, since each of those adds its plain schema again.
+    extend::<wire::DriftOrigin>(&mut all, "ResourceDrift");
     if let Some(detail) = all.get_mut("Detail") {
         let description = "A code that is more precise than `code`; `formwork explain` describes each.";
         detail["properties"]["precise_code"] = json!({ "type": "string", "description": description });
