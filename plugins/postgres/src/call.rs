@@ -10,6 +10,7 @@ use crate::pool::Pool;
 use crate::properties::{Change, text};
 use crate::session::{EffectTracker, Limits, Session};
 use crate::system::is_system;
+use crate::undeclarable;
 use formwork_model::{Json, NativeId};
 use formwork_plugin::OperationErrorCode;
 use formwork_rules::Backoff;
@@ -17,7 +18,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The properties that a read adds, which cannot be declared.
-const ADDED: [&str; 2] = ["id", "system"];
+const ADDED: [&str; 3] = ["id", "system", undeclarable::MEMBER];
 
 /// The pauses of a blocked write, during which other sessions get the locks they queued for.
 const BACKOFF: Backoff = Backoff::from_millis(500, 8_000);

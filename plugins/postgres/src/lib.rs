@@ -28,6 +28,7 @@ mod system;
 mod target;
 mod tls;
 mod type_names;
+mod undeclarable;
 mod unsupported;
 mod validate;
 

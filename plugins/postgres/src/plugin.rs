@@ -12,6 +12,7 @@ use crate::properties::{Change, without_unchanged_password};
 use crate::review::review;
 use crate::session::EffectTracker;
 use crate::target::Target;
+use crate::undeclarable;
 use crate::unsupported;
 use crate::validate::wrong_value;
 use async_trait::async_trait;
@@ -53,6 +54,11 @@ impl std::fmt::Debug for PostgresPlugin {
 fn is_restore(context: &CallContext) -> bool {
     context.operation.as_ref().is_some_and(|id| id.as_str().ends_with("_restore"))
         || context.actor.as_str() == "agent:contents_restore"
+}
+
+/// Whether a read is for discovery: it is about no resource, so its result cannot reach a plan or count as drift.
+fn is_discovery(context: &CallContext, request: &ReadRequest) -> bool {
+    request.prior_properties.is_none() && context.label.is_none() && context.operation.is_none()
 }
 
 /// The error of a call whose outcome is not known.
@@ -267,13 +273,21 @@ impl ResourcePlugin for PostgresPlugin {
     }
 
     async fn read(&self, context: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
+        let is_discovery = is_discovery(context, &request);
         let ReadRequest { resource_type, native_id, target_config, prior_properties, .. } = request;
         let name = resource_type.clone();
         let id = native_id.clone();
         let found = self.within(context, &target_config, |call| async move {
             let kind = kind(name.as_str())?;
             let id = Id::parse(&id, kind.id_part_count())?;
-            Ok(call.read(kind, &id, prior_properties.as_ref()).await?)
+            let mut found = call.read(kind, &id, prior_properties.as_ref()).await?;
+            if let Some(found) = &mut found
+                && is_discovery
+                && found["system"] != true
+            {
+                undeclarable::add(&call, kind, &id, found).await?;
+            }
+            Ok(found)
         });
         match found.await {
             Ok(Some(properties)) => Ok(ReadResult::present(resource_type, native_id, properties)),

@@ -15,3 +15,4 @@ mod recovery;
 mod review;
 mod schema;
 mod support;
+mod undeclarable;

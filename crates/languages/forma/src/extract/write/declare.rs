@@ -85,7 +85,7 @@ pub(super) fn declared(request: &ExtractRequest<'_>, mismatched_paths: &Mismatch
                     stack: Arc::clone(&resource.stack),
                     type_name: resource.found.type_name.as_str().into(),
                 },
-                notes: resource.found.notes.clone(),
+                notes: super::resources::notes(resource.found),
                 code,
             }),
             Err(error) => reports.push(left_out(resource.found, error)),

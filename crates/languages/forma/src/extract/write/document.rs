@@ -1,7 +1,7 @@
 //! Converts existing resources to the JSON document of an evaluated forma, for extracts in JSON or YAML instead of Pkl.
 
 use super::labels::{Resource, labelled};
-use super::resources::{NOT_EXTRACTABLE, no_schema, omission_report};
+use super::resources::{NOT_EXTRACTABLE, no_schema, omission_report, undeclarable_report};
 use super::{
     ExtractRequest, FoundResource, Loss, Observed, ObservedLeaf, ObservedPart, Report, UNMANAGED, elements,
 };
@@ -40,6 +40,7 @@ pub fn declarable(
             // A managed resource's properties were declared, so they need no filtering.
             Some(Extractable::Yes(_)) if resource.managed_stack().is_some() => kept.push(resource),
             Some(Extractable::Yes(fields)) => {
+                reports.extend(undeclarable_report(&resource));
                 kept.push(FoundResource {
                     properties: settable(&resource.properties, "", fields),
                     ..resource

@@ -3,9 +3,10 @@
 use super::index::Class;
 use super::tree::{Code, Member, MemberKind};
 use super::values::{Unwritable, ValueContext, ValueWriter, WriteFindings};
-use super::{FoundResource, Observed, Report};
+use super::{FoundResource, Observed, Report, elements};
 use crate::Safeguards;
-use formwork_core_model::{Json, Lifecycle, NativeId, Ref, ReplaceOrder};
+use formwork_core_model::reserved::UNDECLARABLE;
+use formwork_core_model::{Json, Lifecycle, NativeId, Ref, ReplaceOrder, Segment};
 use formwork_forma_model::SecretHolders;
 
 /// The reason for leaving out a resource whose type sets `extractable = false`.
@@ -134,7 +135,35 @@ pub(super) fn reports(resource: &FoundResource, found: &WriteFindings) -> Vec<Re
         loss: loss.clone(),
         ..omission_report(resource, message.clone())
     };
-    found.losses.iter().map(report).collect()
+    found.losses.iter().map(report).chain(undeclarable_report(resource)).collect()
+}
+
+/// The parts of a discovered object that its plugin has seen and cannot declare, each as a phrase.
+fn undeclarable(resource: &FoundResource) -> Vec<String> {
+    let Some(parts) = resource.properties.child(&Segment::Key(UNDECLARABLE.into())) else {
+        return Vec::new();
+    };
+    let phrase = |part: &Observed| {
+        part.as_plain().and_then(Json::as_str).unwrap_or("a part whose name is secret").to_owned()
+    };
+    elements(&parts).unwrap_or_default().iter().map(phrase).collect()
+}
+
+/// The comments above a resource's declaration.
+pub(super) fn notes(resource: &FoundResource) -> Vec<String> {
+    let mut notes = resource.notes.clone();
+    notes.extend(undeclarable(resource).iter().map(|part| format!("Cannot be declared: {part}.")));
+    notes
+}
+
+/// A report of the parts of a resource that cannot be declared, if it has any.
+pub(super) fn undeclarable_report(resource: &FoundResource) -> Option<Report> {
+    let parts = undeclarable(resource);
+    if parts.is_empty() {
+        return None;
+    }
+    let message = format!("the code cannot declare {}", parts.join("; "));
+    Some(resource.report(String::new(), super::Loss::PropertyLeftOut, message))
 }
 
 /// A report that a resource is left out.

@@ -7,6 +7,7 @@ mod checked;
 mod ids;
 mod random;
 use crate::schemas;
+mod undeclarable;
 mod world;
 
 use cases::{cloud_thing, config_map, definition, label, secret_map};
