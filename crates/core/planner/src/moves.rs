@@ -54,6 +54,8 @@ pub struct LabelDecisions {
     pub aliases: Vec<Option<Label>>,
     /// An error for each new label that is in doubt.
     pub doubts: Vec<Diagnostic>,
+    /// The secrets that move to a new label, each with the error that is due if another source uses it.
+    pub moved_secrets: BTreeMap<RowId, Diagnostic>,
 }
 
 /// Decides the new labels ahead of the plan, for a caller that will hide some of the users from the planner.

@@ -150,6 +150,18 @@ fn a_user_does_not_pass_a_secret_on_to_another_name() {
 }
 
 #[test]
+fn a_name_in_a_secret_map_says_whose_the_secret_is() {
+    for (name, expected) in [("contractor", "keyA=keyB"), ("payroll", STOPS)] {
+        let mut written = written("keyA loginA>keyA", "keyB loginA>keyB");
+        written["rows"][2]["sent"]["value"] =
+            json!({ "username": { "$digest": "contractor" }, "key": { "$resolved": ["keyA", "keyA"] } });
+        written["resources"][2]["properties"]["value"] =
+            json!({ "username": { "$secret": name }, "key": { "$ref": "keyB" } });
+        assert_eq!(moves(&request(written)), expected, "{name}");
+    }
+}
+
+#[test]
 fn a_secret_follows_its_entry_in_a_list() {
     let mut written = written("keyA loginA>keyA", "keyB loginA>keyB");
     written["rows"][2]["sent"]["value"] =

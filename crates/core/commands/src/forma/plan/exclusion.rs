@@ -101,6 +101,7 @@ impl ApplyPlanner {
         let moves = possible_moves(&input.request(&self.planner));
         // Users decide a new label, so decide while the excluded ones are still in view.
         let decisions = decide_new_labels(&input.request(&self.planner));
+        self.check_no_users_elsewhere(input, decisions.moved_secrets).await?;
         let rows = std::mem::take(&mut input.rows);
         let desired = &mut input.desired;
         let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);

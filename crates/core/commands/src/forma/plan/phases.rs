@@ -306,6 +306,10 @@ impl ApplyPlanner {
         if !findings.instances.is_empty() {
             adoption::check_no_writes(plan)?;
         }
+        if plan.steps.iter().any(|step| matches!(step.action, Action::Rename { .. })) {
+            let secrets = formwork_planner::decide_new_labels(&input.request(&self.planner)).moved_secrets;
+            self.check_no_users_elsewhere(input, secrets).await?;
+        }
         lookups::check_undisturbed(&request.forma, plan)?;
         lookups::check_no_loss_by_guess(&request.forma, plan, &input.rows)?;
         lookups::check_no_loss_by_sight(&request.forma, plan, &input.rows)?;

@@ -16,13 +16,22 @@ fn pairs(users_and_generators: &[(&str, &str)]) -> Json {
     declared
 }
 
+/// The stack `a`, whose generator has a new label and an alias.
+fn aliased() -> Json {
+    let mut declared = pairs(&[("role", "renamed")]);
+    declared["Resources"][1]["Alias"] = json!("password");
+    declared
+}
+
 #[tokio::test(start_paused = true)]
-async fn a_new_label_keeps_the_value_and_the_users_of_other_stacks() {
+async fn a_generator_that_another_stack_uses_moves_only_with_an_alias() {
     let world = applied(&json!({})).await;
     world.apply(pairs(&[("role", "password")])).await.unwrap();
     rotate(&world).await.unwrap();
     let before = password(&world);
-    world.apply(pairs(&[("role", "renamed")])).await.unwrap();
+    let refused = world.apply(pairs(&[("role", "renamed")])).await.unwrap_err();
+    assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::AmbiguousRename));
+    world.apply(aliased()).await.unwrap();
     assert_eq!(password(&world), before);
     assert_eq!(value(&world, "far"), before);
     assert!(is_up_to_date(&world, pairs(&[("role", "renamed")])).await);
@@ -64,7 +73,7 @@ async fn a_new_label_with_new_settings_reaches_the_users_of_other_stacks() {
     let world = applied(&json!({})).await;
     world.apply(pairs(&[("role", "password")])).await.unwrap();
     let before = password(&world);
-    let mut edited = pairs(&[("role", "renamed")]);
+    let mut edited = aliased();
     edited["Resources"].as_array_mut().unwrap().last_mut().unwrap()["Properties"]["length"] = json!(21);
     world.apply(edited).await.unwrap();
     assert_ne!(password(&world), before);

@@ -139,3 +139,29 @@ async fn a_stand_in_carries_no_secret_of_another_stack_for_a_caller_who_may_only
     assert!(!asked.is_empty());
     assert!(!json!(asked).to_string().contains("pepper"), "{asked:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_generator_follows_a_call_only_if_the_strings_of_its_inputs_stay() {
+    let call = |account: &str, generator: &str| {
+        let key = secret(PASSWORD, generator, "value");
+        json!({ "role": { "name": "role" }, "call": { "name": "call", "value": { "account": account }, "key": key } })
+    };
+    let scene = Scene::with_generator(&call("contractor", "password")).await;
+    for (account, is_refused) in [("contractor", false), ("payroll", true)] {
+        let mut edited = with_generator(&call(account, "renamed"), 32);
+        edited["Resources"].as_array_mut().unwrap().last_mut().unwrap()["Label"] = json!("renamed");
+        let request = World::reconciling(wire::from_json(edited, &scene.project).unwrap());
+        let code = scene
+            .control
+            .formae()
+            .plan(&scene.admin, &request)
+            .await
+            .err()
+            .map(|error| error.diagnostics[0].precise_code);
+        assert_eq!(
+            code,
+            is_refused.then_some(Some(formwork_core_model::ErrorCode::AmbiguousRename)),
+            "{account}"
+        );
+    }
+}

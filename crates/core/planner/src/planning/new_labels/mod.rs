@@ -21,6 +21,7 @@ use crate::{LabelDecisions, PlanRequest};
 use formwork_core_model::Diagnostics;
 use object_kind::ObjectKind;
 use rustc_hash::{FxHashMap, FxHashSet};
+use std::collections::BTreeMap;
 use users::{Evidence, Users};
 
 /// A new declaration and a removed row, by their indices.
@@ -51,14 +52,21 @@ struct Fit {
 pub(crate) fn decide_new_labels(request: &PlanRequest<'_>) -> LabelDecisions {
     let world = RequestIndex::assuming(request, UncheckedMove::Possible, &mut Diagnostics::default());
     let mut aliases = vec![None; world.nodes.len()];
+    let mut moved_secrets = BTreeMap::new();
     for &Pair { node, row } in world.new_labels.moved.keys() {
-        if world.nodes[node].row == Some(row) && world.object_kind(row) != ObjectKind::Named {
-            aliases[node] = Some(world.full_alias(row).as_str().into());
+        let kind = world.object_kind(row);
+        if world.nodes[node].row != Some(row) || kind == ObjectKind::Named {
+            continue;
+        }
+        aliases[node] = Some(world.full_alias(row).as_str().into());
+        let old = &request.rows[row];
+        if kind.has_secret() && old.label != world.nodes[node].resource.label {
+            moved_secrets.insert(old.id.clone(), world.doubt_error(node, &[(row, Evidence::UsedElsewhere)]));
         }
     }
     let mut found = Diagnostics::default();
     world.report_new_labels(&mut found);
-    LabelDecisions { aliases, doubts: found.errors().cloned().collect() }
+    LabelDecisions { aliases, doubts: found.errors().cloned().collect(), moved_secrets }
 }
 
 impl RequestIndex<'_> {

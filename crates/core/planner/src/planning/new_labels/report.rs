@@ -45,17 +45,19 @@ impl RequestIndex<'_> {
             if doubtful.is_empty() {
                 found.push(self.redraw_warning(node, &redrawn));
             } else if !self.nodes[node].resource.metadata.is_distinct() {
+                let (row, evidence) = doubtful[0];
+                let pair = Pair { node, row };
+                self.log(pair, "a new label is in doubt", &self.in_words(pair, evidence));
                 found.push(self.doubt_error(node, &doubtful));
             }
         }
     }
 
     /// `rows` is not empty.
-    fn doubt_error(&self, node: usize, rows: &[(usize, Evidence)]) -> Diagnostic {
+    pub(super) fn doubt_error(&self, node: usize, rows: &[(usize, Evidence)]) -> Diagnostic {
         let (row, evidence) = rows[0];
         let pair = Pair { node, row };
         let reason = self.in_words(pair, evidence);
-        self.log(pair, "a new label is in doubt", &reason);
         let label = &self.nodes[node].resource.label;
         let old = self.old_label(pair);
         let message =
@@ -100,7 +102,8 @@ impl RequestIndex<'_> {
             Evidence::UserChanges(user) => {
                 of_user(user, "would have it under another name or in another property")
             }
-            Evidence::TextChanges(user) => of_user(user, "would have it in a changed text"),
+            Evidence::TextChanges(user) => of_user(user, "would have it in or beside a changed text"),
+            Evidence::UsedElsewhere => format!("a resource of another source uses `{old}`"),
             Evidence::LiftsSafeguard => format!("`{old}` would lose `protect` or `retain`"),
             Evidence::OtherSettings => format!("the removed generator `{old}` has other settings"),
             Evidence::SeveralFit => "several resources are alike".to_owned(),

@@ -1,6 +1,6 @@
 //! Finds out what a plan does with the users of a removed resource.
 //!
-//! Only the source's own stacks count. The references of other stacks follow a move, and prevent a delete.
+//! Only the source's own stacks are in view. The references of other stacks follow a move, and prevent a delete.
 
 use super::Pair;
 use crate::moves::referred_value;
@@ -10,7 +10,7 @@ use crate::planning::resolve::from_state;
 use formwork_core_model::setting_names::{ACCOUNT_NAMES, OBJECT_NAMES};
 use formwork_core_model::{
     DeletionPolicy, Expr, ExprLeaf, Path, Planned, PlannedLeaf, RefTarget, Row, Segment, Stored, StoredLeaf,
-    same,
+    group, same,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,8 +27,10 @@ pub(super) enum Evidence {
     UserStaysBehind(usize),
     /// This user would have the secret under another name, or in another property.
     UserChanges(usize),
-    /// This user would have the secret in another text, which may name another account.
+    /// This user would have the secret in or beside another text, which may name another account.
     TextChanges(usize),
+    /// A resource of another source uses the old label. Only the caller can find that out.
+    UsedElsewhere,
     /// The users follow, but the new label lacks the `protect` or `retain` of the old one.
     LiftsSafeguard,
     /// Two generators share neither their settings nor a user.
@@ -139,7 +141,8 @@ impl Users {
         through_data_sources(node, direct, |node| world.nodes[node].abilities.data_source)
     }
 
-    /// The row of a user that has the new label inside a text, if it was not sent that text with the old value.
+    /// The row of a user that has the new label inside a text or beside a secret name, if it was not sent that text with
+    /// the old value, or that name.
     fn with_changed_text(&self, world: &RequestIndex<'_>, pair: Pair) -> Option<usize> {
         self.of_nodes[pair.node].iter().find_map(|(&node, paths)| {
             let row = world.nodes[node].row.filter(|row| self.of_rows[pair.row].contains(row))?;
@@ -148,12 +151,13 @@ impl Users {
                 let value = world.nodes[node].resource.properties.at(path);
                 matches!(value, Some(Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..))))
             };
-            let texts: Vec<&Path> = paths.iter().filter(is_text).collect();
+            let mut texts: Vec<Path> = paths.iter().filter(is_text).cloned().collect();
+            texts.extend(paths.iter().flat_map(|path| secret_names_beside(sent, path)));
             if texts.is_empty() {
                 return None;
             }
             let planned = from_state(world, node)?;
-            texts.into_iter().any(|path| !was_sent(&planned, sent, path)).then_some(row)
+            texts.iter().any(|path| !was_sent(&planned, sent, path)).then_some(row)
         })
     }
 
@@ -228,6 +232,16 @@ fn names_owner(key: &str) -> bool {
     OBJECT_NAMES.contains(&key.as_str()) || ACCOUNT_NAMES.iter().any(|&ending| key.ends_with(ending))
 }
 
+/// The paths of the owner's names beside a value that are stored only as digests, as all members of a secret map are.
+fn secret_names_beside(sent: &Stored, path: &Path) -> Vec<Path> {
+    let Some((_, outer)) = path.segments().split_last() else { return Vec::new() };
+    let outer: Path = outer.iter().cloned().collect();
+    let members = sent.at(&outer).and_then(|value| value.members()).unwrap_or_default();
+    let is_secret = |value: &Stored| matches!(value, Stored::Leaf(leaf) if leaf.digest().is_some());
+    let names = members.into_iter().filter(|(key, value)| names_owner(key) && is_secret(value));
+    names.map(|(key, _)| outer.key(key)).filter(|name| name != path).collect()
+}
+
 /// Whether no member that counts, and is a literal string, has changed.
 fn has_same_strings(declared: &Expr, sent: &Stored, counts: fn(&str) -> bool) -> bool {
     declared.members().unwrap_or_default().into_iter().filter(|(key, _)| counts(key)).all(|(key, member)| {
@@ -245,8 +259,20 @@ fn is_deleted(world: &RequestIndex<'_>, row: usize) -> bool {
 fn is_renamed(world: &RequestIndex<'_>, user: Pair) -> bool {
     let declared = &world.nodes[user.node].resource.properties;
     let object = world.request.rows[user.row].current.as_ref();
-    let has_other_owner = object.is_some_and(|object| !has_same_strings(declared, &object.sent, names_owner));
+    let node = &world.nodes[user.node];
+    let is_group = group::is_group(&node.resource.type_name, node.abilities);
+    let has_other_owner = object.is_some_and(|object| {
+        !has_same_strings(declared, &object.sent, names_owner)
+            || is_group && !has_same_inputs(declared, &object.sent)
+    });
     (has_other_owner || world.names_another_object(user.node, user.row)) && !world.has_aliased_row(user.node)
+}
+
+/// Whether no literal string among a module's inputs has changed. Any of them may name an account.
+fn has_same_inputs(declared: &Expr, sent: &Stored) -> bool {
+    declared.members().unwrap_or_default().into_iter().all(|(name, inputs)| {
+        sent.child(&Segment::Key(name)).is_none_or(|before| has_same_strings(&inputs, &before, |_| true))
+    })
 }
 
 fn has_new_label(world: &RequestIndex<'_>, pair: Pair) -> bool {
