@@ -156,3 +156,19 @@ fn only_a_write_that_declares_a_set_is_read_back() {
     };
     assert_eq!(["ApplyResourceChange", "ReadResource"].map(count), [2, 1], "{log}");
 }
+
+#[test]
+fn no_edit_silently_overwrites_an_s3_object_that_another_system_uploads() {
+    let Some(moto) = or_skip(Moto::start()) else { return };
+    let header = r#"import "@tfaws/tfaws.pkl"
+import "@tfaws/s3/object.pkl" as s3
+local settings = new tfaws.Config { region = "us-east-1"; s3UsePathStyle = true }
+local page = new s3.Object { label = "page"; bucket = "site"; key = "index"; content = "first"; formwork { ignoreChanges { "etag" } } }"#;
+    let Some(stack) = Stack::new("aws", &moto.variables(), header) else { return };
+    moto.python("aws('s3').create_bucket(Bucket='site')").unwrap();
+    stack.apply(0, "page");
+    moto.python("aws('s3').put_object(Bucket='site', Key='index', Body='uploaded')").unwrap();
+    stack.apply(3, r#"(page) { cacheControl = "no-cache" }"#);
+    moto.python("assert aws('s3').get_object(Bucket='site', Key='index')['Body'].read() == b'uploaded'")
+        .unwrap();
+}

@@ -50,23 +50,18 @@ impl<'a> ContentChange<'a> {
     /// Whether a declaration ignores the attribute, or the source that changes with each new content. Ignoring a later
     /// source, such as the name of a file that also has a checksum, does not leave the content to others.
     pub fn is_ignored(&self, metadata: &Metadata, declared: &Json) -> bool {
-        self.ignored_path(metadata, declared).is_some()
-    }
-
-    /// The path by which it [is ignored](Self::is_ignored).
-    fn ignored_path(&self, metadata: &Metadata, declared: &Json) -> Option<Path> {
         let ignored = IgnoredChanges::of(metadata);
         for path in self.sources() {
             let probe = with_values(&Stored::empty_object(), &[(path.clone(), Stored::Plain(true.into()))]);
             let left = ignored.as_ref().map(|ignored| ignored.removed_from(&probe)).unwrap_or(probe);
             if path.get(&without_ignored(left.masked(), declared)).is_none() {
-                return Some(path);
+                return true;
             }
             if path.get(declared).is_some() {
                 break;
             }
         }
-        None
+        false
     }
 
     /// Whether a step would lose the live content. It does not if it declares the live checksum.
@@ -81,13 +76,12 @@ impl<'a> ContentChange<'a> {
         if !self.is_written_by(step) || self.sources().any(is_live) {
             return false;
         }
-        // Ignoring a source asks to keep the live content, but the update of such a property sends the old one again.
+        // Ignoring the content asks to keep the live one, but the update of such a property sends the old one again.
         let rewrites = |name: &String| {
             let path = self.owner.key(name.as_str());
             step.action == Action::Update && patch.iter().any(|change| overlap(&change.path, &path))
         };
-        self.ignored_path(&step.metadata, &declared)
-            .is_none_or(|ignored| ignored != self.path && self.hint.rewritten_by.iter().any(rewrites))
+        !self.is_ignored(&step.metadata, &declared) || self.hint.rewritten_by.iter().any(rewrites)
     }
 
     /// Whether a step writes or deletes the content.
