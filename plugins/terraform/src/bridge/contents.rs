@@ -108,6 +108,16 @@ mod tests {
     }
 
     #[test]
+    fn a_mount_contains_its_secrets() {
+        let objects = [
+            ("vault_mount", "apps"),
+            ("vault_kv_secret_v2", "apps/data/api"),
+            ("vault_kv_secret_v2", "team/data/apps"),
+        ];
+        assert_eq!(inside(&objects, &Json::Null), [1]);
+    }
+
+    #[test]
     fn a_table_contains_its_items_and_a_secret_its_versions() {
         let objects = [
             ("aws_dynamodb_table", r#"{"account_id":"1","name":"orders","region":"eu"}"#),
