@@ -95,3 +95,30 @@ fn a_patched_value_that_an_apply_leaves_is_drift_until_it_is_forced_or_absorbed(
     world.home.run(&["drift", "--detailed-exitcode"]).ok();
     assert_eq!(world.value("a", "one", "tier"), "gold");
 }
+
+#[test]
+fn a_later_change_of_a_patched_value_that_the_source_omits_is_kept_and_stays_drift() {
+    let world = world();
+    world.write("patch.pkl", "net", ELSEWHERE, &resource("one", "tier = \"silver\""));
+    world.home.run(&["apply", "patch.pkl", "--mode", "patch", "--yes"]).ok();
+    let id = world.id("a", "one");
+    assert!(world.cloud("a").edit(&id, &members(&json!({ "tier": "gold" }))).expect("edited"));
+    for _ in 0..2 {
+        world.apply("net.pkl", &[]).ok();
+        assert_eq!(world.value("a", "one", "tier"), "gold");
+        world.home.run(&["drift", "--detailed-exitcode"]).exits(10);
+    }
+}
+
+#[test]
+fn a_patch_without_its_mode_deletes_nothing() {
+    let world = world();
+    world.write("patch.pkl", "net", ELSEWHERE, &resource("two", ""));
+    let patch = std::fs::read_to_string(world.home.path().join("patch.pkl")).expect("written");
+    world.home.write("patch.pkl", patch.replace("formae.Stack", "formae.StackResolvable"));
+    let said = world.apply("patch.pkl", &[]).exits(1).stderr;
+    assert!(said.contains("`--mode patch`"), "{said}");
+    assert_eq!(world.names("a"), ["one"]);
+    world.apply("patch.pkl", &["--take-over"]).ok();
+    assert_eq!(world.names("a"), ["two"]);
+}

@@ -171,3 +171,29 @@ async fn a_manual_change_that_a_patch_keeps_is_not_attributed_to_it() {
     assert_eq!(drift(&world).await.remove(0).patch.unwrap().properties.join(","), "uses");
     assert_eq!(world.apply(forma("a", 1)).await.unwrap_err().code, WireCode::Drifted);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_error_names_the_author_of_a_patch_only_for_its_values() {
+    let mut declared = forma("a", 1);
+    declared["Resources"][0]["Properties"] = json!({ "name": "a0", "uses": "urgent" });
+    let world = patched(declared).await;
+    world.cloud().objects.get_mut(&NativeId::from("a0")).unwrap()["value"] = json!("by hand");
+    let refused = world.apply(forma("a", 1)).await.unwrap_err();
+    let is_attributed = |property: &str| {
+        let error = refused.diagnostics.iter().find(|error| error.message.contains(property)).unwrap();
+        error.notes.iter().any(|note| note.starts_with("patched by"))
+    };
+    assert_eq!([is_attributed("a0.uses"), is_attributed("a0.value")], [true, false]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_literal_in_the_place_of_a_reference_can_be_kept() {
+    let world = World::with(Cloud::default(), forma("a", 2)).await;
+    let mut declared = forma("a", 2);
+    declared["Resources"][1]["Properties"]["uses"] = "pinned".into();
+    patch(&world, declared).await;
+    world.apply(selecting(valued(2, "edited"), json!({ "KeepDrift": true }))).await.unwrap();
+    assert_eq!(live(&world, "a0"), "edited");
+    assert_eq!(world.cloud().objects[&NativeId::from("a1")]["uses"], "pinned");
+    assert_eq!(drift(&world).await.len(), 1);
+}

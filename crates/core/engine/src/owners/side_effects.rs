@@ -9,7 +9,7 @@ use super::{OwnerSearch, RowObject};
 use crate::calls::Calls;
 use formwork_core_model::{Action, Certainty, Json, Observation, Path, Row, RowId, SlotId, Stored, TypeName};
 use formwork_engine_core::{Call, CallKind, Operation, SecretPiece, may_overlap, namespace_of};
-use formwork_planner::WrittenValues;
+use formwork_planner::{PatchMark, WrittenValues};
 use formwork_secret::{confidential_parts, for_each_text};
 use futures_util::future::{BoxFuture, FutureExt as _, Shared};
 use futures_util::stream::{self, StreamExt as _};
@@ -116,6 +116,7 @@ impl SideEffects {
         let values = self.written_values(row, writers);
         let schema = Arc::clone(&self.search.plan.types.get(&row.type_name)?.schema);
         let sent = row.current.as_ref()?.sent.clone();
+        let patched = PatchMark::of(row.declared_metadata()).unwrap_or_default().properties(&sent);
         let after = read(&self.search, row);
         let calls = Arc::clone(&self.calls);
         let id = row.id.clone();
@@ -124,6 +125,8 @@ impl SideEffects {
         Some(Box::pin(async move {
             let mut effects = values.effects(&response, &before, &after.await?);
             effects.retain(|_, value| !has_secret(&calls, value));
+            // The next apply declares a patched value again, and would undo an effect that it does not see as a change.
+            effects.retain(|name, _| patched.iter().all(|property| *property.name != **name));
             // The next apply would remove a new element of such a list, which is the writer's object, as a membership is.
             // It stays drift, so that the apply stops.
             effects.retain(|name, value| {

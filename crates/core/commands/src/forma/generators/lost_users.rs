@@ -1,10 +1,11 @@
-//! Finds the users of a generator whose replacement has stopped between its delete and its create. The state no longer has
-//! their declarations, so no rotation reaches them.
+//! Finds the users of a generator whose replacement has stopped between its delete and its create, or whose secret a patch
+//! has replaced. The state no longer has their declarations, so no rotation reaches them.
 
 use crate::forma::Formae;
 use crate::forma::stacks::all_stacks;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, ProjectId, Row};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, ProjectId, Row, mask};
 use formwork_deploy::authorise::Clearance;
+use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
 
 impl Formae {
@@ -45,6 +46,26 @@ impl Formae {
             let warning = Diagnostic::warning(DiagnosticCode::SecretUnavailable, Path::root(), message);
             warnings.push(warning.hint("to create it again, apply the forma that declares it"));
         }
+        for row in self.reader.rows(&generator.stack).await? {
+            if has_patched_secret(&row) && !row.references.contains(&generator.id) {
+                let message = format!(
+                    "`{}` has a patched secret, so it does not get the new value of `{}` even if its source uses that",
+                    row.label, generator.label
+                );
+                let warning = Diagnostic::warning(DiagnosticCode::SecretUnavailable, Path::root(), message);
+                let flag = formwork_rules::shell_word(row.label.as_str());
+                warnings
+                    .push(warning.hint(format!("to end the patch, apply its forma with `--force={flag}`")));
+            }
+        }
         Ok(warnings)
     }
+}
+
+/// Whether a patch has replaced one of a row's secrets. The row does not record where that came from.
+fn has_patched_secret(row: &Row) -> bool {
+    let (Some(mark), Some(object)) = (PatchMark::of(row.declared_metadata()), &row.current) else {
+        return false;
+    };
+    mark.properties(&object.sent).iter().any(|property| property.before == mask())
 }

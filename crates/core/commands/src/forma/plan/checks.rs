@@ -66,7 +66,15 @@ impl FrontEndChecks for CommandChecks<'_> {
         let shared =
             shared_targets(&*self.planner.reader, &self.planner.catalog, context.clearance, &origin, plan)
                 .await?;
-        for result in [of_stacks, origin.check_shared(shared)] {
+        let of_file = match &self.command {
+            Command::Apply(apply) if apply.request.mode == Mode::Reconcile => {
+                let labels = &emptied_stacks(plan) & &stack_labels(&apply.selected);
+                let emptied = stacks.stacks_labelled(&plan.project, &labels).await?;
+                origin.check_not_a_patch(&apply.request.forma, &NamedStack::docs(&emptied))
+            }
+            _ => Ok(Vec::new()),
+        };
+        for result in [of_stacks, origin.check_shared(shared), of_file] {
             match result {
                 Ok(warnings) => assessment.warn(warnings),
                 Err(mut error) => {
@@ -130,6 +138,14 @@ impl CommandChecks<'_> {
             _ => labels,
         }
     }
+}
+
+/// The labels of the stacks from which a plan deletes resources.
+fn emptied_stacks(plan: &Plan) -> BTreeSet<String> {
+    let deletes = plan.steps.iter().filter(|step| step.action == Action::Delete { replacing: false });
+    let stacks: BTreeSet<_> =
+        deletes.map(|step| &step.stack).filter(|stack| !is_target_stack(stack)).collect();
+    stacks.into_iter().map(|stack| stack_name(plan, stack).to_owned()).collect()
 }
 
 /// The labels of the stacks in which a plan has anything to do.

@@ -32,6 +32,11 @@ fn note_on_keeping(forma: &Forma, plan: &Plan, unforced: &[&Overwrite]) -> Optio
     if unforced.iter().any(|overwrite| matches!(overwrite.drift.found, DriftFound::Unreadable(_))) {
         return None;
     }
+    if forma.selection.keep_drift && unforced.iter().any(|overwrite| overwrite.drift.patch.is_some()) {
+        return Some(
+            "`--on-drift keep` keeps no patched secret, and no resource that your edit changes or needs; `--exclude LABEL` does",
+        );
+    }
     if forma.selection.keep_drift {
         return Some("`--on-drift keep` keeps no resource that your edit changes or needs");
     }
@@ -94,13 +99,16 @@ fn error_with_hints(
         let at = declared_at(forma, &prepared.plan, &prepared.rows, drift);
         for (path, message) in drift_messages(drift, at.is_root()) {
             let is_omitted = path.is_some_and(|path| is_unset(&prepared.rows, drift, path));
+            let patches = drift.patch.as_ref().filter(|origin| {
+                path.is_none_or(|path| origin.properties.iter().any(|name| Path::of([name]).contains(path)))
+            });
             let path = path.map_or_else(|| at.clone(), |path| at.key("Properties").join(path));
             let place = forma.source_map.place(&path);
             let mut error = Diagnostic::error(DiagnosticCode::Drifted, path, message).at(place);
             if !at.is_root() {
                 error.notes.extend(notes_on_renaming(&prepared.plan, overwrite, name));
             }
-            for patch in drift.patch.iter().flat_map(|origin| &origin.applied) {
+            for patch in patches.iter().flat_map(|origin| &origin.applied) {
                 error.notes.push(format!("patched by {} in `{}`", patch.author, patch.operation));
             }
             if overwrite.may_be_stale {

@@ -11,12 +11,12 @@ use formwork_deploy::assess::overwrite::patches::{MissingPatch, missing_patches}
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::shared::steps::key_of;
 use formwork_forma_model::Forma;
-use formwork_planner::PatchMark;
+use formwork_planner::{PatchMark, observed_as_declared};
 use formwork_rules::shell_word;
 use indexmap::IndexMap;
 
 /// Keeps the patches that a plan of the input would leave alone and, with `--on-drift keep`, those that it would undo.
-/// Returns a warning for each. Undoing one that conflicts with an edit, or concerns a secret or a reference, stops the
+/// Returns a warning for each. Undoing one that conflicts with an edit, or concerns a secret, stops the
 /// plan as usual.
 pub(super) async fn keep(
     planner: &FormaPlanner,
@@ -74,16 +74,21 @@ fn keep_omitted(
     let object = missing.row.current.as_ref()?;
     let resource = declaration(missing.step, desired)?;
     let mut members: IndexMap<_, _> = resource.properties.members()?.into_iter().collect();
+    let live = match seen {
+        Some(Observation::Present { properties, .. }) => Some(observed_as_declared(object, properties)),
+        _ => None,
+    };
     let mut kept = Vec::new();
     for edit in &missing.edits {
         let path = Path::of([&edit.name]);
-        // Declaring a value that was changed again would make the apply overwrite that change.
-        if let Some(Observation::Present { properties, .. }) = seen
-            && properties.at(&path) != object.echo.at(&path)
+        let mut value = object.sent.at(&path);
+        // Declaring the patch's value would overwrite a later change, so that change is kept in its place.
+        if let Some(live) = live.as_ref().map(|live| live.at(&path))
+            && live != object.echo.at(&path)
         {
-            continue;
+            value = live;
         }
-        if let Some(value) = object.sent.at(&path).and_then(Stored::into_plain) {
+        if let Some(value) = value.and_then(Stored::into_plain) {
             members.insert(edit.name.clone(), Expr::Plain(value));
             kept.push(path);
         }
@@ -124,13 +129,18 @@ fn declare(missing: &MissingPatch<'_>, desired: &mut Desired) -> Option<()> {
     Some(())
 }
 
-/// An object with amendments; `None` if one concerns a reference, a secret, or a list that has one.
+/// An object with amendments; `None` if one concerns a collection that has a reference or a secret.
 fn amended(object: &Expr, amendments: &[Amendment]) -> Option<Expr> {
     let mut literals = Json::Object(serde_json::Map::new());
     let mut members = IndexMap::new();
     for (name, member) in object.members()? {
         if let Expr::Plain(value) = member {
             literals[&*name] = value;
+            continue;
+        }
+        // A patch has put a literal in the place of a reference.
+        let own = Path::of([&name]);
+        if matches!(member, Expr::Leaf(_)) && amendments.iter().any(|amendment| amendment.path == own) {
             continue;
         }
         let mut inner = Vec::new();

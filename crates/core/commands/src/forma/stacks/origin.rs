@@ -106,6 +106,42 @@ impl Origin {
         self.findings(mode, stacks, forma, project_hint, environment_hint)
     }
 
+    /// Rejects a reconcile that looks like a patch without `--mode patch`: it only refers to a stack whose resources a file
+    /// of another name has declared. `emptied` are the stacks in which it deletes something.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED`, unless the request takes the stack over.
+    pub(in crate::forma) fn check_not_a_patch(
+        &self,
+        forma: &Forma,
+        emptied: &[StackDoc],
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        // Without a project the paths are absolute, and differ between clones.
+        let name = |file: &str| file.rsplit('/').next().map(str::to_owned);
+        for stack in emptied.iter().filter(|_| !self.take_over) {
+            let Some((own, other)) = self.file.as_ref().zip(stack.resources_file.as_ref()) else { continue };
+            let is_declared = forma.stacks.iter().any(|declared| *declared.label == *stack.label);
+            if is_declared || name(own) == name(other) {
+                continue;
+            }
+            let message = format!(
+                "This file only refers to the stack `{}`, and would delete resources that `{other}` declares",
+                stack.label
+            );
+            let path = declared_at(forma, &stack.label).cloned().unwrap_or_default();
+            let place = forma.source_map.place(&path);
+            let error = Diagnostic::error(DiagnosticCode::AmbiguousName, path, message)
+                .refined(ErrorCode::StackAppliedElsewhere)
+                .at(place)
+                .hint(
+                    "pass `--mode patch` if it is a patch, or `--take-over` if it is now the stack's source",
+                );
+            return Err(ControlError::validation("Another file declares the stack. Nothing was changed.")
+                .with_diagnostics([error]));
+        }
+        Ok(Vec::new())
+    }
+
     /// Compares this origin with each stack's, and returns the differences as warnings or as an error.
     fn findings(
         &self,
