@@ -135,3 +135,19 @@ fn comments_mark_a_cycle_of_foreign_keys_and_a_type_that_is_not_extracted() {
     assert_eq!(code.matches("need each other").count(), 1, "{code}");
     assert!(code.contains("// It needs `public.mood`"), "{code}");
 }
+
+#[test]
+fn an_extract_names_the_objects_that_have_changed_since_their_discovery() {
+    let Ok(server) = TestPostgres::start().inspect_err(|reason| eprintln!("skipped: {reason}")) else {
+        return;
+    };
+    let (home, _) = extracted_blog(
+        &server,
+        "CREATE ROLE reader; CREATE TABLE posts (id integer); CREATE TABLE drafts ()",
+    );
+    server.execute("blog", "ALTER ROLE reader CONNECTION LIMIT 3; DROP TABLE drafts");
+    let written = home.run(&["extract", "--query", "managed:false"]).ok();
+    assert_eq!(written.stderr.matches("changed after it was discovered").count(), 1, "{}", written.stderr);
+    assert!(written.stderr.contains("`connectionLimit` changed"), "{}", written.stderr);
+    assert!(written.stdout.contains("posts") && !written.stdout.contains("drafts"), "{}", written.stdout);
+}

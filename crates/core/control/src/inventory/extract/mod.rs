@@ -1,5 +1,6 @@
 //! Extracts existing resources: generates the code that declares them, as a forma or as a template.
 
+mod changed;
 mod declared;
 mod files;
 mod formation;
@@ -195,7 +196,7 @@ impl Extractor {
                 found.iter().any(|doc| doc.is_default && query.passes(doc) && !selection.has_unmanaged(doc));
             found.retain(|doc| selection.has_unmanaged(doc));
             self.add_managed(principal, &project, &selection, &mut input).await?;
-            self.add_unmanaged(&project, found, &mut input).await?;
+            let discovered = self.add_unmanaged(&project, found, &mut input).await?;
             if input.resources.is_empty() {
                 if omits_defaults && !query.is_empty() {
                     let message = "The query matches only the cloud's default objects. To extract them, add `default:true`.";
@@ -206,6 +207,7 @@ impl Extractor {
             // The code is for the project that asks, if it has a lock file.
             let stacks = input.stacks.iter().map(|stack| stack_id(&project, &stack.label)).collect();
             self.pipeline.versions.adopt(stacks).await?;
+            self.report_changed(principal, &project, discovered, &mut input).await;
             self.declare_found(principal, &project, &mut input).await?;
             self.read_withheld_files(principal, &project, &mut input).await?;
             self.add_targets(&project, &mut input).await?;
@@ -334,13 +336,14 @@ impl Extractor {
         Ok(())
     }
 
-    /// Adds the discovered objects that are still unmanaged.
+    /// Adds the discovered objects that are still unmanaged. Returns their stored properties, by their positions in the input.
     async fn add_unmanaged(
         &self,
         project: &ProjectId,
         found: Vec<UnmanagedDoc>,
         input: &mut ExtractInput,
-    ) -> Result<(), ControlError> {
+    ) -> Result<BTreeMap<usize, Stored>, ControlError> {
+        let mut discovered = BTreeMap::new();
         let mut scopes = Scopes::new(&self.pipeline.locator, ScopeSource::Records);
         for doc in found {
             if doc.is_unmanaged(project, &mut scopes).await? {
@@ -351,6 +354,7 @@ impl Extractor {
                     )),
                     None => from_stored(&doc.properties),
                 };
+                discovered.insert(input.resources.len(), doc.properties);
                 input.resources.push(FoundResource {
                     label: doc.label.as_str().into(),
                     type_name: doc.type_name,
@@ -370,7 +374,7 @@ impl Extractor {
                 });
             }
         }
-        Ok(())
+        Ok(discovered)
     }
 
     /// Adds the targets of the collected resources.
