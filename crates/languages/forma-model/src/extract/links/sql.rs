@@ -4,7 +4,7 @@
 use super::patterns::{beside, select};
 use super::{Linkable, Linker};
 use formwork_core_model::{ExtractFact, Json, PluginHints, SqlFact};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
 /// A target, a database, a schema and a name.
 type FullName = [String; 4];
@@ -61,9 +61,7 @@ pub(super) fn dependencies(
 
 /// Orders two objects, and returns whether that needs a new dependency. A doubtful one that closes a cycle gets no comment.
 fn add_dependency(linker: &mut Linker<'_>, user: usize, on: usize, is_doubtful: bool) -> bool {
-    let mut reached = BTreeSet::new();
-    linker.order.reach(user, &mut reached);
-    if reached.contains(&on) {
+    if linker.order.has_path(user, on) {
         return false;
     }
     if is_doubtful { linker.order.add(user, on) } else { linker.try_order(user, on) }
