@@ -109,7 +109,11 @@ impl Runner {
     async fn job_token(&self, audience: &str) -> Result<Secret<String>, ClientError> {
         for pause in RUNNER_PAUSES {
             match self.ask(audience).await {
-                Err(ClientError::Transport(_)) => tokio::time::sleep(pause).await,
+                Err(ClientError::Transport(_)) => {
+                    let until = "the next request for the job's token";
+                    tracing::debug!(target: "formwork::wait", until, wait_ms = pause.as_millis(), "pausing");
+                    tokio::time::sleep(pause).await;
+                }
                 answered => return answered,
             }
         }
