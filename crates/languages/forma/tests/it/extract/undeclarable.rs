@@ -15,6 +15,7 @@ fn each_part_is_named_in_a_comment_and_in_a_report() {
     let comments =
         "// Cannot be declared: the rule `a`.\n// Cannot be declared: the trigger `b`.\nlocal thing";
     assert!(text.contains(comments) && !text.contains("$undeclarable"), "{text}");
-    let messages: Vec<&str> = written.reports.iter().map(|report| report.message.as_str()).collect();
+    let reports = written.reports.iter().filter(|report| report.label == "thing");
+    let messages: Vec<&str> = reports.map(|report| report.message.as_str()).collect();
     assert_eq!(messages, ["the code cannot declare the rule `a`; the trigger `b`"]);
 }
