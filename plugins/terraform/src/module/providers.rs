@@ -8,7 +8,7 @@ use crate::calls::Target;
 use crate::failure::Failure;
 use crate::installed::{Installed, InstalledError, Settings};
 use crate::naming::TypeKind;
-use crate::options::Options;
+use crate::options::{Limits, ModuleLimits, Options};
 use crate::provider::pool::lock;
 use crate::schema::Block;
 use crate::secrets::Secrets;
@@ -23,6 +23,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Read as _};
+use std::num::NonZeroU16;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -98,6 +99,7 @@ pub(super) struct Provider {
     types: Mutex<HashMap<String, Option<Arc<Block>>>>,
     /// Opened when a target's scope is first needed. Sent code has one for each target, by its own directory.
     bridges: Mutex<HashMap<Option<PathBuf>, Bridge>>,
+    bridge_limits: Limits,
 }
 
 impl Provider {
@@ -204,8 +206,9 @@ impl ConfiguredProvider {
     fn open_bridge(&self, directory: &Path, sent: Option<&SentCode>) -> Result<Bridge, Failure> {
         let environment = sent.map_or(&self.provider.environment, |sent| &sent.environment).clone();
         let sandbox = sent.map(|sent| sent.sandbox.clone());
-        let options =
-            Options { environment, sandbox, directory: Some(directory.to_owned()), ..Options::default() };
+        let directory = Some(directory.to_owned());
+        let limits = self.provider.bridge_limits;
+        let options = Options { environment, sandbox, directory, limits, ..Options::default() };
         Bridge::open(&self.provider.installed.directory, options).map_err(unreadable)
     }
 }
@@ -222,6 +225,7 @@ pub(super) struct Providers {
     opened: Arc<Mutex<Vec<Arc<Provider>>>>,
     /// The chosen versions, by the names of their plugins.
     chosen: BTreeMap<String, String>,
+    bridge_limits: Limits,
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
@@ -231,7 +235,18 @@ fn unreadable(error: InstalledError) -> Failure {
 
 impl Providers {
     pub(super) fn new(offered: Vec<OfferedProvider>) -> Self {
-        Self { offered: offered.into(), opened: Arc::default(), chosen: BTreeMap::new() }
+        Self {
+            offered: offered.into(),
+            opened: Arc::default(),
+            chosen: BTreeMap::new(),
+            bridge_limits: Limits::default(),
+        }
+    }
+
+    /// Applies the plugin's cap to the processes that are asked for scopes.
+    pub(super) fn with_limits(mut self, limits: ModuleLimits) -> Self {
+        self.bridge_limits.max_processes = u16::try_from(limits.process_cap()).ok().and_then(NonZeroU16::new);
+        self
     }
 
     /// The same providers in the versions that the host has chosen for a call, which its target names.
@@ -259,7 +274,7 @@ impl Providers {
 
     /// The same providers with another choice of versions. Those that are open already are shared.
     fn choosing(&self, chosen: BTreeMap<String, String>) -> Self {
-        Self { offered: Arc::clone(&self.offered), opened: Arc::clone(&self.opened), chosen }
+        Self { offered: Arc::clone(&self.offered), opened: Arc::clone(&self.opened), chosen, ..*self }
     }
 
     /// The settings of every installed version.
@@ -310,6 +325,7 @@ impl Providers {
             schemas: OnceCell::new(),
             types: Mutex::default(),
             bridges: Mutex::default(),
+            bridge_limits: self.bridge_limits,
         });
         opened.push(Arc::clone(&provider));
         Ok(Some(provider))

@@ -192,7 +192,7 @@ impl Runner {
             call_timeout: limits.call_timeout_seconds.map_or(LONGEST_CALL, duration).min(super::LONGEST_RUN),
             modules: surroundings.modules,
             directory: surroundings.directory.unwrap_or_else(|| "/".into()),
-            providers: Providers::new(surroundings.providers),
+            providers: Providers::new(surroundings.providers).with_limits(limits),
             journal: OnceLock::new(),
             jobs: Jobs::default(),
             proxies: Proxies::new(lifetime, limits.process_cap()),
