@@ -23,8 +23,13 @@ pub struct ProjectServer {
 impl ProjectServer {
     /// Runs a `server start` without background reads, and waits until it serves.
     pub fn start(command: &mut Command) -> Result<Self, RigError> {
+        Self::start_syncing(command, "off")
+    }
+
+    /// Like [`Self::start`], with this `FORMWORK_SYNC_INTERVAL`.
+    pub fn start_syncing(command: &mut Command, interval: &str) -> Result<Self, RigError> {
         let log = NamedTempFile::new()?;
-        command.envs([("FORMWORK_DISCOVERY_INTERVAL", "off"), ("FORMWORK_SYNC_INTERVAL", "off")]);
+        command.envs([("FORMWORK_DISCOVERY_INTERVAL", "off"), ("FORMWORK_SYNC_INTERVAL", interval)]);
         let child = command.stdout(Stdio::null()).stderr(log.reopen()?).spawn()?;
         let mut server = Self { child, log };
         let deadline = Instant::now() + Duration::from_secs(240);

@@ -69,6 +69,18 @@ pub(super) fn cost_of(mut command: Command) -> Result<Cost, TaskError> {
     Ok(cost)
 }
 
+/// The memory that a process and all below it have written and share with no other, in MB.
+pub(super) fn private_memory(id: &str) -> u64 {
+    let mut waiting = vec![id.to_owned()];
+    let mut total = 0;
+    while let Some(id) = waiting.pop() {
+        let memory = fs::read_to_string(format!("/proc/{id}/smaps_rollup")).unwrap_or_default();
+        total += bytes(&memory, "Anonymous:");
+        waiting.extend(children(&id));
+    }
+    total / 1_000_000
+}
+
 /// A field of `smaps_rollup`, converted from kB to bytes; 0 if it is missing.
 fn bytes(rollup: &str, field: &str) -> u64 {
     let value = rollup.lines().find_map(|line| line.strip_prefix(field));

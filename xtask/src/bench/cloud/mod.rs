@@ -6,6 +6,7 @@
 //! fastest, and chains at most 1.1 times the longest one and the start.
 
 mod chains;
+mod memory;
 mod service;
 mod site;
 
@@ -17,7 +18,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
-const PARTS: [&str; 7] = ["defaults", "parallelism", "steady", "chains", "refresh", "large", "limited"];
+const PARTS: [&str; 8] =
+    ["defaults", "parallelism", "steady", "chains", "refresh", "large", "limited", "memory"];
 const LIFE_CYCLE: [Work; 4] = [Work::Create, Work::Plan, Work::Change, Work::Destroy];
 /// OpenTofu's `-parallelism` in the part of that name.
 const PARALLELISM: usize = 128;
@@ -68,6 +70,9 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     }
     if bench.has("limited") {
         bench.limited(rate)?;
+    }
+    if bench.has("memory") {
+        options.publish("server memory", &memory::measure(&binary, speed)?)?;
     }
     Ok(())
 }

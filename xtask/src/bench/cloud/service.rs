@@ -52,6 +52,8 @@ struct State {
     parameters: HashMap<String, Value>,
     /// The extra time that the writes of some parameters take.
     delays: HashMap<String, Duration>,
+    /// How often each parameter was read since the measurement began.
+    reads: HashMap<String, usize>,
 }
 
 struct Request {
@@ -96,6 +98,13 @@ impl Service {
 
     pub(super) fn traffic(&self) -> Traffic {
         lock(&self.state).traffic
+    }
+
+    /// The number of reads of the parameter that was read least.
+    pub(super) fn fewest_reads(&self) -> usize {
+        let state = lock(&self.state);
+        let reads = state.parameters.keys().map(|name| state.reads.get(name).copied().unwrap_or_default());
+        reads.min().unwrap_or_default()
     }
 
     /// The value of each parameter, by its name.
@@ -177,6 +186,7 @@ impl State {
             began_at: Instant::now(),
             parameters: HashMap::new(),
             delays: HashMap::new(),
+            reads: HashMap::new(),
         }
     }
 
@@ -184,6 +194,7 @@ impl State {
     fn begin(&mut self, speed: Speed) {
         self.speed = speed;
         self.traffic = Traffic::default();
+        self.reads.clear();
         self.tokens = f64::from(speed.requests_per_second.unwrap_or_default());
         self.filled_at = Instant::now();
         self.began_at = self.filled_at;
@@ -225,7 +236,10 @@ impl State {
             "PutParameter" => return self.put(name, body),
             "DescribeParameters" => return (200, json!({ "Parameters": self.describe(body) })),
             "ListTagsForResource" => return (200, json!({ "TagList": [] })),
-            "GetParameter" => self.parameters.get(name).cloned(),
+            "GetParameter" => {
+                *self.reads.entry(name.to_owned()).or_default() += 1;
+                self.parameters.get(name).cloned()
+            }
             "DeleteParameter" => self.parameters.remove(name),
             _ => return error("UnknownOperationException", action),
         };

@@ -202,6 +202,6 @@ impl Site {
     }
 }
 
-fn start_service() -> Result<Service, TaskError> {
+pub(super) fn start_service() -> Result<Service, TaskError> {
     Service::start().map_err(|source| TaskError::Run { command: "the stand-in for SSM".to_owned(), source })
 }
