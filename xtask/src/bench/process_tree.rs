@@ -69,7 +69,7 @@ pub(super) fn cost_of(mut command: Command) -> Result<Cost, TaskError> {
     Ok(cost)
 }
 
-/// The memory that a process and all below it have written and share with no other, in MB.
+/// The anonymous memory of a process and of all below it, in MB. That leaves out mapped programs, which they share.
 pub(super) fn private_memory(id: &str) -> u64 {
     let mut waiting = vec![id.to_owned()];
     let mut total = 0;

@@ -208,7 +208,7 @@ impl ConfiguredProvider {
         let sandbox = sent.map(|sent| sent.sandbox.clone());
         let directory = Some(directory.to_owned());
         let limits = self.provider.bridge_limits;
-        let options = Options { environment, sandbox, directory, limits, ..Options::default() };
+        let options = Options { environment, directory, sandbox, limits, ..Options::default() };
         Bridge::open(&self.provider.installed.directory, options).map_err(unreadable)
     }
 }
