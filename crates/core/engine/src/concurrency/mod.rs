@@ -260,6 +260,11 @@ impl Gates {
         window as usize
     }
 
+    /// Whether a plugin runs a provider that may fail on a throttled request.
+    pub(crate) fn may_not_retry(&self, plugin: &dyn ResourcePlugin) -> bool {
+        plugin.provider_version().is_some() && !self.hints.allows_many_writes(plugin.namespace())
+    }
+
     fn class_of(&self, call: CallDescriptor<'_>, requester: &Requester) -> Class {
         let wants_more = requester
             .parallelism()
@@ -267,8 +272,7 @@ impl Gates {
         let is_cautious = call.is_of_step
             && call.purpose != Purpose::Poll
             && !wants_more
-            && call.plugin.provider_version().is_some()
-            && !self.hints.allows_many_writes(call.plugin.namespace());
+            && self.may_not_retry(call.plugin);
         if is_cautious { Class::Steps } else { call.purpose.class() }
     }
 

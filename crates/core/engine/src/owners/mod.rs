@@ -513,8 +513,15 @@ impl OwnerSearch {
         held: RowObject<'_>,
         target: Option<&Row>,
     ) -> Observation {
-        let context =
+        let mut context =
             CallContext::observing(self.plan.project.clone(), self.actor.clone(), self.observer.clock.now());
+        // Otherwise a group would log in again, and its calls would not count against the operation's limit.
+        if let Asker::Run(operation, _) = &self.asker
+            && self.is_planned(held.row)
+            && self.plan.is_group(&held.object.type_name)
+        {
+            context.operation = Some(operation.clone());
+        }
 
         let reading = self.observer.observe_one(
             held.row,

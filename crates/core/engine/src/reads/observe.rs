@@ -73,6 +73,9 @@ fn not_queried(row: &Row, failure: Failure) -> Observation {
 /// Each target's configuration, or the failure to resolve it, by stack and target.
 type Configs = BTreeMap<(StackId, TargetRev), Result<Config, Failure>>;
 
+/// The rows to read at each target.
+type RowsByTarget = BTreeMap<TargetName, Vec<(Row, ReadLimits)>>;
+
 impl Observer {
     /// Reads the rows' current objects. `known` has the secrets of targets that are not stored yet.
     pub(crate) async fn observe(
@@ -83,7 +86,7 @@ impl Observer {
         let ObserveRequest { project, actor, trace, rows, targets, types, share } = request;
         let _batch = progress::batch(CallKind::Read, progress::targets_to_read(&rows, &*types));
         let configs = self.configs(&self.providers(&project, &actor), &rows, &targets, known).await;
-        let mut readable: BTreeMap<TargetName, Vec<(Row, ReadLimits)>> = BTreeMap::new();
+        let mut readable = RowsByTarget::new();
         for row in rows {
             let Some(object) = &row.current else { continue };
             let limits = match types.get(&object.type_name) {
@@ -110,8 +113,28 @@ impl Observer {
                 Some((row.id, seen))
             }
         };
-        let seen = self.rates.gates.query_all(&project, readable, &read).await;
+        let later = self.take_groups_that_wait(&mut readable);
+        let mut seen = self.rates.gates.query_all(&project, readable, &read).await;
+        seen.extend(self.rates.gates.query_all(&project, later, &read).await);
         seen.into_iter().flatten().collect()
+    }
+
+    /// Takes out the groups whose target also has plain objects of a provider that may not retry. A group makes ten calls of
+    /// its own, which the limit of those objects does not count.
+    fn take_groups_that_wait(&self, readable: &mut RowsByTarget) -> RowsByTarget {
+        let may_not_retry = |(row, _): &(Row, ReadLimits)| {
+            self.registry
+                .plugin(&row.type_name)
+                .is_some_and(|plugin| self.rates.gates.may_not_retry(&*plugin))
+        };
+        let mut later = RowsByTarget::new();
+        for (target, rows) in readable {
+            if rows.iter().any(may_not_retry) {
+                let groups = rows.extract_if(.., |(row, _)| self.registry.is_group(&row.type_name));
+                later.insert(target.clone(), groups.collect());
+            }
+        }
+        later
     }
 
     /// Reads any object of a row, at the target that has this row.

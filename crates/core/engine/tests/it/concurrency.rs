@@ -2,7 +2,7 @@
 
 use crate::common::plans::PlanMaker;
 use crate::common::{World, begin, failure, run, succeeded};
-use formwork_core_model::{Catalog, Observation, Plan, PluginHints, TypeAbilities, TypeName, TypeRules};
+use formwork_core_model::{Catalog, Observation, Plan, PluginHints, Row, TypeAbilities, TypeName, TypeRules};
 use formwork_engine::{Engine, NoHooks, ObserveRequest, OperationHandle, Registry, Requester, Share};
 use formwork_plugin::{Operation, OperationErrorCode};
 use formwork_scripted_plugin::How;
@@ -189,11 +189,15 @@ impl Catalog for NoTypes {
 
 /// Reads all objects as a plan does, and returns the number that were found.
 async fn observe_all(world: &World, engine: &Engine) -> usize {
+    observe_rows(engine, world.rows().await).await
+}
+
+async fn observe_rows(engine: &Engine, rows: Vec<Row>) -> usize {
     let request = ObserveRequest {
         project: "project".into(),
         actor: "actor".into(),
         trace: None,
-        rows: world.rows().await,
+        rows,
         targets: Vec::new(),
         types: Arc::new(NoTypes),
         share: Share::Whole,
@@ -265,6 +269,31 @@ async fn a_plan_repeats_a_rejected_read_only_above_ten_calls() {
     for (count, found) in [(10, 9), (60, 60)] {
         let (world, engine) = with_rejected_read(count).await;
         assert_eq!(observe_all(&world, &engine).await, found);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn groups_are_read_after_the_plain_objects_of_a_provider_that_may_not_retry() {
+    for (retries, seconds) in [(false, 2), (true, 1)] {
+        let world = provider_world();
+        let mut hints = PluginHints::default();
+        if retries {
+            hints.allow_many_writes("test");
+        }
+        let group_type = formwork_core_model::group::module_call_type();
+        let registry = Registry::new().with_hints(Arc::new(hints));
+        let types = [TypeName::from("T"), group_type.clone()];
+        registry.register(Arc::clone(&world.provider) as _, types).expect("the types are free");
+        let engine = world.engine_with("owner", Arc::new(NoHooks), Arc::new(registry));
+        assert_eq!(run(&engine, "op", creates(&world, 2, &How::Slow(SECOND)), Vec::new()).await, succeeded());
+        let mut rows = world.rows().await;
+        rows[0].type_name = group_type;
+        for row in &rows {
+            world.provider.next(Operation::Read, row.label.as_str(), How::Slow(SECOND));
+        }
+        let began = Instant::now();
+        assert_eq!(observe_rows(&engine, rows).await, 2);
+        assert_eq!(began.elapsed().as_secs(), seconds);
     }
 }
 
