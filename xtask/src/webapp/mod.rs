@@ -2,7 +2,6 @@
 //! The emulator's own listing decides what exists.
 
 pub(crate) mod by_hand;
-pub(crate) mod checkov;
 pub(crate) mod world;
 
 use crate::TaskError;

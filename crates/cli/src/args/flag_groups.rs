@@ -21,15 +21,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Reviews", &["submit", "review", "review-source", "emergency"]),
     (
         "Output",
-        &[
-            "format",
-            "terraform-json",
-            "all-properties",
-            "detailed-exitcode",
-            "timings",
-            "watch",
-            "status-output-layout",
-        ],
+        &["format", "all-properties", "detailed-exitcode", "timings", "watch", "status-output-layout"],
     ),
     ("Limits", &["parallelism", "lock-timeout", "eval-timeout", "eval-memory"]),
 ];

@@ -285,7 +285,6 @@ impl Control {
                 &formation_records,
                 &stacks,
                 &watched,
-                &planner,
                 pipeline,
             ),
             forma_graphs: FormaGraphs::new(services, &projects, &planner),

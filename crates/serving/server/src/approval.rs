@@ -48,7 +48,6 @@ const EXEMPT_ROUTES: &[&str] = &[
     "planFormation",
     "checkPlan",
     "graphForma",
-    "getDeclaredStackDrift",
     "extractTerraformState",
     "lookUp",
     "testRule",

@@ -19,7 +19,6 @@ pub(crate) mod private_files;
 mod read_back;
 mod reading;
 mod recent_plans;
-mod report;
 mod scope;
 mod validation;
 

@@ -14,7 +14,7 @@ use serde_json::json;
 use std::fmt::Write as _;
 
 /// The properties of a call.
-const FIELDS: [&str; 12] = [
+const FIELDS: [&str; 11] = [
     "source",
     "version",
     "checksum",
@@ -26,7 +26,6 @@ const FIELDS: [&str; 12] = [
     "environmentInputs",
     "secretEnvironmentInputs",
     "variableFiles",
-    "ephemeralInputs",
 ];
 
 /// The properties of the plugin's manifest.

@@ -10,7 +10,6 @@
 mod admin_token;
 mod agents;
 mod background;
-mod caller;
 pub mod destination;
 mod device_sign_in;
 mod host;
@@ -224,9 +223,7 @@ impl Session {
     }
 
     fn new(context: &Context, client: Client, location: Server) -> Self {
-        let ephemeral = context.ephemeral.clone();
         let client = client
-            .with_ephemeral_values(move || ephemeral.header())
             .with_traceparent(telemetry::traceparent())
             .with_provider_versions(&context.provider_versions());
         Self {

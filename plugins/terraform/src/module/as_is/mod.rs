@@ -6,22 +6,21 @@
 pub(super) mod addresses;
 mod backend;
 pub(super) mod checkout;
-pub(super) mod declared;
 pub(super) mod files;
 mod kept_code;
 pub(super) mod layout;
 pub(super) mod moves;
+mod objects_only;
 pub(super) mod other_state;
 mod reading;
-pub(super) mod variables;
+mod variables;
 
 use super::call::Call;
 use super::root::{Module, RootInputs};
 use crate::failure::Failure;
 use files::PackageCopy;
-use std::collections::BTreeSet;
 use std::path::PathBuf;
-use variables::{DeclaredVariables, Variables};
+use variables::Variables;
 
 /// The workspace that always exists.
 const DEFAULT_WORKSPACE: &str = "default";
@@ -30,8 +29,6 @@ const DEFAULT_WORKSPACE: &str = "default";
 pub(super) struct AsIs {
     workspace: String,
     pub(super) variables: Variables,
-    /// The variables that it declares, if its caller's environment may set any.
-    pub(super) variable_names: BTreeSet<String>,
     /// Set unless it works in its checkout.
     copy: Option<PackageCopy>,
 }
@@ -46,17 +43,9 @@ impl AsIs {
                 "its `workspace` is not a valid name. Use letters, digits, `-` and `_`",
             ));
         }
-        let declared = if super::caller::has_inputs() {
-            // The program reports code that cannot be parsed.
-            DeclaredVariables::of(module).or_else(|_| DeclaredVariables::secret_ones(module))?
-        } else {
-            DeclaredVariables::secret_ones(module)?
-        };
-        let ephemeral = declared.ephemeral_values(call, parts.ephemeral, parts.sent.map(AsRef::as_ref))?;
         Ok(Self {
             workspace: workspace.to_owned(),
-            variables: Variables::of(call, &declared.sensitive, ephemeral)?,
-            variable_names: declared.names,
+            variables: Variables::of(call, &variables::sensitive_names(module)?)?,
             copy: (!parts.is_checkout).then(|| PackageCopy::new(parts, module)),
         })
     }
