@@ -155,6 +155,7 @@ fn main() -> ExitCode {
         ["test", "--suite", "modules", rest @ ..] => modules::run(rest),
         ["test", "--suite", "journey", name, rest @ ..] => journeys::run(name, rest),
         ["test", "--suite", "by-hand", rest @ ..] => webapp::by_hand::run(rest),
+        ["test", "--suite", "checkov", rest @ ..] => webapp::checkov::run(rest),
         ["test", "--suite", "webapp", rest @ ..] => webapp::run(rest),
         ["test", "--suite", "operators", rest @ ..] => operators::run(rest),
         ["test", "--suite", "example-rules", rest @ ..] => example_rules::run(rest),

@@ -50,6 +50,11 @@ pub struct Stats {
 /// stacks that a request declares are planned and applied with them.
 pub const PROVIDERS_HEADER: &str = "formwork-providers";
 
+/// The header with the values of the ephemeral variables of Terraform root modules, which only this request and its operation
+/// get. It is a JSON array. Each entry has texts in `environment` and values in `values`, by the names of the variables, and
+/// may be limited to one `target`, `source` and `workspace`.
+pub const EPHEMERAL_HEADER: &str = "formwork-ephemeral";
+
 /// The header that limits a request to the stacks and formations of one environment, as a query:
 /// `project=shop&environment=dev`. Its optional `named` is a stack that the user has named, or an address in one. An older
 /// server ignores the header.

@@ -92,8 +92,8 @@ pub use history::{
     SOURCE_HEADER,
 };
 pub use inventory::{
-    ENVIRONMENT_HEADER, InstalledPlugin, ListedResource, PROVIDERS_HEADER, PluginSchema, ProviderUse, Stats,
-    TargetsReaped,
+    ENVIRONMENT_HEADER, EPHEMERAL_HEADER, InstalledPlugin, ListedResource, PROVIDERS_HEADER, PluginSchema,
+    ProviderUse, Stats, TargetsReaped,
 };
 pub use known_refusal::KnownRefusal;
 pub use large_answer::LargeAnswer;
@@ -130,7 +130,8 @@ pub use sign_on::{
 };
 pub use state::{StackOutputs, StateCommand, StateEntry, StateMove, StateObject};
 pub use terraform::{
-    ExportCopy, ExportFile, TerraformExport, TerraformExtract, TerraformResource, TerraformTarget,
+    ExportCopy, ExportFile, TerraformExport, TerraformExtract, TerraformPlan, TerraformResource,
+    TerraformTarget,
 };
 pub use time::Time;
 pub use token::{NewToken, Token};

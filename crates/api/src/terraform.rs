@@ -67,6 +67,16 @@ impl fmt::Debug for TerraformResource {
     }
 }
 
+/// The member that the result of a command has if `terraform_plan` was asked for. It is sent in the same object.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct TerraformPlan {
+    /// The plan in the format of `terraform show -json`, without secrets. Its member `formwork` lists what it leaves out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub terraform_plan: Option<Json>,
+}
+
 /// A stack as a Terraform configuration with its state.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]

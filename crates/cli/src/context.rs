@@ -24,6 +24,8 @@ static CONTEXT: LazyLock<Mutex<Context>> = LazyLock::new(|| {
         .replace(|stack| formwork_plugin_terraform::export::export(stack, &built_in::installations()?));
     #[cfg(feature = "terraform")]
     {
+        context.plan_exporter =
+            Some(|plan| formwork_plugin_terraform::export::export_plan(plan, &built_in::installations()?));
         context.check_package = Some(formwork_module_install::check_packed);
         context.install_edited = Some(crate::modules::install_edited);
     }

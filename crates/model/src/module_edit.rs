@@ -32,6 +32,19 @@ pub struct Requested {
     /// The addresses to limit the plan to, with what they depend on. Empty for the whole call.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub only: Vec<String>,
+    /// The addresses to leave out of the plan, with what depends on them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub exclude: Vec<String>,
+    /// Whether the objects of `only`, and what depends on them, are deleted instead of applied.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub destroy: bool,
+}
+
+impl Requested {
+    /// Whether the plan covers only some of the call's objects.
+    pub fn is_partial(&self) -> bool {
+        !self.only.is_empty() || !self.exclude.is_empty()
+    }
 }
 
 /// One edit of a call's state, or one stage of a move between two resources.

@@ -17,7 +17,7 @@ use std::time::UNIX_EPOCH;
 const PROJECT_FILE: &str = "formwork.json";
 const MAX_PROJECT_BYTES: u64 = 1 << 20;
 /// Follows the project's directory in a path from `paths.inCheckout`.
-const END_OF_CHECKOUT: &str = "/./";
+pub(crate) const END_OF_CHECKOUT: &str = "/./";
 
 /// A directory, and its place in a project or repository, which is the same in every clone.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +49,12 @@ fn project_settings(root: &Path) -> Option<Json> {
     serde_json::from_reader(BufReader::new(file.take(MAX_PROJECT_BYTES))).ok()
 }
 
+/// The id of the project in a directory, under either of its keys.
+pub(crate) fn project_id(root: &Path) -> Option<String> {
+    let settings = project_settings(root)?;
+    settings["id"].as_str().or(settings["project"].as_str()).map(str::to_owned)
+}
+
 impl Directory {
     /// Describes a directory. Its root is the checkout that the path names, or else the nearest enclosing project or
     /// repository.
@@ -69,6 +75,16 @@ impl Directory {
             checkout: root.and_then(identity),
             project: file.and_then(|settings| settings["id"].as_str().map(str::to_owned)),
         }
+    }
+
+    /// The root that it is in, or that it is named from.
+    pub(crate) fn root(&self) -> Option<PathBuf> {
+        self.root.as_ref().map(PathBuf::from)
+    }
+
+    /// The id of its project.
+    pub(crate) fn project(&self) -> Option<&str> {
+        self.project.as_deref()
     }
 
     /// Whether a server made it for a target's sent code. No setting or grant can choose such a directory.

@@ -4,19 +4,25 @@ use crate::schema::{Attribute, Block};
 use crate::value::{Value, for_each_attribute};
 use formwork_core_model::setting_names::{holds_credential, mentions_credential};
 use formwork_model::{Json, Path};
-use formwork_secret::{Redactor, Secret, for_each_text, repeats_secret};
+use formwork_secret::{Redactor, Secret, for_each_text, may_be_word, repeats_secret};
 use std::ffi::OsString;
+use std::sync::Arc;
 
 /// Secret strings. A [`Redactor`] is expensive to build, so that waits until there is a message.
 #[derive(Clone, Default)]
-pub(crate) struct Secrets(Vec<Secret<String>>);
+pub(crate) struct Secrets {
+    values: Vec<Secret<String>>,
+    /// The texts that a module's source has in the clear. A secret that is a part of one is not revealed by it.
+    public: Arc<[String]>,
+}
 
 impl Secrets {
     /// The values of the variables whose names suggest a credential.
     pub(crate) fn of_environment(environment: &[(OsString, OsString)]) -> Self {
         let secret =
             environment.iter().filter(|(name, value)| is_credential(&name.to_string_lossy(), value.to_str()));
-        Self(secret.map(|(_, value)| Secret::new(value.to_string_lossy().into_owned())).collect())
+        let values = secret.map(|(_, value)| Secret::new(value.to_string_lossy().into_owned())).collect();
+        Self { values, ..Self::default() }
     }
 
     /// Adds the strings at these paths.
@@ -51,25 +57,73 @@ impl Secrets {
 
     pub(crate) fn add(&mut self, text: &str) {
         if !self.texts().any(|known| known == text) {
-            self.0.push(Secret::new(text.to_owned()));
+            self.values.push(Secret::new(text.to_owned()));
         }
+    }
+
+    pub(crate) fn extend(&mut self, other: &Self) {
+        other.texts().for_each(|text| self.add(text));
     }
 
     pub(crate) fn texts(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(|secret| secret.expose().as_str())
+        self.values.iter().map(|secret| secret.expose().as_str())
     }
 
-    /// Whether a text contains one of the secrets, as far as they are long enough to be recognised.
+    /// Sets the texts that the source has in the clear.
+    pub(crate) fn set_public(&mut self, texts: Vec<String>) {
+        self.public = texts.into();
+    }
+
+    /// Takes those texts from other secrets.
+    pub(crate) fn share_public(&mut self, other: &Self) {
+        self.public = Arc::clone(&other.public);
+    }
+
+    /// The texts in the clear that contain a secret. The others make no difference.
+    pub(crate) fn public_with_secrets(&self) -> Vec<String> {
+        self.public.iter().filter(|text| self.are_spelled_in(text)).cloned().collect()
+    }
+
+    /// Whether a text contains one of the secrets, as far as they are long enough to be recognised, outside the texts that the
+    /// source has in the clear.
     pub(crate) fn occur_in(&self, text: &str) -> bool {
+        self.texts().any(|secret| {
+            repeats_secret(text, secret)
+                && text.match_indices(secret).any(|(at, _)| !self.is_public_at(text, at, secret))
+        })
+    }
+
+    /// Whether a text contains a secret, but only within texts that the source has in the clear.
+    pub(crate) fn are_public_in(&self, text: &str) -> bool {
+        !self.public.is_empty() && self.are_spelled_in(text) && !self.occur_in(text)
+    }
+
+    fn are_spelled_in(&self, text: &str) -> bool {
         self.texts().any(|secret| repeats_secret(text, secret))
     }
 
+    /// Whether the occurrence of a secret at an offset lies within a text that the source has in the clear.
+    fn is_public_at(&self, text: &str, at: usize, secret: &str) -> bool {
+        self.public.iter().any(|public| {
+            // A literal that is just the secret may be its origin, so it must not exempt every copy.
+            if public == secret {
+                return text == secret && may_be_word(secret);
+            }
+            let mut starts = public.match_indices(secret).filter_map(|(offset, _)| at.checked_sub(offset));
+            starts.any(|start| text.as_bytes()[start..].starts_with(public.as_bytes()))
+        })
+    }
+
     pub(crate) fn redact(&self, text: &str) -> String {
+        self.redactor().redact(text).into_owned()
+    }
+
+    pub(crate) fn redactor(&self) -> Redactor {
         let mut redactor = Redactor::new();
-        for secret in &self.0 {
+        for secret in &self.values {
             redactor.add(secret);
         }
-        redactor.redact(text).into_owned()
+        redactor
     }
 }
 
@@ -84,6 +138,20 @@ fn is_credential(name: &str, text: Option<&str>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_secret_is_exempt_only_within_a_text_that_the_source_has() {
+        let mut secrets = Secrets::default();
+        secrets.add("postgres");
+        secrets.add("postgres.internal-9f8e");
+        secrets.set_public(["shop-postgres.internal", "postgres"].map(str::to_owned).into());
+        for public in ["postgres", "tcp://shop-postgres.internal:5432"] {
+            assert!(secrets.are_public_in(public), "{public}");
+        }
+        for secret in ["user=postgres", "postgres@shop-postgres.internal", "shop-postgres.internal-9f8e"] {
+            assert!(secrets.occur_in(secret), "{secret}");
+        }
+    }
 
     #[test]
     fn credentials_in_variables_are_redacted_but_not_paths_or_methods() {

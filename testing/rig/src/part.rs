@@ -22,6 +22,8 @@ const HASHICORP_TERRAFORM: &str = "terraform=1.15.5";
 const VAULT_PACKAGES: [&str; 3] =
     ["vault=2.0.1", "terraform-provider-vault=5.9.0", "terraform-provider-time=0.14.0"];
 const DNS_PROVIDER: &str = "terraform-provider-dns=3.5.0";
+const ARCHIVE_2_7: &str = "terraform-provider-archive=2.7.1";
+const ARCHIVE_2_8: &str = "terraform-provider-archive=2.8.0";
 const HELM_3: &str = "kubernetes-helm=3.19.0";
 const HELM_4: &str = "kubernetes-helm=4.2.0";
 const MOTO: &str = "moto[server]==5.2.7";
@@ -51,6 +53,8 @@ pub enum Part {
     Vault,
     /// The dns provider.
     Dns,
+    /// The archive provider in a minor version, 7 or 8, so that it can be upgraded.
+    Archive(u8),
     /// The AWS emulator.
     Moto,
     /// An OpenID provider, a driver of browsers, GitHub's client of its runner, and the linter of the scripts that use them.
@@ -69,11 +73,13 @@ pub enum Part {
 
 impl Part {
     /// What the tests need.
-    pub const FOR_TESTS: [Self; 11] = [
+    pub const FOR_TESTS: [Self; 13] = [
         Self::Terraform,
         Self::HashicorpTerraform,
         Self::Vault,
         Self::Dns,
+        Self::Archive(7),
+        Self::Archive(8),
         Self::Moto,
         Self::SignOn,
         Self::Console,
@@ -88,6 +94,7 @@ impl Part {
         [Self::Terraform, Self::HashicorpTerraform, Self::Moto, Self::SignOn, Self::Console, Self::Mcp]
             .into_iter()
             .chain([Self::Vault, Self::Dns, Self::Cross])
+            .chain([7, 8].map(Self::Archive))
             .chain([3, 4].map(Self::Helm))
             .chain(KUBERNETES_MINORS.map(Self::Kubernetes))
     }
@@ -150,6 +157,7 @@ impl Part {
             Self::Cross => CROSS_PACKAGES.map(str::to_owned).to_vec(),
             Self::Vault => VAULT_PACKAGES.map(str::to_owned).to_vec(),
             Self::Dns => vec![DNS_PROVIDER.to_owned()],
+            Self::Archive(minor) => vec![if minor == 7 { ARCHIVE_2_7 } else { ARCHIVE_2_8 }.to_owned()],
             Self::Moto => vec![MOTO.to_owned()],
             Self::Mcp => vec![MCP_FOR_PYTHON.to_owned(), MCP_FOR_NODE.to_owned()],
             Self::Console => CONSOLE_PACKAGES.map(str::to_owned).to_vec(),
@@ -192,6 +200,7 @@ impl fmt::Display for Part {
             Self::Mcp => formatter.write_str("mcp"),
             Self::Console => formatter.write_str("console"),
             Self::SignOn => formatter.write_str("sign-on"),
+            Self::Archive(minor) => write!(formatter, "archive-2.{minor}"),
             Self::Helm(major) => write!(formatter, "helm-{major}"),
             Self::Kubernetes(minor) => write!(formatter, "kubernetes-1.{minor}"),
         }

@@ -6,6 +6,7 @@ import difflib
 import json
 import os
 import secrets
+import signal
 import subprocess
 import sys
 import tempfile
@@ -85,6 +86,30 @@ class Job:
                 require(any(text in line for text in warns), f"an unexpected warning:\n{output.stderr}")
         return output
 
+    def interrupt(self, directory: str, *words: str, when: Callable[[], bool], code: int) -> None:
+        """Runs a command, and presses Ctrl-C as soon as a condition holds."""
+        print(f"  {directory}$ formwork", *words, "^C", flush=True)
+        log = self.home / "interrupted.log"
+        deadline = time.monotonic() + SECONDS
+        with log.open("w") as output:
+            process = subprocess.Popen(
+                [self.options.formwork, *words],
+                cwd=self.clone / directory,
+                env=os.environ | self.variables,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                start_new_session=True,
+            )
+        while not when() and time.monotonic() < deadline:
+            require(process.poll() is None, f"the command has ended by itself:\n{log.read_text()}")
+            time.sleep(0.1)
+        # A terminal signals the whole group.
+        os.killpg(process.pid, signal.SIGINT)
+        require(process.wait(SECONDS) == code, f"the command exits with {process.returncode}:\n{log.read_text()}")
+        if self.options.show:
+            print(log.read_text())
+
     def git(self, *words: str | Path) -> None:
         identity = ["-c", "user.name=A colleague", "-c", "user.email=colleague@example.com"]
         run("git", *identity, *words, directory=self.clone, variables=self.variables)
@@ -102,7 +127,7 @@ class Job:
 
     def push(self, message: str) -> None:
         self.git("add", "--all")
-        self.git("commit", "--message", message)
+        self.git("commit", "--allow-empty", "--message", message)
         self.git("push", "origin", "HEAD")
 
 
@@ -146,6 +171,11 @@ def play(journey: Callable[[Team], None]) -> None:
     parser.add_argument("--mirror", type=Path, help=argparse.SUPPRESS)
     parser.add_argument("--postgres", action="append", default=[], help=argparse.SUPPRESS)
     parser.add_argument("--emulator", action="append", default=[], help=argparse.SUPPRESS)
+    parser.add_argument("--vault", action="append", default=[], help=argparse.SUPPRESS)
+    parser.add_argument("--vault-token", help=argparse.SUPPRESS)
+    parser.add_argument("--program", type=Path, help=argparse.SUPPRESS)
+    parser.add_argument("--providers", type=Path, action="append", default=[], help=argparse.SUPPRESS)
+    parser.add_argument("--quick", action="store_true", help="run the short form, as CI does")
     parser.add_argument("--plugin-dir", type=os.path.abspath, help="keep the installed providers here")
     parser.add_argument("--show", action="store_true", help="print the output of each command")
     options = parser.parse_args()

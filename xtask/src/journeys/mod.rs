@@ -3,7 +3,7 @@
 //! This starts the servers. The journey is the script of its name, and `jobs.py` has the conditions that all share.
 
 use crate::{TaskError, cargo, process, root};
-use formwork_rig::{Moto, NetworkPostgres, Part, Terraform, TestPostgres, close_environment};
+use formwork_rig::{Moto, NetworkPostgres, Part, Terraform, TestPostgres, Vault, close_environment};
 use std::io;
 use std::process::Command;
 
@@ -13,23 +13,27 @@ struct Journey {
     postgres_servers: usize,
     /// `--quick` starts none, since the AWS provider alone takes half a minute to install.
     emulators: usize,
+    /// `--quick` starts half of them. A journey with these runs Terraform code.
+    vault_servers: usize,
 }
 
-const JOURNEYS: [Journey; 1] = [Journey { name: "adopt", postgres_servers: 2, emulators: 2 }];
+const JOURNEYS: [Journey; 2] = [
+    Journey { name: "adopt", postgres_servers: 2, emulators: 2, vault_servers: 0 },
+    Journey { name: "terraform", postgres_servers: 0, emulators: 0, vault_servers: 4 },
+];
 
 /// The names of all journeys.
 pub(crate) fn names() -> impl Iterator<Item = &'static str> {
     JOURNEYS.iter().map(|journey| journey.name)
 }
 
-/// Runs a journey in a closed environment. Its script gets the options other than `--bin` and `--quick`.
+/// Runs a journey in a closed environment. Its script gets the options other than `--bin`.
 pub(crate) fn run(name: &str, arguments: &[&str]) -> Result<(), TaskError> {
     let journey = JOURNEYS.iter().find(|journey| journey.name == name).ok_or(TaskError::Usage)?;
     let mut options = arguments.to_vec();
     let flag = options.windows(2).position(|pair| pair[0] == "--bin");
     let directory = flag.and_then(|at| options.drain(at..at + 2).next_back());
     let is_quick = options.contains(&"--quick");
-    options.retain(|option| *option != "--quick");
     let formwork = cargo::formwork(directory, if is_quick { "dev" } else { cargo::FAST })?;
     let home = tempfile::tempdir().map_err(TaskError::file("temporary directory"))?;
 
@@ -58,7 +62,25 @@ pub(crate) fn run(name: &str, arguments: &[&str]) -> Result<(), TaskError> {
     for emulator in &emulators {
         python.arg("--emulator").arg(emulator.url());
     }
+    let count = if is_quick { journey.vault_servers / 2 } else { journey.vault_servers };
+    let vaults = (0..count).map(|_| Vault::start()).collect::<Result<Vec<_>, _>>()?;
+    add_vaults(&mut python, &vaults)?;
     process::run(python.args(options))
+}
+
+/// Gives a script its Vault servers, if it has any, with the program and the providers for them.
+fn add_vaults(python: &mut Command, vaults: &[Vault]) -> Result<(), TaskError> {
+    let Some(first) = vaults.first() else { return Ok(()) };
+    let [_, (_, token)] = first.variables();
+    python.arg("--vault-token").arg(token);
+    for vault in vaults {
+        python.arg("--vault").arg(vault.url());
+    }
+    python.arg("--program").arg(Terraform::locate()?.program());
+    for part in [Part::Vault, Part::Archive(7), Part::Archive(8)] {
+        python.arg("--providers").arg(part.locate()?.join("plugins"));
+    }
+    Ok(())
 }
 
 /// A server for shared states. It has a port, since a `formwork.json` cannot name a socket.

@@ -111,6 +111,10 @@ pub(super) fn of_round(round: u64) -> Vec<Batch> {
     for name in crate::journeys::names() {
         batches.push(Batch::test(&format!("--suite journey {name}"), Vec::new()));
     }
+    batches.push(Batch::test(
+        "--suite journey terraform",
+        vec![("FORMWORK_TEST_PROGRAM", "terraform".to_owned())],
+    ));
     batches.push(Batch::sweep("fleet"));
     batches
 }

@@ -2,6 +2,7 @@
 //! The emulator's own listing decides what exists.
 
 pub(crate) mod by_hand;
+pub(crate) mod checkov;
 pub(crate) mod world;
 
 use crate::TaskError;

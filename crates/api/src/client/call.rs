@@ -304,6 +304,11 @@ impl Call<'_> {
         if let Some(versions) = &self.client.provider_versions {
             request = request.header(crate::PROVIDERS_HEADER, versions);
         }
+        if let Some(values) = self.client.ephemeral.as_ref().and_then(|supply| supply()) {
+            let mut header = hyper::header::HeaderValue::from_str(values.expose())?;
+            header.set_sensitive(true);
+            request = request.header(crate::EPHEMERAL_HEADER, header);
+        }
         if let Some(environment) = &self.client.environment {
             request = request.header(crate::ENVIRONMENT_HEADER, environment);
         }

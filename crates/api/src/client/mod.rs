@@ -44,6 +44,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// The most bytes of an answer.
 const MAX_ANSWER: usize = 256 << 20;
 
+type EphemeralSupply = dyn Fn() -> Option<Secret<String>> + Send + Sync;
+
 /// A client of the server's API.
 ///
 /// It sends each request once, with two exceptions: a read whose connection breaks, and a request whose [`Bearer`]
@@ -64,6 +66,8 @@ pub struct Client {
     source: Option<String>,
     /// The value of [`PROVIDERS_HEADER`](crate::PROVIDERS_HEADER).
     provider_versions: Option<String>,
+    /// Supplies the value of [`EPHEMERAL_HEADER`](crate::EPHEMERAL_HEADER).
+    ephemeral: Option<std::sync::Arc<EphemeralSupply>>,
     /// The value of [`ENVIRONMENT_HEADER`](crate::ENVIRONMENT_HEADER).
     environment: Option<String>,
     /// The value of [`PROJECT_RULES`](crate::PROJECT_RULES), as JSON.
@@ -120,6 +124,7 @@ impl Client {
             traceparent: None,
             source: None,
             provider_versions: None,
+            ephemeral: None,
             environment: None,
             project_rules: None,
             parallelism: None,
@@ -168,6 +173,16 @@ impl Client {
     pub fn with_provider_versions(mut self, versions: &std::collections::BTreeMap<String, String>) -> Self {
         let pairs = versions.iter().map(|(plugin, version)| (plugin.as_str(), version.as_str()));
         self.provider_versions = encode::query(pairs).strip_prefix('?').map(str::to_owned);
+        self
+    }
+
+    /// The same client, which asks `supply` for the [`EPHEMERAL_HEADER`](crate::EPHEMERAL_HEADER) of each request.
+    #[must_use]
+    pub fn with_ephemeral_values(
+        mut self,
+        supply: impl Fn() -> Option<Secret<String>> + Send + Sync + 'static,
+    ) -> Self {
+        self.ephemeral = Some(std::sync::Arc::new(supply));
         self
     }
 

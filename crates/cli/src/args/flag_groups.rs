@@ -21,7 +21,15 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Reviews", &["submit", "review", "review-source", "emergency"]),
     (
         "Output",
-        &["format", "all-properties", "detailed-exitcode", "timings", "watch", "status-output-layout"],
+        &[
+            "format",
+            "terraform-json",
+            "all-properties",
+            "detailed-exitcode",
+            "timings",
+            "watch",
+            "status-output-layout",
+        ],
     ),
     ("Limits", &["parallelism", "lock-timeout", "eval-timeout", "eval-memory"]),
 ];

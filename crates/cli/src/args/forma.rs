@@ -59,6 +59,9 @@ pub(crate) struct FormaOutput {
     /// Set by `plan`, which prints the plan on stdout in this format.
     #[arg(skip)]
     pub(crate) plan_format: Option<PlanFormat>,
+    /// Set by `plan`, which also writes the plan to this file in Terraform's format.
+    #[arg(skip)]
+    pub(crate) terraform_json: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -107,7 +110,7 @@ pub(crate) struct FormaApply {
     /// Apply only this resource or `CALL/ADDRESS`, and what it depends on (repeatable)
     #[arg(long, value_name = "LABEL", conflicts_with = "plan")]
     pub(crate) only: Vec<String>,
-    /// Leave out this resource and what depends on it (repeatable)
+    /// Leave out this resource or `CALL/ADDRESS`, and what depends on it (repeatable)
     #[arg(long, value_name = "LABEL", conflicts_with_all = ["plan", "only"])]
     pub(crate) exclude: Vec<String>,
     /// Keep the resources of this target although its address changed; each must be found there (repeatable)
@@ -127,10 +130,10 @@ pub(crate) struct FormaApply {
     #[arg(
         long,
         value_name = "FILE",
-        conflicts_with_all = ["file", "property", "mode", "force", "on_failure", "plan_out", "var_file", "name", "parameter", "parameters", "env_file"]
+        conflicts_with_all = ["file", "mode", "force", "on_failure", "plan_out", "name", "parameter", "parameters", "env_file"]
     )]
     pub(crate) plan: Option<PathBuf>,
-    /// Overwrite changes that were made outside Formwork: to this resource (repeatable), or to all
+    /// Overwrite changes that were made outside Formwork: to this resource or CALL/ADDRESS (repeatable), or to all
     #[arg(long, value_name = "LABEL", num_args = 0..=1, require_equals = true, value_parser = NonEmptyStringValueParser::new())]
     force: Option<Vec<String>>,
     /// What to do with drifted resources that the edit does not change [default: `onDrift` in formwork.json, or stop]
@@ -279,6 +282,9 @@ pub(crate) struct FormaDestroy {
     /// Destroy the resources that match this query: `stack:site type:LOCAL::*`
     #[arg(long, value_name = "QUERY", conflicts_with_all = ["file", "property", "var_file", "name"], allow_hyphen_values = true)]
     pub(crate) query: Option<String>,
+    /// Destroy only this resource, or this `CALL/ADDRESS` and the objects that depend on it (repeatable)
+    #[arg(long, value_name = "LABEL", conflicts_with_all = ["stack", "query", "name"])]
+    pub(crate) only: Vec<String>,
     /// Show the plan without destroying anything
     #[arg(long)]
     pub(crate) simulate: bool,

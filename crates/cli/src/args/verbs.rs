@@ -55,6 +55,9 @@ pub(crate) struct Plan {
     /// How to print the plan
     #[arg(long, value_enum, default_value_t, value_name = "FORMAT", conflicts_with = "output_consumer")]
     format: PlanFormat,
+    /// Also write the plan to a file in the format of `terraform show -json`, without secrets
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["plan", "review", "refresh"])]
+    terraform_json: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
@@ -89,7 +92,8 @@ pub(crate) struct Fmt {
 /// No file is named and there is no [`DEFAULT_FORMA`].
 pub(super) fn complete(command: Static) -> Result<Static, clap::Error> {
     let mut command = match command {
-        Static::Plan(Plan { mut apply, format }) => {
+        Static::Plan(Plan { mut apply, format, terraform_json }) => {
+            apply.output.terraform_json = terraform_json;
             apply.simulate = true;
             apply.output.plan_format = Some(format);
             Static::Apply(apply)

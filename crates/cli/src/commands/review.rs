@@ -474,6 +474,8 @@ async fn decide(session: &Session, verdict: &Verdict, verb: &str) -> Result<(), 
 async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> Result<Exit, CommandError> {
     let review: Review = decode(&get(session, &path(id, ""), &[]).await?)?;
     check_environment(&review, "apply")?;
+    #[cfg(feature = "terraform")]
+    Box::pin(super::root::check_checkout_of_review(session, &review)).await?;
     if !confirm_before_merge(&review)? {
         return Err(CommandError::Argument("the review was not applied".to_owned()));
     }

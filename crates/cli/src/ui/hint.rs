@@ -72,7 +72,8 @@ fn with_flags(hint: &str, profile: &str, environment: &str) -> String {
         let profile = if LOCAL.contains(&command) { "" } else { profile };
         let is_outside = OUTSIDE_PROJECTS.contains(&command) || rest.contains("--base-url");
         let environment = if is_outside { "" } else { environment };
-        let needs_them = ["formwork", "soat"].contains(&program) && !command.starts_with('-');
+        // `formwork { … }` is a block in Pkl.
+        let needs_them = ["formwork", "soat"].contains(&program) && !command.starts_with(['-', '{']);
         needs_them.then(|| format!("{program}{profile}{environment} {rest}"))
     };
     let parts: Vec<String> =
@@ -147,6 +148,8 @@ mod tests {
             "run `formwork --profile prod destroy --query stack:a` or `formwork init`, not `--force`"
         );
         assert_eq!(with_flags(&once, " --profile prod", ""), once);
+        let block = "set `formwork { retain = true }`";
+        assert_eq!(with_flags(block, " --profile prod", ""), block);
         assert_eq!(
             with_flags("`formwork init --create-state`, `formwork fmt`", " --profile p", " --environment e"),
             "`formwork --environment e init --create-state`, `formwork fmt`"

@@ -16,6 +16,7 @@ use formwork_api::{
 };
 use formwork_core_model::TARGET_STACK;
 use formwork_diagnostics::clean;
+use formwork_model::MODULE_TYPE;
 use formwork_rules::ObjectAddress;
 use owo_colors::{OwoColorize as _, Style};
 use serde_json::Value;
@@ -108,10 +109,14 @@ pub(super) fn listed_action(change: &view::Change) -> ShownAction {
     }
 }
 
-/// Prints the notes on targets that count as unchanged, such as one that was applied from another checkout.
-pub(crate) fn print_target_notes(planned: &Plan) {
+/// Prints the notes on the updates that count as no change: of a target that was applied from another checkout, and of a
+/// module call whose edit changes no object.
+pub(crate) fn print_unlisted_notes(planned: &Plan) {
     let unlisted = planned.changes.iter().filter(|change| change.effect.shown_action.is_unchanged());
-    for change in unlisted.filter(|change| change.stack.as_deref() == Some(TARGET_STACK)) {
+    let has_notes = |change: &&view::Change| {
+        change.stack.as_deref() == Some(TARGET_STACK) || change.resource_type == MODULE_TYPE
+    };
+    for change in unlisted.filter(has_notes) {
         for note in &change.details.warnings {
             super::write(format_args!("{}\n", clean(note)));
         }
@@ -565,12 +570,26 @@ impl PlanText<'_> {
             change.properties.iter().map(|property| (literal::name(&property.name), property)).collect();
         if action == ShownAction::Read {
             self.write_arguments(named);
+        } else if action == ShownAction::Delete {
+            self.write_old_values(&named);
         } else if !is_new || self.lists_creates {
             self.write_properties(&named, is_new || change.action == INVOKE);
         }
         let inner = std::mem::replace(&mut self.text, outer);
         for line in inner.lines() {
             let _ = writeln!(self.text, "    {line}");
+        }
+    }
+
+    /// Writes the attributes of an object that is deleted.
+    fn write_old_values(&mut self, attributes: &[(String, &PropertyChange)]) {
+        let width = value_diff::name_width(attributes.iter().map(|(name, _)| name.as_str()));
+        for (name, attribute) in attributes {
+            let Some(value) = &attribute.before else { continue };
+            for line in value_diff::added(name, value, INDENT, width, self.extent) {
+                self.is_cut |= excerpt::is_cut(&line);
+                let _ = writeln!(self.text, "{}", line.styled(self.style));
+            }
         }
     }
 

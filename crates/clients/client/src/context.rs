@@ -3,6 +3,7 @@
 use crate::error::{LoadError, Overrun, ProjectError, SessionError};
 use crate::locked_providers::versions_near;
 use crate::named_state::NamedState;
+use crate::project::definition::nearest_project;
 use crate::project_file::Project;
 use formwork_api::PluginSchema;
 use formwork_config::{DataDir, EvalLimits, LogLevel};
@@ -58,12 +59,16 @@ pub struct Context {
     pub console: Option<formwork_server::ConsoleFiles>,
     /// Writes a stack as a Terraform configuration, for a server in this process.
     pub exporter: Option<formwork_server::Exporter>,
+    /// Writes a plan in Terraform's format, for a server in this process.
+    pub plan_exporter: Option<formwork_server::PlanExporter>,
     /// Checks the modules that callers send to a server in this process. Without it, the server takes none.
     pub check_package: Option<formwork_control::CheckPackage>,
     /// Installs an edited local module. Without it, such a module is an error.
     pub install_edited: Option<InstallEdited>,
     /// Packages a Terraform root module. Without it, a forma with one is an error.
     pub describe_root: Option<crate::roots::DescribeRoot>,
+    /// The values of the ephemeral variables of root modules, which its sessions send with their requests.
+    pub ephemeral: crate::ephemeral::SuppliedValues,
     /// The variables of the forma that is being evaluated, for its root modules.
     pub(crate) given: crate::roots::GivenVariables,
     /// Reads their files. A forma's evaluator sets it, since a file in Pkl needs another such evaluator.
@@ -92,9 +97,11 @@ impl Context {
             sources: None,
             console: None,
             exporter: None,
+            plan_exporter: None,
             check_package: None,
             install_edited: None,
             describe_root: None,
+            ephemeral: crate::ephemeral::SuppliedValues::default(),
             given: crate::roots::GivenVariables::default(),
             read_root_values: None,
             observer,
@@ -132,6 +139,12 @@ impl Context {
             of_subject.or_else(|| versions_near(&std::env::current_dir().ok()?)).unwrap_or_default();
         versions.extend(self.provider_overrides.clone());
         versions
+    }
+
+    /// The directory of the subject's Pkl project, or else of the working directory's.
+    pub fn pkl_project(&self) -> Option<PathBuf> {
+        let of_subject = self.subject.as_ref().and_then(|path| nearest_project(&path.canonicalize().ok()?));
+        of_subject.or_else(|| nearest_project(&std::env::current_dir().ok()?))
     }
 
     /// The name of the selected environment.

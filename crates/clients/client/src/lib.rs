@@ -25,6 +25,7 @@ mod commit_url;
 mod confinement;
 pub mod context;
 pub mod env_file;
+pub mod ephemeral;
 pub mod error;
 pub mod files;
 pub mod forma;

@@ -55,4 +55,9 @@ pub struct RootDescription {
     /// The names of its variables.
     #[serde(skip)]
     pub variables: Vec<String>,
+    /// The names of the ephemeral ones, and the values that the caller has given them. Pkl never sees those.
+    #[serde(skip)]
+    pub ephemeral_variables: Vec<String>,
+    #[serde(skip)]
+    pub ephemeral: formwork_core_model::group::EphemeralValues,
 }

@@ -285,6 +285,7 @@ impl Control {
                 &formation_records,
                 &stacks,
                 &watched,
+                &planner,
                 pipeline,
             ),
             forma_graphs: FormaGraphs::new(services, &projects, &planner),

@@ -23,8 +23,16 @@ pub const PROVIDERS: &str = "$providers";
 /// The number that tells one request from another. Only the calls of one request share a provider's login. All background
 /// work has one number.
 pub const REQUEST: &str = "$request";
+/// The number of the planning that a call belongs to, which its operation keeps. It is 0 for background work.
+pub const PLANNING: &str = "$planning";
+/// The present declaration of a root module, for a request that has only the stored one.
+pub const DECLARED: &str = "$declared";
+/// The [values](crate::group::EphemeralValues) of ephemeral variables that the request has for the target's root modules.
+pub const EPHEMERAL: &str = "$ephemeral";
 /// Tells a delete of [`leaves_objects`](crate::StepHooks::leaves_objects). A delete has no properties to carry that.
 pub const LEAVES_OBJECTS: &str = "$leaves_objects";
+/// Tells the cancel of a module's run that the run is still polled, and may take its time to stop.
+pub const GRACEFUL: &str = "$graceful";
 
 // Members of other requests to a plugin.
 
@@ -35,9 +43,16 @@ pub const NATIVE_IDS: &str = "$nativeIds";
 pub const UNSUPPORTED: &str = "$unsupported";
 /// The member of a read's prior properties that asks for the remains of an object, and of the response that has them.
 pub const REMAINS: &str = "$remains";
+/// The member of a question's prior properties that asks for a [report](crate::report), and the path of the change that has it.
+pub const REPORT: &str = "$report";
 
 // Outputs that a plugin reports with an object.
 
+/// The new [lines](crate::group::LogLine) in the log of a module's run. It comes with any answer, and is not stored with the object.
+pub const LOG: &str = "$log";
+/// The strings in a response or an opinion that contain a secret only within text that a module's source has in the clear. It
+/// is not stored.
+pub const PUBLIC_TEXTS: &str = "$publicTexts";
 /// The [address](crate::TargetAddress) in the plugin's variables.
 pub const TARGET_ADDRESS: &str = "$address";
 /// In the declaration of an unmanaged object, repeats the warning that declaring it so would replace the object.
@@ -61,6 +76,9 @@ pub const UNDECLARABLE: &str = "$undeclarable";
 /// Marks the differences that nobody has made, because Formwork never wrote there: a grant on all tables lacks a newer
 /// table, or a new checkout lacks a file. It is `true` for all of them, or has `true` at their paths.
 pub const UNWRITTEN: &str = "$unwritten";
+
+/// The path of a problem that is only a warning, in the validation of a Terraform root.
+pub const WARNING: &str = "$warning";
 
 // Changes in the answer to a dry run.
 

@@ -39,6 +39,13 @@ pub enum Input {
         /// The text to show the user.
         note: String,
     },
+    /// The provider sent new lines of a call's log. The call's answer follows.
+    Logged {
+        /// The call.
+        call: CallId,
+        /// The note of each line's event.
+        notes: Vec<String>,
+    },
     /// The lookup for a create with an unknown outcome has finished.
     LookupDone {
         /// The step.

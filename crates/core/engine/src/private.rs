@@ -78,6 +78,12 @@ impl FreshPrivate {
         locked(&self.objects).insert((type_name.clone(), target.clone(), native_id.clone()), private);
     }
 
+    /// Forgets an object's bytes, so that a question gets the stored ones.
+    pub fn remove(&self, object: &Object) {
+        let key = (object.type_name.clone(), object.target.name.clone(), object.native_id.clone());
+        locked(&self.objects).remove(&key);
+    }
+
     /// Makes a question about a group reuse the reads of the approved plan.
     pub fn repeat_reads(&self, question: QuestionKey, reads: GroupReads) {
         locked(&self.shown_reads).insert(question, reads);

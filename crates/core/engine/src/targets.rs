@@ -11,7 +11,9 @@ use crate::secrets::renew::Renewed;
 use crate::slots::open_row_slots;
 use crate::versions::VersionChoice;
 use formwork_core_model::group::{EDIT, PARCEL, REQUESTED, is_module_call};
-use formwork_core_model::reserved::{CODE, LEAVES_OBJECTS, PARALLELISM, PROVIDERS, REQUEST, TARGET};
+use formwork_core_model::reserved::{
+    CODE, DECLARED, EPHEMERAL, LEAVES_OBJECTS, PARALLELISM, PLANNING, PROVIDERS, REQUEST, TARGET,
+};
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
     Failure, Json, Path, Ref, Row, RowId, Secret, SecretSlots, SlotId, StackId, Stored, StoredLeaf,
@@ -190,7 +192,8 @@ impl Config {
         if let Some(members) = config.as_object_mut() {
             // Only the engine may set these, and no declaration.
             members.retain(|name, _| {
-                ![CODE, TARGET, EDIT, PARCEL, REQUESTED, LEAVES_OBJECTS].contains(&name.as_str())
+                ![CODE, TARGET, EDIT, PARCEL, REQUESTED, LEAVES_OBJECTS, DECLARED, EPHEMERAL, PLANNING]
+                    .contains(&name.as_str())
             });
         }
         // A module's run makes calls of its own, so it is told the request, its `--parallelism` and its provider
@@ -199,6 +202,11 @@ impl Config {
             let requester = Requester::current();
             config[REQUEST] = requester.id().into();
             config[TARGET] = self.name.as_str().into();
+            config[PLANNING] = requester.planning().into();
+            let ephemeral = requester.ephemeral_values(self.name.as_str());
+            if !ephemeral.is_empty() {
+                config[EPHEMERAL] = serde_json::json!(ephemeral);
+            }
             if let Some(calls) = requester.parallelism() {
                 config[PARALLELISM] = calls.get().into();
             }

@@ -61,7 +61,7 @@ pub use moves::{
 pub use object_name::{ObjectName, with_plain_path};
 pub use opinion::{
     GroupReads, Lender, Opinion, Opinions, Piece, ProviderChange, Question, QuestionKey, QuestionTarget,
-    QuestionValue, SecretOutputs, data_id, is_null_output,
+    QuestionValue, Report, SecretOutputs, data_id, is_null_output,
 };
 pub use partial_text::{PartialText, TextPart};
 pub use planning::{

@@ -116,7 +116,7 @@ pub struct Lender {
     pub planned: Option<Secret<Json>>,
 }
 
-/// A provider's answer to a [`Question`]. Only its `reads` and its outputs may have secrets.
+/// A provider's answer to a [`Question`]. Only its `reads`, its outputs and its report may have secrets.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Opinion {
     /// The values that would change.
@@ -143,6 +143,18 @@ pub struct Opinion {
     pub replaces_for_stand_in: bool,
     /// The secret outputs of a group that change with those stand-ins.
     pub stand_in_outputs: Option<SecretOutputs>,
+    /// The report, if the question has asked for one.
+    pub report: Option<Report>,
+}
+
+/// A plugin's [account](formwork_core_model::report) of its plan. The planner only passes it on.
+#[derive(Clone, Debug)]
+pub struct Report(pub Secret<Json>);
+
+impl PartialEq for Report {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.expose() == other.0.expose()
+    }
 }
 
 /// An object with a member for each such output, which has its new `value`, and the `mark` that the group will report for it.

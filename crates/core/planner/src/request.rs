@@ -153,6 +153,8 @@ pub struct PlanOutput {
     pub partial_texts: Vec<crate::PartialText>,
     /// The values that providers plan beyond the declarations, for steps without a patch, in the order of their rows.
     pub provider_values: Vec<crate::ProviderValue>,
+    /// The reports in the answers that the plan relies on, by row.
+    pub reports: Vec<(formwork_core_model::RowRef, crate::Report)>,
 }
 
 /// The result of one round of planning.

@@ -2,7 +2,7 @@
 //!
 //! Every request passes here, so any server can plan, read, recover or destroy a call, whichever one got its code.
 
-use formwork_core_model::reserved::{CODE, TARGET};
+use formwork_core_model::reserved::{CODE, DECLARED, TARGET};
 use formwork_core_model::{Json, ProjectId};
 use formwork_plugin::{ImportSource, Private};
 use formwork_secret::Secret;
@@ -85,7 +85,9 @@ pub(crate) async fn attach(
         }
         _ => CallState::default(),
     };
+    let declared = &config.expose()[DECLARED]["properties"];
     let properties = match named_in {
+        _ if declared.is_object() => declared,
         NamedIn::Properties(properties) | NamedIn::Change(properties, _) => properties,
         NamedIn::State(_) => &state.call["properties"],
     };

@@ -68,6 +68,9 @@ pub struct Forma {
 pub struct Selection {
     /// If not empty, only these and what they depend on are applied.
     pub only: Vec<String>,
+    /// Whether `only` names what to destroy. A server that would ignore `only` in a destroy rejects this member.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub destroy: bool,
     /// These, and all that depends on them, are left as they are.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub exclude: Vec<String>,

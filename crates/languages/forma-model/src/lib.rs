@@ -4,6 +4,7 @@
 //!   planner's input.
 //! - [`wire`]: a forma as JSON, which is how the CLI sends it to the server.
 //! - [`export`]: the input and result of `formwork export`.
+//! - [`plan_export`]: the input from which a plan is written in Terraform's format.
 //! - [`extract`]: descriptions of resource types, and the input and result of `formwork extract`.
 //! - [`versions`]: schema packages that support several versions of a provider's API.
 //!
@@ -29,6 +30,7 @@ mod inputs;
 pub mod kubernetes;
 mod literals;
 mod lookup;
+pub mod plan_export;
 pub mod platform;
 pub mod references;
 mod safeguards;

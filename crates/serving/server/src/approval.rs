@@ -48,6 +48,7 @@ const EXEMPT_ROUTES: &[&str] = &[
     "planFormation",
     "checkPlan",
     "graphForma",
+    "getDeclaredStackDrift",
     "extractTerraformState",
     "lookUp",
     "testRule",

@@ -35,9 +35,10 @@ pub(crate) async fn surround(request: Request, next: Next) -> Response {
     let is_poll = crate::progress::is_poll(&request);
     // The provider versions from the client's lock file apply to everything that this request does.
     let versions = VersionChoice::locked(crate::provider_versions::read(request.headers()));
+    let requester = crate::parallelism::requester(request.headers(), None);
     let answered = CURRENT.scope(RequestContext { id: id.clone(), traceparent }, async {
         // Each request gets its own share of the targets' limits, apart from scheduled work.
-        let answer = formwork_control::Requester::new(None).scope(versions.scope(next.run(request)));
+        let answer = requester.scope(versions.scope(next.run(request)));
         let answered = AssertUnwindSafe(answer).catch_unwind().await;
         let mut response =
             answered.unwrap_or_else(|_| ApiFailure::internal("the handler panicked").into_response());

@@ -69,6 +69,7 @@ pub use extension::{Admission, Call, Carried, Extension, Extensions, File, Refus
 pub use extension_routes::{Inner, dispatch};
 pub use extensions::RouteError;
 pub use formwork_forma_model::export::Exporter;
+pub use formwork_forma_model::plan_export::PlanExporter;
 pub use listening::Listening;
 pub use monitor::{OpenRequest, RequestMonitor};
 pub use options::{ConsoleFiles, SchemaSource, ServerOptions};

@@ -7,6 +7,7 @@ use crate::shutdown::Shutdown;
 use formwork_api::PluginSchema;
 use formwork_control::RelyingParty;
 use formwork_forma_model::export::Exporter;
+use formwork_forma_model::plan_export::PlanExporter;
 use ipnet::IpNet;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -74,6 +75,8 @@ pub struct ServerOptions {
     pub console: Option<ConsoleFiles>,
     /// Writes a stack as a Terraform configuration. Without it, an export is refused.
     pub exporter: Option<Exporter>,
+    /// Writes a plan in Terraform's format. Without it, a request for that is refused.
+    pub plan_exporter: Option<PlanExporter>,
     /// Ends event streams when the server stops.
     pub shutdown: Shutdown,
     /// The extensions, which serve more routes.
@@ -103,6 +106,7 @@ impl Default for ServerOptions {
             listening: None,
             console: None,
             exporter: None,
+            plan_exporter: None,
             shutdown: Shutdown::new(),
             extensions: Extensions::default(),
         }

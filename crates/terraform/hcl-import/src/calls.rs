@@ -275,7 +275,13 @@ impl Translator<'_> {
             &[&format!("{name}_providers"), &format!("providers_{name}")],
         );
         let label = self.target_label(&format!("{}-module-{name}", self.source.stack));
-        let config = format!("new {terraform}.Providers {{\ntargets {{ {} }}\n}}", entries.join("; "));
+        // A module without providers has no other target that could name the directory.
+        let setting = if entries.is_empty() && module.uses_source_directory {
+            format!("{WORKING_DIRECTORY_KEY} = {}", self.source_directory())
+        } else {
+            format!("targets {{ {} }}", entries.join("; "))
+        };
+        let config = format!("new {terraform}.Providers {{\n{setting}\n}}");
         let text = format!(
             "{}\nlocal {symbol} = new {formae}.Target {{\nlabel = {label}\nconfig = {config}\n}}",
             site("")

@@ -131,6 +131,8 @@ pub struct Module {
     pub outputs: Vec<Output>,
     /// Its provider configurations, each with the one of the root module that the call passes for it.
     pub providers: Vec<(String, String)>,
+    /// Whether it may read files or run scripts in the root module's directory.
+    pub uses_source_directory: bool,
 }
 
 /// Translates a configuration.

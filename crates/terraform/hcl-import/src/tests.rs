@@ -46,6 +46,7 @@ fn draft(hcl: &str, boxes: &Json, lessons: &Lessons) -> Result<Draft, Vec<String
         outputs: called.outputs().expect("outputs"),
         configuration: Some(called),
         providers: vec![("x".to_owned(), "x".to_owned())],
+        uses_source_directory: false,
     };
     let target = Target {
         label: "s-x".to_owned(),

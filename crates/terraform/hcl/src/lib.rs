@@ -8,6 +8,7 @@
 
 mod configuration;
 mod constants;
+mod dependencies;
 mod interface;
 mod json;
 mod left_out;
@@ -21,13 +22,14 @@ mod types;
 
 pub use configuration::{Configuration, Dialect, TopLevelBlock};
 pub use constants::Inputs;
+pub use dependencies::dependencies;
 pub use hcl;
 pub use interface::{Call, Output, Requirement, Variable};
 pub use left_out::{INCLUDE_FILE, LeftOut, leave_out_private};
 pub use literal::{literal, to_json};
 pub use package::{File, Links, Package, is_leftover};
 pub use paths::{NamedPath, lexical};
-pub use private_files::{PrivateFile, ignored_by_git, is_state_or_plan};
+pub use private_files::{PrivateFile, ignored_by_git, is_state_or_plan, tracked_by_git};
 pub use syntax::parse_file;
 pub use tokens::{TOO_MANY_TOKENS, has_too_many_tokens};
 pub use types::{Member, Type};

@@ -113,7 +113,16 @@ pub fn is_state_or_plan(content: &[u8]) -> bool {
     let start = String::from_utf8_lossy(&content[..content.len().min(256)]);
     let is_json = start.contains("\"terraform_version\"")
         && (start.contains("\"serial\"") || start.contains("\"format_version\""));
-    is_json || start.starts_with("PK") && start.contains("tfplan")
+    let is_formworks = start.starts_with('{') && start.contains("\"formwork_plan");
+    is_json || is_formworks || start.starts_with("PK") && start.contains("tfplan")
+}
+
+/// The files that git tracks below a directory. Empty if git cannot read that.
+pub fn tracked_by_git(directory: &Path) -> BTreeSet<PathBuf> {
+    let mut git = Command::new("git");
+    git.args(["-c", "core.fsmonitor=false", "ls-files", "-z", "--recurse-submodules"]);
+    let listed = git.current_dir(directory).output().map(|output| output.stdout).unwrap_or_default();
+    String::from_utf8_lossy(&listed).split_terminator('\0').map(|name| directory.join(name)).collect()
 }
 
 /// The files and the topmost directories that git ignores below a directory. Empty if git cannot read that.

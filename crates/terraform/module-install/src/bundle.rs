@@ -423,6 +423,7 @@ impl Fetcher {
                     source: call.source.clone(),
                     version: called.version,
                     directory: called.directory.clone(),
+                    real_path: None,
                 });
                 open.push_back(PendingModule {
                     key,

@@ -11,7 +11,9 @@
 //!
 //! - A *pin* is the exact version or commit that a source resolved to.
 
+mod archived;
 mod bundle;
+mod checkout;
 mod error;
 mod fetch;
 mod git;

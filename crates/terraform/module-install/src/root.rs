@@ -2,16 +2,20 @@
 
 use crate::fetch::Fetched;
 use crate::{Bundle, Fetcher, ModuleError, Origin, Source, module_constraint, root_files};
+use formwork_files::{Flush, Mode};
 use formwork_hcl::{Call, Inputs, Links, Package};
 use formwork_model::sha256_hex;
 use formwork_provider_install::{DEFAULT_HOST, HASHICORP_HOST, Version};
 use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 /// The directory in which `terraform init` installs modules.
 const INSTALLED: &str = ".terraform/modules";
+/// The directory with those that it has not installed. It is in the checkout, so that a fresh clone gets the present versions.
+const DOWNLOADS: &str = ".terraform/formwork-modules";
 /// The parts of a download: its package, and the module's version and directory.
 const FILES: &str = "files";
 const RECORD: &str = "module.json";
@@ -25,9 +29,7 @@ pub struct RootOptions {
     pub inputs: Inputs,
     /// The real paths of files and directories that its package must not have.
     pub excluded: Vec<PathBuf>,
-    /// The directory that keeps the remote modules which Terraform has not installed.
-    pub downloads: PathBuf,
-    /// Whether a module that is in neither place is fetched.
+    /// Whether a remote module that its checkout lacks is fetched.
     pub may_download: bool,
 }
 
@@ -59,7 +61,8 @@ impl Fetcher {
         source: &Source,
         key: &str,
     ) -> Result<Fetched, ModuleError> {
-        let place = root.downloads.join(sha256_hex(key.as_bytes()));
+        let downloads = root.directory.join(DOWNLOADS);
+        let place = downloads.join(sha256_hex(key.as_bytes()));
         if let Some(kept) = read_download(&place) {
             return Ok(Fetched { is_on_this_machine: source.is_on_this_machine(), ..kept });
         } else if !root.may_download {
@@ -67,7 +70,12 @@ impl Fetcher {
         }
         let constraint = module_constraint(call.version.as_deref().unwrap_or_default())?;
         let fetched = self.fetch(&call.source, source, &constraint, key).await?;
-        write_download(&fetched, &root.downloads, &place).map_err(ModuleError::io("write to", &place))?;
+        match write_download(&fetched, &downloads, &place) {
+            // A checkout that cannot be written gets the module again for each command.
+            Err(error)
+                if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {}
+            written => written.map_err(ModuleError::io("write to", &place))?,
+        }
         Ok(fetched)
     }
 }
@@ -140,6 +148,7 @@ fn read_download(place: &Path) -> Option<Fetched> {
 
 fn write_download(fetched: &Fetched, parent: &Path, place: &Path) -> io::Result<()> {
     fs::create_dir_all(parent)?;
+    formwork_files::write(&parent.join(".gitignore"), b"*\n", Mode::Masked(0o666), Flush::Nothing)?;
     let draft = tempfile::tempdir_in(parent)?;
     fetched.package.write(&draft.path().join(FILES))?;
     let record =

@@ -2,6 +2,7 @@
 //!
 //! A root's directory also has states, variable files and plans, and may be a whole repository, so it is not copied whole.
 
+use crate::archived::Archives;
 use crate::local::{NeededDirectories, needed_directories, real, relative};
 use crate::{ModuleError, RootOptions};
 use formwork_hcl::{
@@ -127,6 +128,9 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
     }
     left_out.extend(chosen.outside_links);
     chosen.withheld.retain(|path| !chosen.files.iter().any(|file| file.starts_with(path)));
+    let archives =
+        if chosen.withheld.is_empty() { Archives::default() } else { Archives::of(&root, &modules) };
+    chosen.withheld.retain(|path| !archives.exclude(path));
     let names: Vec<String> = left_out.union(&chosen.withheld).map(|path| relative(&root, path)).collect();
     if !names.is_empty() {
         let list = File { content: names.join("\n").into_bytes(), is_program: false };

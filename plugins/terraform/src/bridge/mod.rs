@@ -19,6 +19,7 @@ pub(crate) mod private_files;
 mod read_back;
 mod reading;
 mod recent_plans;
+mod report;
 mod scope;
 mod validation;
 

@@ -1,6 +1,7 @@
 //! Has the provider plan a declaration. The result is an [`Opinion`]: the changed properties, the paths that force a
 //! replacement, and warnings.
 
+use super::report::report;
 use super::{Bridge, expiry};
 use crate::calls::{Planned, ProviderSession};
 use crate::declared::CheckedDeclaration;
@@ -11,6 +12,7 @@ use crate::schema::{AttributeKind, Block, Type};
 use crate::value::Value;
 use crate::value::changes::{Change, changes, same};
 use crate::value::paths::{SecretPatterns, is_write_only};
+use formwork_core_model::reserved::REPORT;
 use formwork_model::{Json, Path};
 use formwork_plugin::{Opinion, PlanChangeRequest, PropertyChange};
 
@@ -42,7 +44,11 @@ impl Bridge {
         let mut hidden = declared.notes(&planned.object.state).hidden;
         hidden.extend(&prior.notes.hidden);
         opinion.changes = shown_changes(&session, &prior, &planned, &hidden, &opinion.replace_paths);
-        drop_default_tags(&mut opinion.changes, request.prior_properties.as_ref());
+        let seen = request.prior_properties.as_ref();
+        drop_default_tags(&mut opinion.changes, seen.filter(|_| request.native_id.is_some()));
+        let report = seen
+            .is_some_and(|seen| seen[REPORT] == true)
+            .then(|| report(&session.kind.schema, &prior, &planned, &hidden, &opinion.replace_paths));
         let has_new_write_only = planned.has_new_write_only;
         // The apply can reuse the plan of a create whose values are all known and that waits for nothing.
         let waits = request.pending_dependencies
@@ -54,6 +60,7 @@ impl Bridge {
         if opinion.changes.is_empty() && has_new_write_only {
             opinion.warnings.push(WRITE_ONLY_IGNORED.to_owned());
         }
+        opinion.changes.extend(report);
         Ok(opinion)
     }
 }

@@ -15,6 +15,7 @@ mod lifecycle;
 mod original;
 mod outputs;
 mod paths;
+mod plan;
 mod providers;
 mod resources;
 mod roots;
@@ -25,6 +26,8 @@ mod typed;
 mod values;
 mod variables;
 mod writer;
+
+pub use plan::export_plan;
 
 use formwork_forma_model::export::{Export, StackSnapshot};
 use std::path::PathBuf;

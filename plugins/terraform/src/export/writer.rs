@@ -14,7 +14,7 @@ use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The last version from which both programs descend. Neither refuses a state of an earlier version than its own.
-const TERRAFORM_VERSION: &str = "1.5.7";
+pub(super) const TERRAFORM_VERSION: &str = "1.5.7";
 
 /// A resource that has been written, as others refer to it.
 pub(super) struct ExportedResource<'a> {

@@ -5,7 +5,8 @@ use super::call::{Call, INPUTS, ROOT_INPUTS};
 use super::inner_address;
 use super::parts::{MarkedValue, Part};
 use super::root::VALUE;
-use super::stored::{Output, contains_secret, for_each_sensitive, is_blank, with_deposed};
+use super::secrecy::{Secrecy, has_unknown_secret, is_as_shown, marks_at, masked};
+use super::stored::{Output, is_blank, with_deposed};
 use crate::failure::Failure;
 use crate::schema::Block;
 use crate::secrets::Secrets;
@@ -15,12 +16,14 @@ use formwork_model::module_call::{
 use formwork_model::module_edit::EXISTING;
 use formwork_model::{Json, Path, Segment, same};
 use formwork_plugin::PropertyChange;
+use formwork_secret::for_each_text;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The change of one value, with its secrets.
 #[derive(Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts, not states")]
 pub(super) struct Change {
     path: Path,
     before: Json,
@@ -33,6 +36,12 @@ pub(super) struct Change {
     parts: Vec<Change>,
     /// The parts of a list that is unknown as a whole because one of them is. They are only shown.
     elements: Vec<Part>,
+    /// The values that are shown in place of `before` and `after`, with placeholders for their secrets.
+    masked: Option<Box<[Json; 2]>>,
+    /// The marks of the secret parts of `after`.
+    secret_marks: Json,
+    /// For the action of an object: whether the run gives it a secret that the plan does not know.
+    brings_secret: bool,
 }
 
 impl Change {
@@ -46,6 +55,9 @@ impl Change {
             is_set: false,
             parts: Vec::new(),
             elements: Vec::new(),
+            masked: None,
+            secret_marks: Json::Null,
+            brings_secret: false,
         }
     }
 
@@ -74,7 +86,9 @@ impl Change {
     /// The change as it is reported to the host.
     pub(super) fn shown(&self) -> PropertyChange {
         let value = |value: &Json| Some(value.clone()).filter(|value| !value.is_null());
-        let change = if self.is_unknown {
+        let change = if let Some([before, after]) = self.masked.as_deref() {
+            PropertyChange::new(self.path.clone(), value(before), value(after))
+        } else if self.is_unknown {
             PropertyChange::unknown(self.path.clone(), value(&self.before))
         } else {
             let after = if self.is_set { Some(self.after.clone()) } else { value(&self.after) };
@@ -92,10 +106,14 @@ struct Values<'a> {
     unknown: &'a Json,
 }
 
-impl Values<'_> {
+impl<'a> Values<'a> {
     /// The three values at a key or an index.
     fn below<I: serde_json::value::Index + Copy>(self, index: I) -> Self {
         Self { before: &self.before[index], after: &self.after[index], unknown: &self.unknown[index] }
+    }
+
+    fn sides(self) -> [&'a Json; 2] {
+        [self.before, self.after]
     }
 
     fn is_unknown(self) -> bool {
@@ -135,15 +153,6 @@ pub(super) fn has_any_mark(marks: &Json) -> bool {
     }
 }
 
-/// Whether the program marks a part of a value that is not blank.
-fn has_mark(marks: &Json, value: &Json) -> bool {
-    match marks {
-        Json::Array(items) => items.iter().enumerate().any(|(at, mark)| has_mark(mark, &value[at])),
-        Json::Object(members) => members.iter().any(|(key, mark)| has_mark(mark, &value[key])),
-        _ => *marks == true && !is_blank(value),
-    }
-}
-
 /// Adds the differences within an attribute. How deep a path goes depends only on shapes that are known, so the paths of a
 /// later plan with more known values lie within those of an earlier one.
 fn differences(path: Path, values: Values<'_>, found: &mut Vec<Change>) {
@@ -161,7 +170,6 @@ fn differences(path: Path, values: Values<'_>, found: &mut Vec<Change>) {
         }
         (before, Json::Array(_)) if values.is_unknown() => {
             let mut whole = values.change(path.clone(), false);
-            // The differences of an attribute with a secret are never shown.
             let list = MarkedValue {
                 value: values.after,
                 unknown: values.unknown,
@@ -215,29 +223,25 @@ pub(super) fn of_objects(
         let text = |key: &str| planned[key].as_str().unwrap_or_default();
         let path = Path::of([RESOURCES]).key(with_deposed(text("address"), &planned["deposed"]));
         let note = |key: &str, value: Json| Change::new(path.key(key), Json::Null, value);
-        found.push(note(ACTION, json!(action)));
+        let change = &planned["change"];
+        let brings_secret = has_unknown_secret(&change["after_sensitive"], &change["after_unknown"]);
+        found.push(Change { brings_secret, ..note(ACTION, json!(action)) });
         found.extend(
             planned["previous_address"].as_str().map(|old| note(MOVED_FROM, inner_address(old).into())),
         );
         if matches!(action, InnerAction::Delete | InnerAction::Forget | InnerAction::Move) {
             continue;
         }
-        let change = &planned["change"];
         let block = block_of(text("provider_name"), text("type"));
         let all =
             Values { before: &change["before"], after: &change["after"], unknown: &change["after_unknown"] };
         for name in keys([all.before, all.after, all.unknown]) {
             let values = all.below(name);
-            // An attribute is secret if the program marks it, its schema does, or it contains a known secret.
-            let mut is_secret = false;
-            for (marks, value) in
-                [(&change["before_sensitive"], values.before), (&change["after_sensitive"], values.after)]
-            {
-                is_secret |=
-                    *marks == true || has_mark(&marks[name], value) || contains_secret(secrets, value);
-                for_each_sensitive(block.as_deref(), name, value, &mut |_| is_secret = true);
-            }
-            add_attribute(path.key(name), values, is_secret, &mut found);
+            // The `output` of `terraform_data` is a copy of its `input`, without the sensitive marks.
+            let marked = if text("type") == "terraform_data" && name == "output" { "input" } else { name };
+            let marks = ["before_sensitive", "after_sensitive"].map(|side| marks_at(&change[side], marked));
+            let secrecy = Secrecy { secrets, block: block.as_deref(), name, marks };
+            add_attribute(path.key(name), values, secrecy.of(values.sides()).each_ref(), &mut found);
         }
         let forcing: Vec<Json> =
             change["replace_paths"].as_array().into_iter().flatten().map(|steps| steps[0].clone()).collect();
@@ -276,23 +280,54 @@ pub(super) fn of_actions(plan: &Json, secrets: &Secrets) -> Vec<Change> {
         };
         for name in keys([all.after, all.unknown]) {
             let values = all.below(name);
-            let is_secret = *marks == true
-                || has_mark(&marks[name], values.after)
-                || contains_secret(secrets, values.after);
-            add_attribute(path.key(name), values, is_secret, &mut found);
+            let secrecy = Secrecy { secrets, block: None, name, marks: [&Json::Null, marks_at(marks, name)] };
+            add_attribute(path.key(name), values, secrecy.of(values.sides()).each_ref(), &mut found);
         }
     }
     found
 }
 
-/// Adds the differences of an attribute. A secret one changes as a whole.
-fn add_attribute(path: Path, values: Values<'_>, is_secret: bool, found: &mut Vec<Change>) {
-    if !is_secret {
-        differences(path, values, found);
-    } else if values.differ() {
-        let mut whole = values.change(path.clone(), true);
-        differences(path, values, &mut whole.parts);
-        found.push(whole);
+/// Adds the differences within an attribute, given the marks of its secret parts before and after. Only those are hidden.
+fn add_attribute(path: Path, values: Values<'_>, secret: [&Json; 2], found: &mut Vec<Change>) {
+    if !secret.into_iter().any(has_any_mark) {
+        return differences(path, values, found);
+    }
+    if !values.differ() {
+        return;
+    }
+    let has_public_parts = secret.iter().all(|marks| **marks != true);
+    let is_list =
+        has_public_parts && values.after.is_array() && (values.before.is_array() || values.before.is_null());
+    match (values.before, values.after) {
+        (Json::Object(_) | Json::Null, Json::Object(_)) if has_public_parts => {
+            for key in keys([values.before, values.after, values.unknown]) {
+                add_attribute(path.key(key), values.below(key), secret.map(|marks| &marks[key]), found);
+            }
+        }
+        (before, Json::Array(items))
+            if is_list && matches!(&items[..], [Json::Object(_)]) && before[1].is_null() =>
+        {
+            add_attribute(path.index(0), values.below(0), secret.map(|marks| &marks[0]), found);
+        }
+        (_, after) if (is_list || after.is_null()) && !values.is_unknown() => {
+            let masked = Some(Box::new(masked(values.sides(), secret)));
+            found.push(Change { masked, secret_marks: secret[1].clone(), ..values.change(path, false) });
+        }
+        (before, after) => {
+            let mut whole = Change { secret_marks: secret[1].clone(), ..values.change(path.clone(), true) };
+            if is_list {
+                let list = MarkedValue {
+                    value: after,
+                    unknown: values.unknown,
+                    sensitive: secret[1],
+                    secrets: &Secrets::default(),
+                    keeps_blanks: !is_blank(before),
+                };
+                list.split(path.clone(), &mut whole.elements);
+            }
+            differences(path, values, &mut whole.parts);
+            found.push(whole);
+        }
     }
 }
 
@@ -392,6 +427,12 @@ pub(super) fn created(changes: &[Change]) -> BTreeSet<String> {
     changes.iter().filter(creates).filter_map(|change| Some(inner_path(&change.path)?.0.to_owned())).collect()
 }
 
+/// The addresses of the objects that get a secret which is known only once they have changed.
+pub(super) fn with_new_secrets(changes: &[Change]) -> BTreeSet<String> {
+    let actions = changes.iter().filter(|change| change.brings_secret);
+    actions.filter_map(|change| Some(inner_path(&change.path)?.0.to_owned())).collect()
+}
+
 /// The addresses from which these changes move or forget an object.
 pub(super) fn readdressed(changes: &[Change]) -> impl Iterator<Item = String> {
     changes.iter().filter_map(|change| match inner_path(&change.path)? {
@@ -403,8 +444,20 @@ pub(super) fn readdressed(changes: &[Change]) -> impl Iterator<Item = String> {
 
 /// Adds the secret strings that these changes send.
 pub(super) fn add_secrets(changes: &[Change], secrets: &mut Secrets) {
-    for text in changes.iter().filter(|change| change.is_secret).filter_map(|change| change.after.as_str()) {
-        secrets.add(text);
+    fn add_marked(value: &Json, marks: &Json, secrets: &mut Secrets) {
+        match marks {
+            Json::Bool(true) => for_each_text(value, &mut |text| secrets.add(text)),
+            Json::Array(items) => {
+                items.iter().enumerate().for_each(|(at, mark)| add_marked(&value[at], mark, secrets));
+            }
+            Json::Object(members) => {
+                members.iter().for_each(|(key, mark)| add_marked(&value[key], mark, secrets));
+            }
+            _ => {}
+        }
+    }
+    for change in changes {
+        add_marked(&change.after, &change.secret_marks, secrets);
     }
 }
 
@@ -458,7 +511,7 @@ fn is_approved(change: &Change, approved: &[&Approved]) -> bool {
             );
         approval.path == change.path
             && !change.is_unknown
-            && (is_less || same(&approval.after, &change.after))
+            && (is_less || is_as_shown(&approval.after, &change.after))
     };
     approved.iter().any(allows)
         || !change.parts.is_empty() && change.parts.iter().all(|part| is_approved(part, approved))
@@ -470,7 +523,7 @@ fn completes_replacement(change: &Change, approved: &[&Approved]) -> bool {
     let agrees = |approval: &&Approved| {
         let Some(below) = approval.path.segments().strip_prefix(change.path.segments()) else { return true };
         let value = below.iter().cloned().collect::<Path>().get(&change.after).cloned().unwrap_or_default();
-        approval.is_open || is_action(&approval.path) || same(&approval.after, &value)
+        approval.is_open || is_action(&approval.path) || is_as_shown(&approval.after, &value)
     };
     approved.iter().any(|approval| is_action(&approval.path) && approval.after == "replace")
         && approved.iter().all(agrees)
@@ -621,13 +674,37 @@ mod tests {
         }
     }
 
+    /// The path, the old and the new value of each change that is shown below an object's action.
+    fn shown(changes: &[Change]) -> Json {
+        let parts = changes[1..].iter().flat_map(Change::shown_in_parts);
+        let name = |path: &Path| path.segments()[2..].iter().cloned().collect::<Path>().pointer();
+        parts.map(|part| json!([name(&part.path), part.before, part.after])).collect()
+    }
+
     #[test]
-    fn an_attribute_is_hidden_only_if_a_secret_in_it_is_set() {
-        let shown = |login: Json| {
-            let changes = planned(&["create"], &Json::Null, &json!({ "login": [login] }), &json!({}));
-            changes[1].shown().after
-        };
-        assert_eq!(shown(json!({ "user": "ada", "password": "pw" })), None);
-        assert_eq!(shown(json!({ "user": "ada", "password": null })), Some(json!("ada")));
+    fn only_the_secret_entries_of_an_attribute_are_hidden() {
+        let login = |user: &str, password: Json| json!({ "login": [{ "user": user, "password": password }] });
+        let update =
+            |password| planned(&["update"], &login("ada", "old".into()), &login("bob", password), &json!({}));
+        let user = json!(["/login/0/user", "ada", "bob"]);
+        assert_eq!(shown(&update("old".into())), json!([user]));
+        assert_eq!(shown(&update("new".into())), json!([["/login/0/password", null, null], user]));
+        assert_eq!(shown(&update(Json::Null)), json!([["/login/0/password", { "$secret": 0 }, null], user]));
+    }
+
+    #[test]
+    fn the_plain_elements_of_a_list_with_a_secret_are_shown_and_binding() {
+        let login = |user: &str, password: &str| json!({ "login": [{ "password": password }, user] });
+        let update =
+            |user, password| planned(&["update"], &login("ada", "old"), &login(user, password), &json!({}));
+        let first = update("bob", "new");
+        let masked = |number: u8, user: &str| json!([{ "password": { "$secret": number } }, user]);
+        assert_eq!(shown(&first), json!([["/login", masked(0, "ada"), masked(1, "bob")]]));
+
+        let entries = first.iter().map(Change::shown);
+        let entries = entries.map(|part| json!({ "path": part.path, "after": part.after, "is_open": false }));
+        let approved: Vec<Approved> = serde_json::from_value(entries.collect()).expect("approvals");
+        let passes = |user| unapproved(&update(user, "newer"), &approved, &BTreeMap::new()).is_none();
+        assert!(passes("bob") && !passes("eve"));
     }
 }

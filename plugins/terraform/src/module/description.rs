@@ -14,7 +14,7 @@ use serde_json::json;
 use std::fmt::Write as _;
 
 /// The properties of a call.
-const FIELDS: [&str; 11] = [
+const FIELDS: [&str; 12] = [
     "source",
     "version",
     "checksum",
@@ -26,6 +26,7 @@ const FIELDS: [&str; 11] = [
     "environmentInputs",
     "secretEnvironmentInputs",
     "variableFiles",
+    "ephemeralInputs",
 ];
 
 /// The properties of the plugin's manifest.

@@ -142,7 +142,7 @@ impl ProviderObject<'_> {
                 identity.attributes.push(IdentifyingAttribute::new(name.clone(), value.clone(), role));
             }
         }
-        identity.global_id = self.text("arn").map(str::to_owned);
+        identity.global_id = self.text("arn").or_else(|| self.text_at("/metadata/uid")).map(str::to_owned);
         identity.is_link = FACTS.links.entries().any(|entry| self.kind.is_one_of(&entry.types));
         // A file's id follows its content, and so does the version of a bucket's object.
         identity.is_identified_by_name =
@@ -352,6 +352,8 @@ mod tests {
         let role = identity("aws_iam_role", &json!({ "arn": "arn:1" }));
         assert!(!role.is_link && !role.is_identified_by_name);
         assert_eq!(role.global_id.as_deref(), Some("arn:1"));
+        let namespace = identity("kubernetes_namespace", &json!({ "metadata": [{ "uid": "7" }] }));
+        assert_eq!(namespace.global_id.as_deref(), Some("7"));
         let file = |path: &str| identity("local_file", &json!({ "filename": path }));
         assert!(file("a").is_identified_by_name);
         assert_eq!(file("a").relative_to.as_deref(), Some("workingDirectory"));

@@ -13,17 +13,19 @@ use super::changes;
 use super::journal::{Journal, Lock, Record};
 use super::left_files::LeftFiles;
 use super::on_destroy::{OnDestroy, SetAside};
-use super::program::Invocation;
+use super::program::{Invocation, Report};
 use super::proxy::{Sharing, lock_targets};
 use super::reads::Recorder;
 use super::root::{Module, Root};
+use super::run_log::RunLog;
 use super::runner::{QUIET, ResolvedCall, Runner};
 use super::stored::CallState;
 use super::unsaved::{self, Creates};
 use super::workspace::{PLAN, Workspace};
 use crate::failure::Failure;
 use crate::provider::pool::lock;
-use crate::type_facts::FACTS;
+use formwork_core_model::group::LogLine;
+use formwork_core_model::reserved::LOG;
 use formwork_model::module_call::{APPROVED, Approved, DECIDED, Decided};
 use formwork_model::{Json, NativeId, OperationErrorCode as Code, Path, Secret};
 use formwork_plugin::{Operation, Private, ProgressResult, WithPrivate};
@@ -40,6 +42,10 @@ use tracing::Instrument as _;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a poll waits for news.
 const STATUS_WAIT: Duration = Duration::from_secs(10);
+/// How long it waits even if there is news. After a shorter poll the host would pause for up to twenty seconds.
+const SHORTEST_POLL: Duration = Duration::from_millis(1050);
+/// How long a run that nobody waits for may take to save its state and stop.
+const STOP_GRACE: Duration = Duration::from_secs(120);
 /// How long a change waits for an earlier run of its call to end.
 const LOCK_WAIT: Duration = Duration::from_secs(150);
 /// How long a run waits for its first poll.
@@ -50,14 +56,19 @@ const MAX_CONTINUED: usize = 64;
 const MAX_CONCURRENT_RUNS: usize = 16;
 
 const NOT_BEGUN: &str = "the command ended before the module's run began, so nothing was touched";
+/// The program's warning after a run that was limited to some objects. The plan has said that in Formwork's terms.
+const INCOMPLETE: &str = "Applied changes may be incomplete";
 
 type RunProgress = WithPrivate<ProgressResult>;
 
-/// The signal that starts or stops a run.
-#[derive(Clone, Copy, PartialEq, Eq)]
+/// The signal that starts or stops a run. Each overrides those before it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum RunSignal {
     Wait,
     Go,
+    /// The run begins no further change, and waits for those in progress.
+    Interrupt,
+    /// Likewise, but it is killed after [`STOP_GRACE`].
     Stop,
 }
 
@@ -70,7 +81,13 @@ fn signal_if_waiting(switch: &watch::Sender<RunSignal>, order: RunSignal) {
 
 /// Waits until a run is told to stop.
 async fn stopped(orders: &mut watch::Receiver<RunSignal>) {
-    let _ = orders.wait_for(|order| *order == RunSignal::Stop).await;
+    let _ = orders.wait_for(|order| *order >= RunSignal::Interrupt).await;
+}
+
+/// Waits until a run must be killed, because it has not stopped in time.
+async fn overdue(mut orders: watch::Receiver<RunSignal>) {
+    let _ = tokio::time::timeout(LONGEST_RUN, orders.wait_for(|order| *order == RunSignal::Stop)).await;
+    sleep(STOP_GRACE).await;
 }
 
 /// The runs of this process.
@@ -79,6 +96,8 @@ pub(super) struct Jobs {
     running: Mutex<HashMap<String, watch::Sender<RunSignal>>>,
     /// The calls whose runs' outcomes the host has been given, by token.
     reported: Mutex<HashMap<String, NativeId>>,
+    /// The lines of their logs that no poll has taken yet, by token.
+    logs: Mutex<HashMap<String, Vec<LogLine>>>,
     turns: Semaphore,
 }
 
@@ -87,18 +106,26 @@ impl Default for Jobs {
         Self {
             running: Mutex::default(),
             reported: Mutex::default(),
+            logs: Mutex::default(),
             turns: Semaphore::new(MAX_CONCURRENT_RUNS),
         }
     }
 }
 
 impl Jobs {
-    /// Stops the run with this request id, if it belongs to this process.
-    pub(super) fn cancel(&self, request_id: &str) {
-        if let Some(switch) =
-            RequestId::parse(request_id).and_then(|ticket| lock(&self.running).get(&ticket.run).cloned())
-        {
-            switch.send_replace(RunSignal::Stop);
+    /// Stops a run. Returns whether it belongs to this process.
+    fn stop(&self, run: &str, is_graceful: bool) -> bool {
+        let order = if is_graceful { RunSignal::Interrupt } else { RunSignal::Stop };
+        let running = lock(&self.running);
+        let Some(switch) = running.get(run) else { return false };
+        switch.send_if_modified(|current| *current < order && std::mem::replace(current, order) != order);
+        true
+    }
+
+    /// Keeps the new lines of a run's log for its next poll.
+    fn publish(&self, run: &str, lines: Vec<LogLine>) {
+        if !lines.is_empty() {
+            lock(&self.logs).entry(run.to_owned()).or_default().extend(lines);
         }
     }
 
@@ -161,6 +188,8 @@ struct Job {
     /// The declaration that it applies.
     call: Option<Call>,
     creates: Mutex<Creates>,
+    /// The objects that get secrets which its plan does not know.
+    with_new_secrets: BTreeSet<String>,
     set_aside: SetAside,
 }
 
@@ -202,7 +231,10 @@ impl Runner {
         let earlier = earlier.filter(|record| record.stored.run == stored.run);
         continues.extend(earlier.into_iter().flat_map(|record| record.continues).take(MAX_CONTINUED));
         let adopted = self.adopted(&request, &stored)?;
-        let mut resolved = self.resolve_call(stored, request.config, request.sharing.clone()).await?;
+        let declared =
+            request.declared.map(|(properties, secret)| Call::new(properties.expose(), &[], secret));
+        let sharing = request.sharing.clone();
+        let mut resolved = self.resolve_declared(stored, declared.as_ref(), request.config, sharing).await?;
         resolved.adopted = adopted;
         let mut job = match request.declared {
             Some((properties, secret)) => {
@@ -246,16 +278,17 @@ impl Runner {
     async fn prepare_apply(
         &self,
         request: &Request<'_>,
-        resolved: ResolvedCall,
+        mut resolved: ResolvedCall,
         properties: &Json,
         secret: &[Path],
     ) -> Result<Job, Failure> {
-        let call = Call::new(properties, &[], secret);
+        let call = self.without_ephemeral(&mut resolved, Call::new(properties, &[], secret))?;
         let module = self.module(&resolved, &call)?;
-        // A read runs a root's earlier code, which may have written its own archive since the plan.
-        let reuses =
-            !(module.manifest.is_root && FACTS.writing_reads.types().any(|name| module.mentions(&[name])));
-        let planned = self.plan(&resolved, &call, reuses).await?;
+        let planned = self.plan(&resolved, &call, true).await?;
+        // A root's plan has read the objects, and may create one that is gone.
+        if module.manifest.is_root {
+            resolved.stored.state.clone_from(&planned.state);
+        }
         self.discard_plan(&planned);
         let approved =
             Option::<Vec<Approved>>::deserialize(&properties[APPROVED]).unwrap_or_else(|_| Some(Vec::new()));
@@ -308,6 +341,7 @@ impl Runner {
             arguments,
             call: Some(call),
             creates: Mutex::new(creates),
+            with_new_secrets: changes::with_new_secrets(&planned.objects),
             set_aside: SetAside::default(),
         })
     }
@@ -316,7 +350,16 @@ impl Runner {
     ///
     /// The module's code matters to a destroy only for provisioners, `prevent_destroy` and its `lifecycle` settings. As in
     /// Terraform, they lapse once it is gone.
-    async fn prepare_destroy(&self, request: &Request<'_>, resolved: ResolvedCall) -> Result<Job, Failure> {
+    async fn prepare_destroy(
+        &self,
+        request: &Request<'_>,
+        mut resolved: ResolvedCall,
+    ) -> Result<Job, Failure> {
+        let declared = self.declared_call(&mut resolved)?;
+        if let Some(call) = &declared {
+            Box::pin(self.check_same_objects(&resolved, call)).await?;
+            resolved.stored.has_attempted_sent_code |= resolved.sent.is_some();
+        }
         let called =
             resolved.stored.call.as_ref().and_then(|call| Some((self.module(&resolved, call).ok()?, call)));
         let on_destroy = self.on_destroy(&resolved.stored);
@@ -324,7 +367,7 @@ impl Runner {
             module.mentions(&["provisioner", "prevent_destroy"]) || on_destroy.needs_code()
         });
         // Only a root's code configures its providers.
-        let called = match resolved.stored.root_call() {
+        let called = match declared.as_ref().or(resolved.stored.root_call()) {
             Some(call) => Some((self.module(&resolved, call)?, call)),
             None => called,
         };
@@ -341,6 +384,7 @@ impl Runner {
             workspace,
             arguments,
             call: None,
+            with_new_secrets: BTreeSet::new(),
             set_aside,
         })
     }
@@ -393,6 +437,9 @@ impl Runner {
         }
         drop((workspace, root.sent, held));
         lock(&self.0.jobs.running).remove(&record.stored.run);
+        if *orders.borrow() == RunSignal::Stop {
+            lock(&self.0.jobs.logs).remove(&record.stored.run);
+        }
         drop(orders);
     }
 
@@ -403,7 +450,9 @@ impl Runner {
         journal: &Journal,
         mut orders: watch::Receiver<RunSignal>,
     ) -> Result<(), Failure> {
-        let Job { id, record, root, sharing, workspace, arguments, creates, set_aside, .. } = job;
+        let Job {
+            id, record, root, sharing, workspace, arguments, creates, with_new_secrets, set_aside, ..
+        } = job;
         let program = self.program(&root.directory, root.sent.as_ref()).await?;
         let tally = journal.tally(id);
         let workspace = &*workspace;
@@ -422,27 +471,24 @@ impl Runner {
                 () = stopped(&mut orders) => return Err(Failure::rejected(NOT_BEGUN)),
             }
         };
-        let left_files = LeftFiles::watch(&record.stored, root, proxy.is_some());
-        journal.reset_tally(id, true)?;
-        let interrupt = async {
-            let _ =
-                tokio::time::timeout(LONGEST_RUN, orders.wait_for(|order| *order == RunSignal::Stop)).await;
-        };
-        // Copies the program's latest state into the record, and returns whether the record has changed.
-        let catch_up = |record: &mut Record| {
-            let mut creates = lock(creates);
-            let mut has_news = std::mem::replace(&mut record.starts, creates.starts) != creates.starts;
-            let saved = workspace.state().map(|state| set_aside.put_back(state));
-            if let Some(state) = saved.filter(|state| *state != record.stored.state) {
-                record.stored.state = state;
-                creates.note_saved(&record.stored);
-                has_news = true;
+        // Starting the providers takes seconds.
+        if *orders.borrow() >= RunSignal::Interrupt {
+            if let Some(proxy) = proxy {
+                proxy.close(true).await;
             }
-            creates.update(&mut record.stored) || has_news
+            return Err(Failure::rejected(NOT_BEGUN));
+        }
+        let left_files = LeftFiles::watch(&record.stored, root, proxy.is_some());
+        let log = Mutex::new(RunLog::new(&root.secrets, std::mem::take(with_new_secrets)));
+        journal.reset_tally(id, true)?;
+        let overdue = overdue(orders.clone());
+        let interrupt = async {
+            let _ = tokio::time::timeout(LONGEST_RUN, stopped(&mut orders)).await;
         };
         let report = {
             let note = |event: Json| {
                 left_files.note(&event);
+                lock(&log).note(&event);
                 lock(creates).note(&event);
             };
             let invocation = Invocation {
@@ -451,13 +497,19 @@ impl Runner {
                 proxy: proxy.as_ref(),
             };
             let mut run = std::pin::pin!(program.run(workspace, invocation, note, interrupt));
+            let mut overdue = std::pin::pin!(overdue);
             let mut is_behind = false;
             loop {
                 tokio::select! {
                     report = &mut run => break report,
+                    () = &mut overdue => break Report::of_kill(),
                     () = sleep(POLL_INTERVAL) => {}
                 }
-                if catch_up(record) || is_behind {
+                self.0.jobs.publish(&record.stored.run, lock(&log).take());
+                if let Some(is_graceful) = journal.stop_request(id, &record.stored.run) {
+                    self.0.jobs.stop(&record.stored.run, is_graceful);
+                }
+                if catch_up(record, workspace, creates, set_aside) || is_behind {
                     record.stored.saves += 1;
                     is_behind =
                         journal.write(id, record).inspect_err(|failure| tracing::warn!("{failure}")).is_err();
@@ -470,33 +522,46 @@ impl Runner {
         if report.is_orderly && workspace.state().is_some() {
             lock(creates).note_orderly_end();
         }
-        catch_up(record);
-        for secret in record.stored.secrets(&self.0.providers).texts() {
-            root.secrets.add(secret);
-        }
+        catch_up(record, workspace, creates, set_aside);
+        root.secrets.extend(&record.stored.secrets(&self.0.providers));
+        record.stored.public_texts = root.secrets.public_with_secrets();
+        end_log(&mut lock(&log), &report, root, &record.stored);
+        record.last_lines = lock(&log).take();
         // A run that fails has dropped its deleted files from the state too.
         let deleted = left_files.finish(root.sent.as_deref());
         report.into_result(root)?;
         deleted?;
-        // A destroy must leave only the objects that were set aside, and an apply must have written a state.
-        let is_whole = match record.operation {
-            Operation::Delete => record.stored.attributes().len() == set_aside.count(),
-            _ => workspace.state().is_some(),
-        };
-        if is_whole {
-            Ok(())
-        } else {
-            Err(Failure::rejected("the module's run reported success, but did not save its state"))
+        check_saved(record, workspace, set_aside)
+    }
+
+    /// Stops the run with this request id, in whichever process of this machine it is.
+    pub(super) fn stop_run(&self, request_id: &str, is_graceful: bool) {
+        let Some(ticket) = RequestId::parse(request_id) else { return };
+        if !self.0.jobs.stop(&ticket.run, is_graceful)
+            && let Ok(journal) = self.journal()
+            && matches!(journal.try_lock(&ticket.id), Ok(None))
+            && let Err(failure) = journal.request_stop(&ticket.id, &ticket.run, is_graceful)
+        {
+            tracing::warn!("cannot stop a module's run: {failure}");
         }
     }
 
-    /// Waits a while for a run to save or to end.
+    /// Waits a while for a run to save, to log or to end. The answer has the new lines of its log.
     pub(super) async fn poll(&self, request_id: &str) -> Result<RunProgress, Failure> {
         let ticket = RequestId::parse(request_id)
             .ok_or_else(|| Failure::rejected("the request id is not a module's"))?;
+        let mut answer = self.wait_for_news(&ticket).await?;
+        if let Some(lines) = lock(&self.0.jobs.logs).remove(&ticket.run) {
+            answer.result.resource_properties.get_or_insert_default()[LOG] = json!(lines);
+        }
+        Ok(answer)
+    }
+
+    async fn wait_for_news(&self, ticket: &RequestId) -> Result<RunProgress, Failure> {
         let journal = self.journal()?;
         let id = &ticket.id;
-        let until = Instant::now() + STATUS_WAIT;
+        let began = Instant::now();
+        let until = began + STATUS_WAIT;
         if let Some(switch) = lock(&self.0.jobs.running).get(&ticket.run) {
             signal_if_waiting(switch, RunSignal::Go);
         }
@@ -510,9 +575,14 @@ impl Runner {
             };
             if !is_running {
                 lock(&self.0.jobs.reported).insert(ticket.run.clone(), id.clone());
+                self.0.jobs.publish(&ticket.run, record.last_lines.clone());
                 return Ok(WithPrivate::new(self.outcome(id, &record), Some(record.stored.private())));
             }
-            if record.outcome.is_none() && (record.stored.saves > ticket.saves || Instant::now() >= until) {
+            let has_news =
+                record.stored.saves > ticket.saves || lock(&self.0.jobs.logs).contains_key(&ticket.run);
+            if record.outcome.is_none()
+                && (has_news && began.elapsed() >= SHORTEST_POLL || Instant::now() >= until)
+            {
                 return Ok(in_progress(id, &record));
             }
             if Instant::now() >= until + STATUS_WAIT {
@@ -552,9 +622,61 @@ impl Runner {
     }
 }
 
+/// Copies the program's latest state into the record, and returns whether the record has changed.
+fn catch_up(
+    record: &mut Record,
+    workspace: &Workspace,
+    creates: &Mutex<Creates>,
+    set_aside: &SetAside,
+) -> bool {
+    let mut creates = lock(creates);
+    let mut has_news = std::mem::replace(&mut record.starts, creates.starts) != creates.starts;
+    let saved = workspace.state().map(|state| set_aside.put_back(state));
+    if let Some(state) = saved.filter(|state| *state != record.stored.state) {
+        record.stored.state = state;
+        creates.note_saved(&record.stored);
+        has_news = true;
+    }
+    creates.update(&mut record.stored) || has_news
+}
+
+/// Fails unless a destroy has left only the objects that were set aside, or an apply has written a state.
+fn check_saved(record: &Record, workspace: &Workspace, set_aside: &SetAside) -> Result<(), Failure> {
+    let is_whole = match record.operation {
+        Operation::Delete => record.stored.attributes().len() == set_aside.count(),
+        _ => workspace.state().is_some(),
+    };
+    if is_whole {
+        Ok(())
+    } else {
+        Err(Failure::rejected("the module's run reported success, but did not save its state"))
+    }
+}
+
+/// Completes the log of a run that has ended with the output that it has held back, the ends of failed scripts, and warnings.
+fn end_log(log: &mut RunLog, report: &Report, root: &Root, stored: &CallState) {
+    // The state of a run that was killed may lack the secrets that it has generated.
+    log.release(report.is_orderly.then_some(&root.secrets));
+    for (address, output) in report.failed_scripts(root) {
+        log.add_failed_script(&address, &output);
+    }
+    for warning in report.warnings(root) {
+        if stored.partial_run.is_none() || !warning.contains(INCOMPLETE) {
+            log.add_warning(warning);
+        }
+    }
+}
+
 /// The first record of a run.
 fn record(request: &Request<'_>, stored: CallState) -> Record {
-    Record { operation: request.operation, continues: Vec::new(), stored, starts: 0, outcome: None }
+    Record {
+        operation: request.operation,
+        continues: Vec::new(),
+        stored,
+        starts: 0,
+        outcome: None,
+        last_lines: Vec::new(),
+    }
 }
 
 /// The answer for a run that has not ended, with its latest state. See [`RequestId`] for the request id.

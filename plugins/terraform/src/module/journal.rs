@@ -8,6 +8,7 @@
 
 use super::stored::CallState;
 use crate::failure::Failure;
+use formwork_core_model::group::LogLine;
 use formwork_files::{Flush, Mode};
 use formwork_model::{InstanceKey, NativeId, sha256_hex};
 use formwork_plugin::Operation;
@@ -31,6 +32,9 @@ pub(super) struct Record {
     pub(super) starts: usize,
     /// How it ended, if it has: with success, or with a message.
     pub(super) outcome: Option<Result<(), String>>,
+    /// The end of its log, with its warnings and its failed scripts' output. Another process may report the outcome.
+    #[serde(default)]
+    pub(super) last_lines: Vec<LogLine>,
 }
 
 impl Record {
@@ -66,7 +70,7 @@ impl Journal {
         &self.directory
     }
 
-    /// The path of one of a call's files: its record, tally or lock.
+    /// The path of one of a call's files: its record, tally, lock or request to stop.
     fn path(&self, id: &NativeId, ending: &str) -> PathBuf {
         self.directory.join(format!("{}.{ending}", &sha256_hex(id.as_str().as_bytes())[..32]))
     }
@@ -121,6 +125,18 @@ impl Journal {
             .map_err(|error| self.unusable(&error))
     }
 
+    /// Asks the process that has a run to stop it. That is another one if the run has outlived its host.
+    pub(super) fn request_stop(&self, id: &NativeId, run: &str, is_graceful: bool) -> Result<(), Failure> {
+        let content = format!("{run} {is_graceful}");
+        formwork_files::write(&self.path(id, "stop"), content.as_bytes(), Mode::Private, Flush::Nothing)
+            .map_err(|error| self.unusable(&error))
+    }
+
+    /// Whether the request to stop a run is graceful; `None` if there is none.
+    pub(super) fn stop_request(&self, id: &NativeId, run: &str) -> Option<bool> {
+        fs::read_to_string(self.path(id, "stop")).ok()?.strip_prefix(run)?.trim().parse().ok()
+    }
+
     /// Encrypts a call's record, and replaces its file durably.
     pub(super) fn write(&self, id: &NativeId, record: &Record) -> Result<(), Failure> {
         let written = serde_json::to_vec(record).map_err(io::Error::from).and_then(|plain| {
@@ -140,7 +156,7 @@ impl Journal {
         if let Ok(Some(_lock)) = self.try_lock(id)
             && self.read(id).is_ok_and(|found| found.is_none_or(|record| record.stored.run == run))
         {
-            for ending in ["run", "tally", "lock"] {
+            for ending in ["run", "tally", "stop", "lock"] {
                 let _ = fs::remove_file(self.path(id, ending));
             }
         }
@@ -158,8 +174,14 @@ mod tests {
         let id = NativeId::new("module-1");
         let mut stored = CallState::new();
         stored.pending.insert("a_b.c".to_owned());
-        let record =
-            Record { operation: Operation::Create, continues: Vec::new(), stored, starts: 2, outcome: None };
+        let record = Record {
+            operation: Operation::Create,
+            continues: Vec::new(),
+            stored,
+            starts: 2,
+            outcome: None,
+            last_lines: Vec::new(),
+        };
         assert!(journal.write(&id, &record).is_ok());
         for (tally, is_complete) in [("..\n", true), ("...\n", false), ("..", false), ("...", false)] {
             fs::write(journal.tally(&id), tally).expect("it is written");

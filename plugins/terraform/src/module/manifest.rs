@@ -2,6 +2,7 @@
 
 use formwork_hcl::Package;
 use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
 
 /// The directory of installed modules, in the data directory.
 pub const DIRECTORY: &str = "modules";
@@ -75,6 +76,9 @@ pub struct Call {
     pub version: Option<String>,
     /// The called module's directory, below [`FILES`].
     pub directory: String,
+    /// Its real path from a root, if a run has found a symbolic link on the way to it in the root's checkout.
+    #[serde(skip)]
+    pub real_path: Option<PathBuf>,
 }
 
 /// A provider that a module needs.

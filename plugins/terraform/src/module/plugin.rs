@@ -7,11 +7,12 @@ use super::changes::{self, Change};
 use super::edits::EditRequest;
 use super::jobs::Request;
 use super::journal::Journal;
+use super::messages::is_failed_check;
 use super::parts::Part;
 use super::proxy::{self, Sharing};
 use super::root::{Module, working_directory};
 use super::runner::{LONGEST_CALL, ModulePlan, ResolvedCall, Runner};
-use super::stored::CallState;
+use super::stored::{CallState, public_texts};
 use super::{LONGEST_RUN, TYPE, as_is, edited_files, identity, workspace};
 use crate::directory::Directory;
 use crate::failure::Failure;
@@ -20,7 +21,7 @@ use crate::provider::caller::{Caller, CommonDirectory};
 use crate::provider::orphans;
 use async_trait::async_trait;
 use formwork_core_model::group::PARTLY_APPLIED;
-use formwork_core_model::reserved::UNWRITTEN;
+use formwork_core_model::reserved::{DECLARED, GRACEFUL, PUBLIC_TEXTS, REPORT, UNWRITTEN};
 use formwork_model::module_call::{NAMESPACE, PLANNED, READS, SECRET_MARKS, UNSAVED};
 use formwork_model::module_edit::EDIT;
 use formwork_model::{
@@ -29,9 +30,9 @@ use formwork_model::{
 use formwork_plugin::{
     CallContext, CallLimits, CancelRequest, CreateRequest, DeleteRequest, Finding, FindingCode,
     IdentifyRequest, ImportRequest, ImportSource, Imported, ObjectIdentity, Operation, Opinion,
-    PlanChangeRequest, PluginError, PluginType, Private, ProgressResult, PropertyChange, ReadRequest,
-    ReadResult, Receipts, ResourcePlugin, Scope, ScopeRequest, StatusRequest, TypeAbilities, UpdateRequest,
-    WithPrivate,
+    PlanChangeRequest, PluginError, PluginType, Private, ProgressResult, PropertyChange, PropertyProblem,
+    ReadRequest, ReadResult, Receipts, ResourcePlugin, Scope, ScopeRequest, StatusRequest, TypeAbilities,
+    UpdateRequest, ValidateRequest, WithPrivate,
 };
 use formwork_secret::{hex, random_bytes};
 use std::time::Duration;
@@ -74,13 +75,18 @@ impl Runner {
             request.native_id.as_ref().map(|id| self.latest(id, request.private.as_ref())).transpose()?;
         let before = stored.as_ref().and_then(|stored| stored.directory.clone());
         let mut resolved = self
-            .resolve_call(
+            .resolve_declared(
                 stored.unwrap_or_else(CallState::new),
+                Some(&call),
                 &request.target_config,
                 Sharing::of(context, &request.target_config),
             )
             .await?;
         resolved.has_pending_dependencies = request.pending_dependencies;
+        let call = match self.declared_call(&mut resolved)? {
+            Some(declared) => declared,
+            None => self.without_ephemeral(&mut resolved, call)?,
+        };
         let other_file = self.other_file_in_checkout(&resolved, &call);
         let call = self.with_applied_code(&resolved, call);
         self.check_outside_files(&resolved, &call, before.as_ref())?;
@@ -109,6 +115,11 @@ impl Runner {
         }
         let mut opinion = Opinion::default();
         opinion.changes = all.iter().flat_map(Change::shown_in_parts).collect();
+        let values = opinion.changes.iter().flat_map(|change| change.before.iter().chain(&change.after));
+        let public = public_texts(&planned.secrets, values);
+        if !public.is_empty() && context.operation.is_none() {
+            opinion.changes.push(PropertyChange::new(Path::of([PUBLIC_TEXTS]), None, Some(public.into())));
+        }
         // A read alone is no reason for a run: that of a `check` block is in every plan.
         if !all.is_empty() && context.operation.is_none() {
             opinion.changes.extend(planned.deferred_reads.iter().map(Part::shown));
@@ -130,11 +141,17 @@ impl Runner {
         if request.native_id.is_some() && !is_idle && context.operation.is_none() {
             opinion.changes.extend(secret_outputs(&resolved.stored, &planned));
         }
-        // A module's deprecations are not the user's to fix, so an empty plan stays quiet.
         if !all.is_empty() {
             opinion.warnings.extend(self.edited_files(&resolved, &call));
-            opinion.warnings.extend(planned.warnings.iter().cloned());
         }
+        if request.prior_properties.as_ref().is_some_and(|prior| prior[REPORT] == true) {
+            opinion.changes.push(Box::pin(self.report(&resolved, &call, &planned)).await?);
+        }
+        opinion.warnings.extend(as_is::variables::background_warning(&call, resolved.sent.as_deref()));
+        // A module's deprecations are not the user's to fix, so its empty plan has only its failed checks.
+        let is_shown =
+            |warning: &&String| !all.is_empty() || call.workspace().is_some() || is_failed_check(warning);
+        opinion.warnings.extend(planned.warnings.iter().filter(is_shown).cloned());
         opinion.findings.extend(other_file);
         if request.native_id.is_none()
             && let Some(name) = call.workspace()
@@ -209,7 +226,12 @@ impl Runner {
             .await?;
         let mut unwritten = resolved.stored.files_only_in(before.as_ref());
         let expired = resolved.stored.expired();
+        let objects = resolved.stored.root_call().map(|_| resolved.stored.attributes());
         self.refresh(&mut resolved).await?;
+        if let Some(objects) = objects {
+            let applied = request.prior_properties.as_ref();
+            unwritten.extend(resolved.stored.changed_by_nobody(&objects, applied, before.as_ref()));
+        }
         unwritten.extend(
             expired.into_iter().filter(|address| !resolved.stored.attributes().contains_key(address)),
         );
@@ -386,7 +408,20 @@ impl ResourcePlugin for Runner {
             Err(Failure::Rejected(problems)) => Ok(problems
                 .into_iter()
                 .fold(Opinion::default(), |opinion, problem| opinion.reject(problem.path, problem.message))),
+            // The question of a drift check is about the objects as they were read.
+            Ok(mut opinion) if request.target_config.expose()[DECLARED].is_object() => {
+                as_is::declared::use_old_addresses(&mut opinion.changes);
+                Ok(opinion)
+            }
             other => Ok(other?),
+        }
+    }
+
+    /// Validates a root's code.
+    async fn validate(&self, request: ValidateRequest) -> PluginResult<Vec<PropertyProblem>> {
+        match Box::pin(self.validate_root(request.properties.expose())).await {
+            Ok(problems) | Err(Failure::Rejected(problems)) => Ok(problems),
+            Err(failure) => Err(failure.into()),
         }
     }
 
@@ -460,7 +495,7 @@ impl ResourcePlugin for Runner {
     }
 
     async fn cancel(&self, _: &CallContext, request: CancelRequest) {
-        self.0.jobs.cancel(&request.request_id);
+        self.stop_run(&request.request_id, request.target_config.expose()[GRACEFUL] == true);
     }
 
     /// Waits for all runs to end, and then stops the providers.

@@ -6,18 +6,21 @@ use super::proxy::Proxy;
 use super::root::Root;
 use super::watchdog::Watchdog;
 use super::workspace::Workspace;
-use super::{CALL, inner_address};
+use super::{inner_address, messages};
 use crate::confinement;
 use crate::failure::Failure;
+use crate::provider::usage::UNSENT;
 use crate::provider::{ProviderLog, SocketDirectory, printable};
 use formwork_model::Json;
 use formwork_plugin::wire::variable;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use std::convert::Infallible;
 use std::ffi::{OsStr, OsString};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::process::{ChildStdout, Command};
 
@@ -25,14 +28,12 @@ use tokio::process::{ChildStdout, Command};
 const MAX_OUTPUT: u64 = 1 << 30;
 /// The most of its standard error that is kept, in bytes.
 const MAX_ERROR_TEXT: u64 = 64 << 10;
-/// The most errors, and warnings, that are reported.
-const MAX_MESSAGES: usize = 10;
-/// The most that are collected before repeats are removed. Many repeat each other.
+/// The most errors, and warnings, that are collected before repeats are removed. Many repeat each other.
 const MAX_DIAGNOSTICS: usize = 200;
 /// The errors for a provider that died during a call, which may have had an effect.
 const PROVIDER_DIED: [&str; 3] = ["Plugin did not respond", "Plugin error", "Request cancelled"];
-/// How long an interrupted run may take to save its state and stop.
-const STOP_GRACE: Duration = Duration::from_secs(120);
+/// The errors that only say that the program was interrupted.
+const HALTED: [&str; 3] = ["execution halted", "Operation cancelled", "operation canceled"];
 /// A shell command that passes the program's lines on, and writes the [tally](super::journal) to the file `$1`.
 const RELAY: &str = r#"trap '' PIPE
 while IFS= read -r line; do
@@ -46,6 +47,8 @@ pub(super) struct Program {
     path: OsString,
     /// The registry that it takes providers without a host from.
     pub(super) host: &'static str,
+    /// Whether its `plan` has the flag `-exclude`.
+    pub(super) has_exclude: bool,
 }
 
 /// One command of the program.
@@ -67,6 +70,7 @@ pub(super) struct Report {
     failure: Option<String>,
     /// Whether the program and its providers ended by themselves, so that the state has all that they created.
     pub(super) is_orderly: bool,
+    was_interrupted: bool,
 }
 
 impl Report {
@@ -74,24 +78,64 @@ impl Report {
         self.errors.is_empty() && self.failure.is_none()
     }
 
-    /// The warnings of a run that succeeded. The root's secrets must include those that the run itself has generated.
-    pub(super) fn into_result(self, root: &Root) -> Result<Vec<String>, Failure> {
-        let texts = |diagnostics: &[Json]| {
-            let mut texts: Vec<String> = Vec::new();
-            for text in diagnostics.iter().map(|diagnostic| described(diagnostic, root)) {
-                if texts.len() == MAX_MESSAGES {
-                    break;
-                }
-                if !texts.contains(&text) {
-                    texts.push(text);
-                }
-            }
-            texts
-        };
-        let mut errors = texts(&self.errors);
-        errors.extend(self.failure.map(|text| printable(&root.secrets.redact(&text))));
-        if errors.is_empty() { Ok(texts(&self.warnings)) } else { Err(Failure::rejected(errors.join("; "))) }
+    /// The report of a run that was killed because it did not stop.
+    pub(super) fn of_kill() -> Self {
+        Self {
+            failure: Some("it did not stop when it was asked to, and was killed".to_owned()),
+            ..Self::default()
+        }
     }
+
+    /// Its warnings. Here and below, the root's secrets must include those that the run itself has generated.
+    pub(super) fn warnings(&self, root: &Root) -> Vec<String> {
+        messages::listed(&self.warnings, root)
+    }
+
+    /// The address and the redacted output of each script that has failed.
+    pub(super) fn failed_scripts(&self, root: &Root) -> Vec<(String, String)> {
+        let of_script = |error: &Json| {
+            let detail = root.secrets.redact(error["detail"].as_str()?);
+            let (_, output) = messages::script_failure(&detail)?;
+            let address = error["address"].as_str().unwrap_or_default();
+            let address = if root.as_is.is_some() { address } else { inner_address(address) };
+            Some((address.to_owned(), output.to_owned()))
+        };
+        self.errors.iter().filter_map(of_script).collect()
+    }
+
+    /// The warnings of a run that succeeded, or else its errors.
+    pub(super) fn into_result(self, root: &Root) -> Result<Vec<String>, Failure> {
+        if self.is_success() {
+            return Ok(self.warnings(root));
+        }
+        let mut texts = Vec::new();
+        if self.was_interrupted {
+            let saved = if self.is_orderly { ", and has saved its state" } else { "" };
+            texts.push(format!("the run was interrupted{saved}"));
+        }
+        let is_news = |error: &&Json| {
+            !(self.was_interrupted && HALTED.iter().any(|summary| error["summary"] == *summary))
+        };
+        texts.extend(messages::listed(self.errors.iter().filter(is_news), root));
+        texts.extend(self.failure.iter().map(|text| printable(&root.secrets.redact(text))));
+        Err(Failure::rejected(texts.join("; ")))
+    }
+
+    /// Adds an error or a warning.
+    fn add(&mut self, diagnostic: Json) {
+        let all = if diagnostic["severity"] == "error" { &mut self.errors } else { &mut self.warnings };
+        if all.len() < MAX_DIAGNOSTICS
+            || diagnostic["summary"] == messages::FAILED_CHECK && all.len() < 2 * MAX_DIAGNOSTICS
+        {
+            all.push(diagnostic);
+        }
+    }
+}
+
+/// Whether an error says that a provider died during a call, which may have had an effect.
+fn is_lost_call(error: &Json) -> bool {
+    PROVIDER_DIED.iter().any(|summary| error["summary"] == *summary)
+        && !error["detail"].as_str().is_some_and(|detail| detail.contains(UNSENT))
 }
 
 impl Program {
@@ -103,6 +147,8 @@ impl Program {
         let mut first_failure = None;
         for path in candidates {
             let mut command = Command::new(path);
+            // A version manager must choose as it does for a run.
+            command.envs(super::caller::variables());
             command.arg("version").env("CHECKPOINT_DISABLE", "1").current_dir(directory).stdin(Stdio::null());
             match output_of(command, path).await {
                 Ok(output) if output.status.success() => {
@@ -141,10 +187,11 @@ impl Program {
     /// Identifies the program from the output of `version`. Fails for one too old to have `issensitive`.
     fn of(path: &OsStr, printed: &str) -> Result<Self, Failure> {
         let kinds = [("OpenTofu v", HOSTS[0], (1, 7)), ("Terraform v", HOSTS[1], (1, 8))];
-        let host = kinds.into_iter().find_map(|(name, host, oldest)| {
+        let found = kinds.into_iter().find_map(|(name, host, oldest)| {
             let version = printed.lines().find_map(|line| line.strip_prefix(name))?;
             let mut numbers = version.split('.').map(|number| number.parse::<u32>().ok());
-            ((numbers.next()??, numbers.next()??) >= oldest).then_some(host)
+            let version = (numbers.next()??, numbers.next()??);
+            (version >= oldest).then_some((host, version))
         });
         let message = || {
             format!(
@@ -153,11 +200,12 @@ impl Program {
                 path.to_string_lossy()
             )
         };
-        Ok(Self { path: path.to_owned(), host: host.ok_or_else(|| Failure::rejected(message()))? })
+        let (host, version) = found.ok_or_else(|| Failure::rejected(message()))?;
+        Ok(Self { path: path.to_owned(), host, has_exclude: host == HOSTS[0] && version >= (1, 9) })
     }
 
     /// Runs a command with `-json`, and passes on each document that it prints, other than its errors and warnings. When
-    /// `interrupt` completes it is asked to stop. If the future is dropped it is killed, with all that it started.
+    /// `interrupt` completes it is asked to stop, once, and may take its time. If the future is dropped it is killed, with all that it started.
     pub(super) async fn run(
         &self,
         workspace: &Workspace,
@@ -167,7 +215,12 @@ impl Program {
     ) -> Report {
         let mut report = Report::default();
         let mut has_lost_provider = false;
+        // Unlike the other commands, `validate` prints one document over many lines.
+        let mut whole = (invocation.arguments.first() == Some(&"validate")).then(Vec::new);
         let on_line = |line: &[u8]| {
+            if let Some(whole) = &mut whole {
+                return whole.extend_from_slice(line);
+            }
             let Ok(mut document) = serde_json::from_slice::<Json>(line) else { return };
             if document["type"] != "diagnostic" {
                 if workspace.is_as_is {
@@ -176,16 +229,19 @@ impl Program {
                 return on_document(document);
             }
             let diagnostic = document["diagnostic"].take();
-            has_lost_provider |= PROVIDER_DIED.iter().any(|summary| diagnostic["summary"] == *summary);
-            let all =
-                if diagnostic["severity"] == "error" { &mut report.errors } else { &mut report.warnings };
-            if all.len() < MAX_DIAGNOSTICS {
-                all.push(diagnostic);
-            }
+            has_lost_provider |= is_lost_call(&diagnostic);
+            report.add(diagnostic);
         };
         let name = self.path.to_string_lossy();
         let began = Instant::now();
-        match self.supervise(workspace, invocation, on_line, interrupt).await {
+        let was_interrupted = AtomicBool::new(false);
+        let ended = self.supervise(workspace, invocation, on_line, interrupt, &was_interrupted).await;
+        report.was_interrupted = was_interrupted.into_inner();
+        let validation: Json = whole.and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default();
+        for diagnostic in validation["diagnostics"].as_array().into_iter().flatten() {
+            report.add(diagnostic.clone());
+        }
+        match ended {
             Ok((status, printed)) => {
                 has_lost_provider |= invocation.proxy.is_some_and(Proxy::has_failed);
                 // A Go program that panics exits with 2, and one that notices it with 11.
@@ -214,6 +270,7 @@ impl Program {
         invocation: Invocation<'_>,
         mut on_line: impl FnMut(&[u8]) + Send,
         interrupt: impl Future<Output = ()> + Send,
+        was_interrupted: &AtomicBool,
     ) -> io::Result<(ExitStatus, String)> {
         let watchdog = Watchdog::start()?;
         let mut directory = OsString::from("-chdir=");
@@ -271,11 +328,12 @@ impl Program {
             let _ = tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await;
             String::from_utf8_lossy(&kept).into_owned()
         };
-        // An interrupt lets the program save its state. After the grace period it is killed.
+        // One interrupt lets the program save its state. A second would end it at once.
         let stop = async {
             interrupt.await;
+            was_interrupted.store(true, Ordering::SeqCst);
             let _ = id.map(|id| kill_process(id, Signal::INT));
-            tokio::time::sleep(STOP_GRACE).await;
+            std::future::pending::<Infallible>().await
         };
         let ended = async {
             let ((), printed) = tokio::join!(lines, errors);
@@ -283,12 +341,16 @@ impl Program {
         };
         let (status, printed) = tokio::select! {
             ended = ended => ended?,
-            () = stop => return Err(io::Error::other("it did not stop when it was asked to, and was killed")),
+            never = stop => match never {},
         };
         drop(admission);
         // A program that was killed leaves its providers behind. Otherwise, the processes that a provisioner started
         // may go on, unless its code was sent.
         if matches!(status.code(), Some(0 | 1)) && !sandbox.is_some_and(|sandbox| sandbox.is_strict()) {
+            // The program ends only a script's shell. On a terminal, Ctrl-C would have reached the shell's children too.
+            if was_interrupted.load(Ordering::SeqCst) {
+                let _ = Pid::from_raw(watchdog.group).map(|group| kill_process_group(group, Signal::INT));
+            }
             watchdog.release().await;
         } else {
             watchdog.kill().await;
@@ -318,52 +380,6 @@ fn relayed(output: ChildStdout, tally: &Path) -> io::Result<ChildStdout> {
     shell.args(["-c", RELAY, "sh"]).arg(tally).env_clear().process_group(0);
     let mut shell = shell.stdin(input).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
     shell.stdout.take().ok_or_else(|| io::ErrorKind::BrokenPipe.into())
-}
-
-/// One of the program's errors or warnings as a line, with the place in the module that it is about.
-fn described(diagnostic: &Json, root: &Root) -> String {
-    let part = |value: &Json| printable(&root.secrets.redact(value.as_str().unwrap_or_default()));
-    let address = diagnostic["address"].as_str().map(|address| {
-        format!("`{}`", printable(if root.as_is.is_some() { address } else { inner_address(address) }))
-    });
-    let mut parts: Vec<String> = address.into_iter().collect();
-    parts.extend([part(&diagnostic["summary"]), part(&diagnostic["detail"])]);
-    parts.retain(|part| !part.is_empty());
-    let mut text = parts.join(": ");
-    if root.as_is.is_none() {
-        text = text.replace(&format!("{CALL}."), "");
-    }
-    // Drop the program's advice for an unknown `count`, which does not apply to Formwork. Its own is added below.
-    if let Some(at) =
-        text.find(" To work around this, use the").or_else(|| text.find(" Alternatively, you could use the"))
-    {
-        text.truncate(at);
-    }
-    if let Some(at) = text.find(" to be destroyed")
-        && text.contains("prevent_destroy")
-    {
-        text.truncate(at);
-        text.push_str(" to be destroyed. Revert the change, or first apply a version of the module without `prevent_destroy`");
-    }
-    if ["Invalid count argument", "Invalid for_each argument"]
-        .iter()
-        .any(|summary| diagnostic["summary"] == *summary)
-    {
-        text.push_str(" If it depends on an input that is not known yet, first apply that input's resource with `--only`");
-    }
-    let range = &diagnostic["range"];
-    let location = root
-        .module
-        .as_ref()
-        .and_then(|module| module.location(range["filename"].as_str()?, range["start"]["line"].as_u64()?));
-    let text = confinement::explained(text, root.sent.is_some());
-    let text = text.trim_end_matches('.');
-    let text =
-        location.map_or_else(|| text.to_owned(), |location| format!("{text} ({})", printable(&location)));
-    match &root.as_is {
-        Some(as_is) => printable(&as_is.variables.with_own_names(text)),
-        None => text,
-    }
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! `--replace`, `--adopt` and `--only` with a `CALL/ADDRESS`, as parts of the program's plan. Nothing here does I/O.
+//! `--replace`, `--adopt`, `--only` and `--exclude` with a `CALL/ADDRESS`, as parts of the program's plan. No I/O.
 
 use super::changes::Change;
 use super::instances::{addresses, not_found, parsed};
@@ -21,10 +21,14 @@ pub(super) struct Requests {
     replace: Vec<ObjectAddress>,
     /// The objects that the plan is limited to; empty for all.
     only: Vec<ObjectAddress>,
+    /// Whether the plan deletes those.
+    destroys: bool,
+    /// The objects that the plan leaves out.
+    pub(super) exclude: Vec<ObjectAddress>,
     /// The ids of the objects to import, by address.
     pub(super) import: BTreeMap<String, String>,
     /// The objects before the plan.
-    existing: Vec<ObjectAddress>,
+    pub(super) existing: Vec<ObjectAddress>,
 }
 
 impl Requests {
@@ -51,9 +55,16 @@ impl Requests {
                 )));
             }
         }
-        let replace = requested.replace.iter().map(|address| parsed(address)).collect::<Result<_, _>>()?;
-        let only = requested.only.iter().map(|address| parsed(address)).collect::<Result<_, _>>()?;
-        Ok(Self { replace, only, import: requested.import, existing })
+        let all_parsed =
+            |texts: &[String]| texts.iter().map(|text| parsed(text)).collect::<Result<Vec<_>, Failure>>();
+        Ok(Self {
+            replace: all_parsed(&requested.replace)?,
+            only: all_parsed(&requested.only)?,
+            destroys: requested.destroy,
+            exclude: all_parsed(&requested.exclude)?,
+            import: requested.import,
+            existing,
+        })
     }
 
     /// The arguments of `plan`. The program takes only single instances.
@@ -71,25 +82,36 @@ impl Requests {
 
     /// Whether the plan is limited to some objects.
     pub(super) fn is_partial(&self) -> bool {
-        !self.only.is_empty()
+        !self.only.is_empty() || !self.exclude.is_empty()
     }
 
-    /// The arguments that limit the plan. It also covers the objects to replace and to import, and the `adopted` ones.
+    /// The arguments of `--only`. The plan also covers the objects to replace and to import, and the `adopted` ones.
     pub(super) fn targets(&self, adopted: &BTreeMap<String, String>) -> Vec<String> {
-        if !self.is_partial() {
+        if self.only.is_empty() {
             return Vec::new();
         }
         let named = self.only.iter().chain(&self.replace).map(ToString::to_string);
         let imported = self.import.keys().chain(adopted.keys()).cloned();
-        named.chain(imported).map(|address| format!("-target={CALL}.{address}")).collect()
+        let targets = named.chain(imported).map(|address| format!("-target={CALL}.{address}"));
+        targets.chain(self.destroys.then(|| "-destroy".to_owned())).collect()
     }
 
-    /// Rejects an address of `--only` that is in neither the state nor the plan. The program ignores it.
+    /// Rejects an address of `--only` that is in neither the state nor the plan, since the program ignores it. Also rejects a
+    /// change of an excluded object, which `-target` adds if a selected one depends on it.
     pub(super) fn check_targets(&self, plan: &Json) -> Result<(), Failure> {
         for selector in &self.only {
             let exists = self.existing.iter().any(|address| selector.selects(address));
             if !exists && !planned_objects(plan).any(|(address, _)| selector.selects(&address)) {
                 return Err(not_found(selector, &self.existing));
+            }
+        }
+        for (address, planned) in planned_objects(plan) {
+            if self.exclude.iter().any(|selector| selector.selects(&address)) && !has_action(planned, "no-op")
+            {
+                return Err(Failure::rejected(format!(
+                    "`{address}` cannot be left out, because another change depends on it and the program has no \
+                     `-exclude`. Exclude that change too, name the wanted ones with `--only`, or use OpenTofu 1.9 or later"
+                )));
             }
         }
         Ok(())

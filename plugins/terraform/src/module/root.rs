@@ -9,7 +9,7 @@ use super::reads::{self, Recorder};
 use super::rewrite::Rewritten;
 use super::sent::SentCode;
 use super::stored::CallState;
-use super::{CALL, workspace};
+use super::{CALL, caller, workspace};
 use crate::failure::Failure;
 use crate::provider::printable;
 use crate::schema::{Block, Nesting};
@@ -247,7 +247,7 @@ pub(super) struct Root {
     pub(super) configuration: Json,
     /// The command's `--parallelism`. It can lower the program's own, but not raise it.
     pub(super) parallelism: Option<u64>,
-    /// Unset while a root's applied code reads its objects, since the edit may upgrade the providers.
+    /// Unset while a root's applied code reads its objects, since the providers may have been upgraded.
     pub(super) checks_versions: bool,
     /// The result of `plantimestamp()`.
     pub(super) plan_time: String,
@@ -271,6 +271,8 @@ pub(super) struct RootInputs<'a> {
     pub(super) directory: &'a Path,
     pub(super) is_checkout: bool,
     pub(super) stored: &'a CallState,
+    /// The request's values for ephemeral variables.
+    pub(super) ephemeral: &'a [formwork_core_model::group::EphemeralValues],
     pub(super) sent: Option<&'a Arc<SentCode>>,
 }
 
@@ -319,14 +321,26 @@ impl Root {
             }
         }
         if let Some((module, call)) = called {
-            let module = module.read_by(parts.host)?;
+            let mut module = module.read_by(parts.host)?;
+            if module.manifest.is_root && parts.is_checkout {
+                layout::follow_links(&mut module.manifest, parts.directory);
+            }
             call.add_secrets(&mut root.secrets);
             if module.manifest.is_root {
                 root.add_own_root(parts, &module, call)?;
             } else {
                 root.add_call(parts, &module, call)?;
             }
+            for secret in caller::secrets(&root) {
+                root.secrets.add(&secret);
+            }
+            let public = super::clear_text::of(&module, call, &root.secrets);
+            root.secrets.set_public(public);
             root.module = Some(module);
+        } else {
+            for secret in caller::secrets(&root) {
+                root.secrets.add(&secret);
+            }
         }
         // The state's objects need their providers too, even if the module does not use those any more.
         for config in parts.stored.provider_configs() {
@@ -363,7 +377,7 @@ impl Root {
         if let Some(directory) = as_is.copied_directory(module) {
             self.directory = directory;
         }
-        for secret in as_is.variables.secrets.texts() {
+        for secret in as_is.variables.secrets.texts().chain(as_is.variables.ephemeral_secrets.texts()) {
             self.secrets.add(secret);
         }
         self.as_is = Some(as_is);

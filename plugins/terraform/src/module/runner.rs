@@ -1,8 +1,10 @@
 //! The plugin that runs Terraform modules, and its runs that change nothing: reading a call's objects, planning and
 //! importing.
 
+use super::as_is::declared::Declared;
 use super::call::{Call, text};
 use super::changes::{self, Change};
+use super::checkouts::CheckoutSearch;
 use super::filesets;
 use super::idle::{self, PlanActivity};
 use super::jobs::Jobs;
@@ -27,9 +29,12 @@ use crate::failure::Failure;
 use crate::naming::WORKING_DIRECTORY_KEY;
 use crate::options::{ModuleLimits, duration};
 use crate::provider::pool::lock;
+use crate::secrets::Secrets;
 use crate::state_file::ProviderConfig;
-use formwork_core_model::group::PARTLY_APPLIED;
-use formwork_core_model::reserved::{CODE, IMPORTED_SERIAL, PARALLELISM, REQUEST, SELF_CONTAINED};
+use formwork_core_model::group::{EphemeralValues, PARTLY_APPLIED};
+use formwork_core_model::reserved::{
+    CODE, DECLARED, EPHEMERAL, IMPORTED_SERIAL, PARALLELISM, PLANNING, REQUEST, SELF_CONTAINED,
+};
 use formwork_model::module_call::{ON_DESTROY, READS, RESOURCES};
 use formwork_model::{Json, NativeId, Secret, canonical_bytes, sha256_hex};
 use formwork_plugin::{HostPaths, Private};
@@ -52,8 +57,6 @@ const MAX_TURNS: usize = 8;
 /// How many plans are kept for their applies, and for how long.
 const KEPT_PLANS: usize = 32;
 const KEPT_FOR: Duration = Duration::from_secs(600);
-/// The flag of every plan of a root. An edit can change its providers' settings, so an earlier read does not count.
-pub(super) const REFRESH: &str = "-refresh=true";
 /// The arguments of every plan and apply. Formwork has its own locks.
 pub(super) const QUIET: [&str; 3] = ["-json", "-input=false", "-lock=false"];
 
@@ -97,7 +100,7 @@ pub(super) struct ModuleTraits {
 
 /// A plan of the program.
 pub(super) struct ModulePlan {
-    /// The plan's file, and the state that it was made from.
+    /// The plan's file, and the state that it was made from. A root's has the objects as the plan read them.
     pub(super) file: Vec<u8>,
     pub(super) state: String,
     pub(super) objects: Vec<Change>,
@@ -114,6 +117,8 @@ pub(super) struct ModulePlan {
     /// The types of the root's outputs.
     output_types: BTreeMap<String, Json>,
     pub(super) warnings: Vec<String>,
+    /// The secrets that its changes were searched for.
+    pub(super) secrets: Secrets,
     /// The reads that it was made with, if its module makes any.
     pub(super) reads: Option<Reads>,
     /// Whether its data sources wait for the call's dependencies. The apply then plans again.
@@ -133,19 +138,25 @@ pub(super) struct ResolvedCall {
     pub(super) adopted: BTreeMap<String, String>,
     /// Whether a resource in the call's `dependsOn` has changes to make first.
     pub(super) has_pending_dependencies: bool,
-    /// Whether its plans only read the objects of a root.
+    /// Whether its plans only read the objects of a root with the applied code.
     pub(super) is_reading: bool,
+    /// The number of the request's planning; 0 for background work.
+    pub(super) planning: u64,
+    /// The present declaration of a root, if the request is not about that.
+    pub(super) declared: Option<Declared>,
+    /// The request's values for the ephemeral variables of a root. Later ones take precedence.
+    pub(super) ephemeral: Vec<EphemeralValues>,
     /// The reads of the plan that was shown, if this one repeats it.
     shown_reads: Option<Reads>,
 }
 
 impl ResolvedCall {
     /// The digest of all that a plan of a declaration is made from.
-    fn plan_key(&self, call: &Call) -> String {
-        let document = self.stored.document();
+    fn plan_key(&self, call: &Call, document: &Json) -> String {
         let made_from = json!([
             call,
             self.config.expose(),
+            self.checkout.as_deref().map(Path::to_string_lossy),
             document["lineage"],
             document["resources"],
             self.stored.outputs,
@@ -154,10 +165,19 @@ impl ResolvedCall {
         sha256_hex(&canonical_bytes(&made_from))
     }
 
-    /// The key under which only this request finds a plan; `None` in an operation.
-    fn key_in_request(&self, key: &str) -> Option<String> {
-        let Sharing::Request { project, request } = &self.sharing else { return None };
-        Some(format!("{key} {request} {}", project.as_str()))
+    /// The key under which only this planning and its operation find the plan of a root from a state; `None` if the
+    /// request belongs to no planning.
+    pub(super) fn key_in_planning(&self, call: &Call, document: &Json) -> Option<String> {
+        let owner = match &self.sharing {
+            _ if self.planning != 0 => format!("planning {}", self.planning),
+            Sharing::Request { project, .. } => format!("project {}", project.as_str()),
+            Sharing::Alone | Sharing::Operation(_) => return None,
+        };
+        Some(format!("{} {owner}", self.plan_key(call, document)))
+    }
+
+    pub(super) fn is_in_operation(&self) -> bool {
+        matches!(self.sharing, Sharing::Operation(_))
     }
 }
 
@@ -318,11 +338,22 @@ impl Runner {
     /// Reads a call's target, and checks that each part of it still leads to its objects.
     pub(super) async fn resolve_call(
         &self,
-        mut stored: CallState,
+        stored: CallState,
         config: &Secret<Json>,
         sharing: Sharing,
     ) -> Result<ResolvedCall, Failure> {
-        let targets = self.0.providers.configured(config.expose(), &self.0.directory)?;
+        self.resolve_declared(stored, None, config, sharing).await
+    }
+
+    /// Like [`Self::resolve_call`], for the run of a declaration. A root gets a checkout that has its version.
+    pub(super) async fn resolve_declared(
+        &self,
+        mut stored: CallState,
+        declared: Option<&Call>,
+        config: &Secret<Json>,
+        sharing: Sharing,
+    ) -> Result<ResolvedCall, Failure> {
+        let mut targets = self.0.providers.configured(config.expose(), &self.0.directory)?;
         let providers = self.0.providers.for_target(config.expose());
         super::versions::record_versions(&mut stored, &providers, &targets)?;
         let used: Vec<String> = stored
@@ -361,9 +392,20 @@ impl Runner {
                 caller.clone().scope(target.check_place_of(sent, &self.0.directory)).await?;
             }
         }
-        let declared =
+        let present = Declared::parse(&config.expose()[DECLARED]);
+        let search = CheckoutSearch {
+            modules: &self.0.modules,
+            started: &self.0.directory,
+            declared: present.as_ref().map(|present| &present.call).or(declared),
+            applied: stored.call.as_ref(),
+            last: stored.directory.as_ref(),
+        };
+        let setting =
             config.expose()[WORKING_DIRECTORY_KEY].as_str().filter(|_| targets.is_empty() && sent.is_none());
-        let checkout = declared.map(|path| self.0.directory.join(path)).filter(|path| path.is_dir());
+        let checkout = setting.and_then(|setting| search.find(setting));
+        for directory in targets.iter_mut().filter_map(|configured| configured.target.directory.as_mut()) {
+            search.follow(directory);
+        }
         let started = checkout.as_ref().unwrap_or(&self.0.directory);
         let directory = Directory::of(&working_directory(started, &targets, sent.as_ref()));
         // The copy of a root that was sent is another checkout of it.
@@ -382,6 +424,9 @@ impl Runner {
         // members that differ between requests are removed.
         let mut config = config.expose().clone();
         let mut shown_reads = None;
+        let [planning, _, ephemeral] = [PLANNING, DECLARED, EPHEMERAL].map(|name| {
+            config.as_object_mut().and_then(|members| members.shift_remove(name)).unwrap_or_default()
+        });
         if let Some(members) = config.as_object_mut() {
             members.shift_remove(REQUEST);
             if let Some(sent) = &sent {
@@ -399,6 +444,9 @@ impl Runner {
             sharing,
             has_pending_dependencies: false,
             is_reading: false,
+            planning: planning.as_u64().unwrap_or_default(),
+            declared: present,
+            ephemeral: serde_json::from_value(ephemeral).unwrap_or_default(),
             shown_reads,
             adopted: BTreeMap::new(),
         })
@@ -418,6 +466,7 @@ impl Runner {
             directory: resolved.checkout.as_ref().unwrap_or(&self.0.directory),
             is_checkout: resolved.checkout.is_some(),
             stored: &resolved.stored,
+            ephemeral: &resolved.ephemeral,
             sent: resolved.sent.as_ref(),
         };
         let mut root = Root::new(&parts, called)?;
@@ -476,7 +525,7 @@ impl Runner {
             return Ok(());
         }
         if let Some(call) = resolved.stored.root_call().cloned() {
-            return Box::pin(self.refresh_root(resolved, &call)).await;
+            return Box::pin(self.read_root(resolved, &call)).await;
         }
         let root = self.root(resolved, None).await?;
         // A root module without the call would remove the outputs, and Terraform refuses a refresh that does only that.
@@ -504,53 +553,48 @@ impl Runner {
         Ok(())
     }
 
-    /// Plans a declaration against a state, without reading the objects again. With `reuses`, a recent plan of exactly this
-    /// is returned instead.
+    /// Plans a declaration against a state. Only a root's plan reads the objects again. With `reuses`, a recent plan of
+    /// exactly this is returned instead.
     pub(super) async fn plan(
         &self,
         resolved: &ResolvedCall,
         call: &Call,
         reuses: bool,
     ) -> Result<Arc<ModulePlan>, Failure> {
-        if call.workspace().is_some() && resolved.checkout.is_none() {
-            super::as_is::files::check_copy(&self.module(resolved, call)?, &resolved.stored)?;
+        if call.workspace().is_some() {
+            if resolved.checkout.is_none() {
+                super::as_is::files::check_copy(&self.module(resolved, call)?, &resolved.stored)?;
+            }
+            return Box::pin(self.plan_root(resolved, call)).await;
         }
-        let key = resolved.plan_key(call);
-        let read_key = resolved.key_in_request(&key);
-        let kept = {
-            let mut plans = lock(&self.0.plans);
-            plans.retain(|(own, at, _)| at.elapsed() < KEPT_FOR && (reuses || *own != key));
-            let has_shown_reads = |planned: &ModulePlan| {
-                let both = resolved.shown_reads.as_ref().zip(planned.reads.as_ref());
-                both.is_none_or(|(shown, own)| shown.id == own.id)
-            };
-            let is_wanted = |own: &String| *own == key || Some(own) == read_key.as_ref();
-            plans.iter().find(|(own, _, planned)| is_wanted(own) && has_shown_reads(planned)).cloned()
+        let key = resolved.plan_key(call, &resolved.stored.document());
+        let has_shown_reads = |planned: &Arc<ModulePlan>| {
+            let both = resolved.shown_reads.as_ref().zip(planned.reads.as_ref());
+            both.is_none_or(|(shown, own)| shown.id == own.id)
         };
-        let mode = if call.workspace().is_some() { REFRESH } else { "-refresh=false" };
-        let planned = match kept {
-            Some((own, _, planned)) if own == key => return Ok(planned),
-            Some((.., planned)) => planned,
-            None => Arc::new(self.make_plan(resolved, call, mode).await?),
-        };
+        if !reuses {
+            lock(&self.0.plans).retain(|(own, ..)| *own != key);
+        } else if let Some(kept) = self.kept_plan(&key).filter(has_shown_reads) {
+            return Ok(kept);
+        }
+        let planned = Arc::new(self.make_plan(resolved, call, "-refresh=false").await?);
         if call.unknown.is_empty() && !planned.is_deferred {
             self.keep_plan(key, Arc::clone(&planned));
         }
         Ok(planned)
     }
 
-    fn keep_plan(&self, key: String, planned: Arc<ModulePlan>) {
+    pub(super) fn kept_plan(&self, key: &str) -> Option<Arc<ModulePlan>> {
         let mut plans = lock(&self.0.plans);
-        plans.retain(|(own, ..)| *own != key);
-        plans.truncate(KEPT_PLANS - 1);
-        plans.insert(0, (key, Instant::now(), planned));
+        plans.retain(|(_, at, _)| at.elapsed() < KEPT_FOR);
+        plans.iter().find(|(own, ..)| own == key).map(|(.., planned)| Arc::clone(planned))
     }
 
-    /// Keeps the plan that a read has made, for the questions of the same request.
-    pub(super) fn keep_for_question(&self, resolved: &ResolvedCall, call: &Call, planned: ModulePlan) {
-        if let Some(key) = resolved.key_in_request(&resolved.plan_key(call)) {
-            self.keep_plan(key, Arc::new(planned));
-        }
+    pub(super) fn keep_plan(&self, key: String, planned: Arc<ModulePlan>) {
+        let mut plans = lock(&self.0.plans);
+        plans.retain(|(own, at, _)| *own != key && at.elapsed() < KEPT_FOR);
+        plans.truncate(KEPT_PLANS - 1);
+        plans.insert(0, (key, Instant::now(), planned));
     }
 
     /// Drops a plan that is applied.
@@ -590,6 +634,8 @@ impl Runner {
         let checked_path = self.fileset_check(resolved, &module)?;
         let mut root = self.root(resolved, Some((module, call))).await?;
         root.checked_path = checked_path;
+        let requests = Requests::of(resolved.config.expose(), stored, &self.0.providers)?;
+        let exclusions = Box::pin(self.exclusions(resolved, &root, &requests)).await?;
         let is_deferred = has_data_sources && resolved.has_pending_dependencies && !manifest.is_root;
         if is_deferred {
             root.defer_reads();
@@ -599,7 +645,6 @@ impl Runner {
             root.plan_time = recorder.reads().time;
             root.recorder = Some(Arc::new(recorder));
         }
-        let requests = Requests::of(resolved.config.expose(), stored, &self.0.providers)?;
         if !resolved.adopted.is_empty() || !requests.import.is_empty() {
             let imports = resolved.adopted.iter().chain(&requests.import);
             root.configuration["import"] = imports
@@ -608,7 +653,7 @@ impl Runner {
         }
         let mut workspace = Workspace::new(self.journal()?.directory(), &root, &stored.state, &[])?;
         let out = format!("-out={PLAN}");
-        let requested = [requests.arguments(), requests.targets(&resolved.adopted)].concat();
+        let requested = [requests.arguments(), requests.targets(&resolved.adopted), exclusions].concat();
         let mut arguments = [&["plan", mode, out.as_str()][..], &QUIET].concat();
         arguments.extend(requested.iter().map(String::as_str));
         let mut activity = PlanActivity::default();
@@ -641,6 +686,8 @@ impl Runner {
             all.retain(|planned| planned["address"] != PENDING);
         }
         let providers = self.0.providers.for_target(resolved.config.expose());
+        let file = workspace.plan()?;
+        let fresh = self.read_by_plan(stored, &mut root, &file)?;
         let mut objects =
             changes::of_objects(&plan, &root.secrets, |address, kind| providers.block_of(address, kind))?;
         objects.extend(changes::of_actions(&plan, &root.secrets));
@@ -654,6 +701,7 @@ impl Runner {
             .iter()
             .flat_map(|as_is| as_is.variables.secrets.texts())
             .for_each(|secret| sent.add(secret));
+        sent.share_public(&root.secrets);
         let value = |name: &str| plan["output_changes"][name]["after"].clone();
         let mut outputs = stored.outputs_from(&manifest, &self.0.providers, sent, value);
         let skipped_outputs = requests.is_partial().then(|| SkippedOutputs::of(&plan, &outputs));
@@ -666,6 +714,8 @@ impl Runner {
         let exchanges = root.recorder.as_deref().map(Recorder::exchanges).unwrap_or_default();
         let data_block = |address: &str, kind: &str| providers.data_block_of(address, kind);
         Ok(ModulePlan {
+            state: fresh
+                .map_or_else(|| stored.state.clone(), |fresh| resolved.state_after_read(fresh, &objects)),
             objects,
             deferred_reads: super::deferred::of_plan(
                 &plan,
@@ -681,9 +731,9 @@ impl Runner {
             output_changes: changes::of_outputs(&plan, &stored.outputs, &outputs),
             outputs,
             skipped_outputs,
-            file: workspace.plan()?,
-            state: stored.state.clone(),
+            file,
             warnings,
+            secrets: root.secrets.clone(),
         })
     }
 
@@ -701,7 +751,7 @@ impl Runner {
             Failure::rejected("a call can be imported only with `formwork import terraform --source`")
         })?;
 
-        let mut resolved = self.resolve_call(CallState::new(), config, sharing).await?;
+        let mut resolved = self.resolve_declared(CallState::new(), Some(&call), config, sharing).await?;
         if call.workspace().is_some() {
             let call = Call::new(&call.properties, &call.unknown, &call.secret);
             return Box::pin(self.adopt_root(resolved, instance, &call)).await;
@@ -730,6 +780,7 @@ impl Runner {
         let mut has_outputs = false;
         if call.unknown.is_empty() {
             let root = self.root(&resolved, Some((module, &call))).await?;
+            resolved.stored.public_texts = root.secrets.public_with_secrets();
             // An older Terraform refuses that run if it changes only outputs. Any other failure recurs below.
             has_outputs = self.refresh_with(&mut resolved, &root).await.is_ok();
             check_plan(&idle::plan_of(&resolved.stored.document()), &root)?;

@@ -15,6 +15,7 @@ use crate::schema::Block;
 use crate::secrets::Secrets;
 use crate::state_file::ProviderConfig;
 use crate::value::properties::Shape;
+use formwork_core_model::reserved::PUBLIC_TEXTS;
 use formwork_model::module_call::{OUTPUTS, RESOURCES, SECRET_MARKS, UNSAVED};
 use formwork_model::{Json, OMITTED_SECRETS, canonical, canonical_bytes, sha256_hex};
 use formwork_plugin::Private;
@@ -86,6 +87,9 @@ pub(super) struct CallState {
     /// The values of a root's sensitive variables in the files of its last run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) variable_secrets: Vec<String>,
+    /// The texts that its last run's source has in the clear, and that contain a secret.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) public_texts: Vec<String>,
     /// An archive with that run's configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) code: Option<String>,
@@ -126,6 +130,7 @@ impl CallState {
             read_arguments: BTreeMap::new(),
             has_attempted_sent_code: false,
             variable_secrets: Vec::new(),
+            public_texts: Vec::new(),
             code: None,
             partial_run: None,
             imported_serial: None,
@@ -236,6 +241,7 @@ impl CallState {
         if let Some(call) = &self.call {
             call.add_secrets(&mut secrets);
         }
+        secrets.set_public(self.public_texts.clone());
         secrets
     }
 
@@ -405,6 +411,10 @@ impl CallState {
             OUTPUTS: outputs.map(|(name, output)| (name.as_str(), output.value.clone())).collect::<Json>(),
             SECRET_MARKS: marks.collect::<Json>(),
         });
+        let public = public_texts(&secrets, [&properties]);
+        if !reveals && !public.is_empty() {
+            properties[PUBLIC_TEXTS] = public.into();
+        }
         let doubts = self.doubts(providers);
         if !doubts.is_empty() {
             properties[UNSAVED] = json!(doubts);
@@ -553,6 +563,19 @@ pub(super) fn contains_secret(secrets: &Secrets, value: &Json) -> bool {
         }
         _ => false,
     }
+}
+
+/// The strings in these values that contain a secret only where the source has it in the clear. The host would hide them.
+pub(super) fn public_texts<'v>(secrets: &Secrets, values: impl IntoIterator<Item = &'v Json>) -> Vec<String> {
+    let mut found = BTreeSet::new();
+    for value in values {
+        for_each_text(value, &mut |text| {
+            if secrets.are_public_in(text) {
+                found.insert(text);
+            }
+        });
+    }
+    found.into_iter().map(str::to_owned).collect()
 }
 
 /// Whether a value is null or empty. Providers switch between these at will.

@@ -1,4 +1,4 @@
-//! The outputs and warnings of a run that `--only` limits to some objects. Nothing here does I/O.
+//! The outputs and warnings of a run that is limited to some objects. Nothing here does I/O.
 
 use super::root::VALUE;
 use super::stored::Output;
@@ -6,7 +6,7 @@ use formwork_model::Json;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The program's warning about `-target`. The host has its own.
+/// The program's warning about `-target` and `-exclude`. The host has its own.
 pub(super) const WARNING: &str = "Resource targeting is in effect";
 
 /// The outputs that such a run leaves as they are. It does not evaluate those that need other objects.

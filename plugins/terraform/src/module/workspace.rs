@@ -6,6 +6,7 @@
 //! They are on no disk, and end with the process however that ends.
 
 use super::as_is::{AsIs, addresses, layout};
+use super::caller;
 use super::filesets::Alarm;
 use super::rewrite::{HERE, LADDER, PLAN_TIME, WORKING_DIRECTORY};
 use super::root::{Module, NeededProvider, Root};
@@ -122,6 +123,8 @@ impl Workspace {
         let mut path = directory.path().to_owned();
         path.extend(root.module.iter().filter(|module| module.manifest.is_root).map(layout::nesting));
         let mut environment = environment(&root.providers, root.sent.as_deref(), &path.join(SETTINGS));
+        let of_caller = caller::for_program(root, &environment);
+        environment.extend(of_caller.iter().cloned());
         if let Some(calls) = root.parallelism.filter(|calls| *calls < u64::from(CALLS_OF_RUN)) {
             for name in ["TF_CLI_ARGS_plan", "TF_CLI_ARGS_apply"] {
                 environment.push((name.into(), format!("-parallelism={calls}").into()));
@@ -160,7 +163,7 @@ impl Workspace {
         }
         workspace.write_state(root.readdressed(state))?;
         workspace.write_secret_file(PLAN, plan)?;
-        install_providers(root, &path)?;
+        install_providers(root, &of_caller, &path)?;
         if let Some(module) = &root.module {
             if let Some(as_is) = &root.as_is {
                 as_is.install(root, module, &mut workspace)?;
@@ -255,10 +258,11 @@ pub(super) fn sweep(parent: &Path) {
     }
 }
 
-/// The environment of a run: that of this process and of its providers, or the one that is granted to `sent` code.
+/// The environment of a run without its [`caller`]'s: that of this process and of its providers, or the one that is
+/// granted to `sent` code.
 ///
-/// Most variables that start with `TF_` are left
-/// out, since they could change the program's arguments or make it log secrets. `settings` is its settings file.
+/// Most variables that start with `TF_` are left out,
+/// since they could change the program's arguments or make it log secrets. `settings` is its settings file.
 pub(super) fn environment(
     providers: &[NeededProvider],
     sent: Option<&SentCode>,
@@ -293,8 +297,8 @@ pub(super) fn environment(
 }
 
 /// Selects the installed version of each provider. Its program, for a run without a proxy, is a script that starts it in
-/// its working directory, where it would run for any other resource.
-fn install_providers(root: &Root, path: &Path) -> io::Result<()> {
+/// its working directory, where it would run for any other resource, and with the variables that it has behind a proxy.
+fn install_providers(root: &Root, of_caller: &[(OsString, OsString)], path: &Path) -> io::Result<()> {
     let system = if cfg!(target_os = "macos") { "darwin" } else { std::env::consts::OS };
     let processor = match std::env::consts::ARCH {
         "x86_64" => "amd64",
@@ -309,8 +313,17 @@ fn install_providers(root: &Root, path: &Path) -> io::Result<()> {
         let directory =
             path.join(format!(".terraform/providers/{address}/{}/{system}_{processor}", settings.version));
         fs::create_dir_all(&directory)?;
-        let script = format!(
-            "#!/bin/sh\ncd {} && exec {} \"$@\"\n",
+        let mut script = "#!/bin/sh\n".to_owned();
+        if !caller::reach(root, needed) {
+            for (name, _) in of_caller {
+                // Without `command`, a name that the shell cannot unset would end it.
+                let _ =
+                    writeln!(script, "command unset -v {} 2>/dev/null", shell_word(&name.to_string_lossy()));
+            }
+        }
+        let _ = writeln!(
+            script,
+            "cd {} && exec {} \"$@\"",
             shell_word(&needed.directory.to_string_lossy()),
             shell_word(&needed.provider.installed.binary().to_string_lossy())
         );

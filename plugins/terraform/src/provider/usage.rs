@@ -19,8 +19,12 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 
-/// How long a stopped provider may take to answer before it is killed. The run's program gets as long.
-const STOP_GRACE: Duration = Duration::from_secs(120);
+/// How long a stopped provider may take to answer. As in Terraform, that is in effect for as long as the run's program waits.
+const STOP_GRACE: Duration = Duration::from_secs(48 * 60 * 60);
+/// How long the change of a run that has died keeps its turn.
+const ORPHAN_GRACE: Duration = Duration::from_secs(120);
+/// The error of a change that a stopped run did not send, which therefore had no effect.
+pub(crate) const UNSENT: &str = "canceled before it was sent";
 
 /// A run's hold on a configured process.
 pub(crate) struct Usage {
@@ -72,7 +76,7 @@ impl Usage {
         };
         let turn = tokio::select! {
             biased;
-            () = closed => Err("canceled before it was sent".to_owned()),
+            () = closed => Err(UNSENT.to_owned()),
             turn = admitted => turn.map_err(|failure| failure.to_string()),
         };
         let (turn, _permit) = match turn {
@@ -140,7 +144,7 @@ impl Drop for Usage {
 /// the process exits. That wait has a limit, since the runs that keep the process alive may be waiting for another writer.
 async fn hold_turn(turn: WriteTurn, answer: oneshot::Receiver<()>, process: Arc<Process>) {
     if answer.await.is_err() {
-        process.wait_for_exit(STOP_GRACE).await;
+        process.wait_for_exit(ORPHAN_GRACE).await;
     }
     drop(turn);
 }

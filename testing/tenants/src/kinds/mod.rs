@@ -70,7 +70,7 @@ pub(crate) const KINDS: &[Kind] = &[
         "a read of a stack",
         reads::of_stack,
         "getStackDrift getStackChanges getStackGraph getStackResource extractForma getCommandStatus getOperation \
-         listOperationEvents",
+         listOperationEvents getDeclaredStackDrift",
     ),
     kind(
         5,

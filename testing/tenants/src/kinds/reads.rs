@@ -18,7 +18,10 @@ pub(super) fn of_stack(turn: &mut Turn<'_>) -> Result<(), Error> {
     let query = format!("stack:{stack}");
     let call = match turn.dice.between(0, 8) {
         0 => Call::to("getStackDrift").of(&stack),
-        1 => Call::to("getStackChanges").of(&stack),
+        1 if turn.one_of(&[true, false]) => Call::to("getStackChanges").of(&stack),
+        1 => Call::to("getDeclaredStackDrift")
+            .of(&stack)
+            .body(serde_json::json!({ "forma": { "Resources": [] } })),
         2 => Call::to("listState").with("address", &format!("{}/conf", estate.label("shop"))),
         3 if side == Own => {
             let listed = turn.prepare(&Call::to("listStackResources").with("query", &query))?;

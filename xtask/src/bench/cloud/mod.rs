@@ -7,6 +7,7 @@
 
 mod chains;
 mod memory;
+mod root;
 mod service;
 mod site;
 
@@ -18,8 +19,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
-const PARTS: [&str; 8] =
-    ["defaults", "parallelism", "steady", "chains", "refresh", "large", "limited", "memory"];
+const PARTS: [&str; 9] =
+    ["defaults", "parallelism", "steady", "chains", "refresh", "large", "limited", "memory", "root"];
 const LIFE_CYCLE: [Work; 4] = [Work::Create, Work::Plan, Work::Change, Work::Destroy];
 /// OpenTofu's `-parallelism` in the part of that name.
 const PARALLELISM: usize = 128;
@@ -73,6 +74,9 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     }
     if bench.has("memory") {
         options.publish("server memory", &memory::measure(&binary, speed)?)?;
+    }
+    if bench.has("root") {
+        options.publish("root", &root::measure(&binary, speed)?)?;
     }
     Ok(())
 }

@@ -59,6 +59,8 @@ const INDEPENDENT_HCL: &str = r#"resource "aws_ssm_parameter" "p" {
 pub(super) enum Work {
     Create,
     Plan,
+    /// A plan of one change, which is not applied.
+    PlanChange,
     Change,
     /// An apply of one change that does not read the unchanged parameters.
     ChangeAlone,
@@ -70,6 +72,7 @@ impl Work {
         match self {
             Self::Create => "create",
             Self::Plan => "unchanged plan",
+            Self::PlanChange => "plan of one change",
             Self::Change => "apply of one change",
             Self::ChangeAlone => "apply of one change, without reading the rest",
             Self::Destroy => "destroy",
@@ -120,6 +123,20 @@ impl Site {
         Ok(Self { tool: Tool::Formwork(project), service, count, revision: 0 })
     }
 
+    /// Sets up a Formwork project that runs the configuration of [`Self::of_tofu`] as it is.
+    pub(super) fn of_root(binary: &Path, count: usize) -> Result<Self, TaskError> {
+        let service = start_service()?;
+        let mut variables = service.variables().to_vec();
+        variables.push(("FORMWORK_TERRAFORM", Terraform::locate()?.program().display().to_string()));
+        let project = Project::new(binary, &["aws"], &variables)?;
+        let _ = std::fs::remove_file(project.directory().join("main.pkl"));
+        let path = project.directory().join("main.tf");
+        let parameters = INDEPENDENT_HCL.replace("COUNT", &count.to_string());
+        std::fs::write(&path, CONFIGURATION.replace("PARAMETERS", &parameters)).map_err(file_error(&path))?;
+        project.run("import terraform --as-is --source . --stack many --out .")?;
+        Ok(Self { tool: Tool::Formwork(project), service, count, revision: 0 })
+    }
+
     /// Sets up an OpenTofu project that declares `count` parameters. Without `parallelism`, its default applies.
     pub(super) fn of_tofu(parallelism: Option<usize>, count: usize) -> Result<Self, TaskError> {
         Self::with_hcl(parallelism, count, &INDEPENDENT_HCL.replace("COUNT", &count.to_string()))
@@ -136,7 +153,7 @@ impl Site {
         Ok(Self { tool, service: start_service()?, count, revision: 0 })
     }
 
-    /// Runs the command for a piece of work, and checks the parameters that it leaves. A plan must be empty.
+    /// Runs the command for a piece of work, and checks the parameters that it leaves. An unchanged plan must be empty.
     pub(super) fn run(&mut self, work: Work, speed: Speed) -> Result<Measurement, TaskError> {
         if matches!(work, Work::Change | Work::ChangeAlone) {
             self.revision += 1;
@@ -185,10 +202,11 @@ impl Site {
         let (ours, theirs) = match work {
             Work::Create | Work::Change => ("apply --yes", "apply -auto-approve"),
             Work::Plan => ("plan --detailed-exitcode", "plan -detailed-exitcode"),
+            Work::PlanChange => ("plan", "plan"),
             Work::ChangeAlone => ("apply --yes --refresh changed", "apply -auto-approve -refresh=false"),
             Work::Destroy => ("destroy --yes", "destroy -auto-approve"),
         };
-        let variable = format!("revision=r{}", self.revision);
+        let variable = format!("revision=r{}", self.revision + usize::from(work == Work::PlanChange));
         match &self.tool {
             Tool::Formwork(project) => Ok(project.command(&format!("{ours} -p {variable}"))),
             Tool::Tofu { terraform, directory, parallelism } => {

@@ -21,12 +21,13 @@ pub(super) async fn report(
     forma: &Forma,
 ) -> Result<Value, CommandError> {
     let names: BTreeSet<&str> = forma.resources.iter().map(|resource| &*resource.stack).collect();
+    let source = with_roots(session, arguments, Some(forma)).await?;
     let mut stacks = Vec::new();
     let mut busy = Vec::new();
     for name in names {
         let alias =
             forma.stacks.iter().find(|stack| *stack.label == *name).and_then(|stack| stack.alias.as_deref());
-        let mut answer = fetch(session, arguments, &stack_path(name)).await;
+        let mut answer = of_stack(session, arguments, name, source.as_ref()).await;
         let has_failed = |answer: &Result<_, ClientError>, code: WireCode| {
             answer
                 .as_ref()
@@ -63,6 +64,56 @@ pub(super) async fn report(
         report["busy"] = json!(busy);
     }
     Ok(report)
+}
+
+/// The body that makes a check read the root modules of a forma with their present code; `None` if it has none.
+#[cfg_attr(
+    not(feature = "terraform"),
+    allow(clippy::unused_async, reason = "only root modules have code to send")
+)]
+pub(super) async fn with_roots(
+    session: &Session,
+    arguments: &Drift,
+    forma: Option<&Forma>,
+) -> Result<Option<Value>, CommandError> {
+    #[cfg(feature = "terraform")]
+    if let Some(forma) = forma
+        && crate::commands::forma::sent_code::send_roots(session, forma, arguments.project_id.as_deref())
+            .await?
+    {
+        return Ok(Some(
+            json!({ "project_id": arguments.project_id, "forma": formwork_forma::wire::write(forma) }),
+        ));
+    }
+    #[cfg(not(feature = "terraform"))]
+    let _ = (session, arguments, forma);
+    Ok(None)
+}
+
+/// Requests the report on a stack, with the body of [`with_roots`].
+pub(super) async fn of_stack(
+    session: &Session,
+    arguments: &Drift,
+    stack: &str,
+    source: Option<&Value>,
+) -> Result<Value, ClientError> {
+    let path = stack_path(stack);
+    if source.is_some() {
+        let client = session.client().clone().with_timeout(None);
+        match client.request(HttpMethod::Post, &path, &[], source).await {
+            // An older server lacks the route. The other one also reports a missing stack.
+            Err(ClientError::Api(error)) if matches!(error.status, 404 | 405) => {}
+            Err(ClientError::Api(error)) if error.status == 403 => {
+                let report = fetch(session, arguments, &path).await?;
+                warn(&format!(
+                    "the root modules of `{stack}` were read with their last applied code, since you may not run this version"
+                ));
+                return Ok(report);
+            }
+            answer => return Ok(answer?.body.unwrap_or_default()),
+        }
+    }
+    fetch(session, arguments, &path).await
 }
 
 /// The type and label of each resource that the forma declares in `stack`. A former label (`alias`) counts too.

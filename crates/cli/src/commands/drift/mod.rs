@@ -65,7 +65,8 @@ async fn report(
 ) -> Result<Value, CommandError> {
     let mut found = match (arguments.stack(), arguments.formation(), source.and_then(Source::forma)) {
         (Some(stack), ..) => {
-            let found = fetch(session, arguments, &stack_path(stack)).await;
+            let roots = declared::with_roots(session, arguments, source.and_then(Source::forma)).await?;
+            let found = declared::of_stack(session, arguments, stack, roots.as_ref()).await;
             if matches!(&found, Err(ClientError::Api(error)) if error.status == 404) {
                 super::stacks::note_unknown(session, stack, arguments.project_id.as_deref()).await;
             }

@@ -6,6 +6,8 @@
 mod extract;
 mod inventory;
 pub(super) mod lookups;
+#[cfg(feature = "terraform")]
+mod object_graph;
 mod options;
 mod parked;
 mod plan_file;
@@ -18,7 +20,7 @@ mod rotate;
 mod saved;
 mod selection;
 #[cfg(feature = "terraform")]
-mod sent_code;
+pub(super) mod sent_code;
 mod state;
 mod supervised;
 mod template;
@@ -26,6 +28,7 @@ mod template_plan;
 mod template_safeguards;
 #[cfg(feature = "terraform")]
 mod terraform;
+mod terraform_json;
 mod unfinished_import;
 mod validate;
 mod work;
@@ -263,8 +266,20 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
 async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> Result<Exit, CommandError> {
     // Fails if the plan was made for another environment or state.
     let text = plan_scope::checked(session, plan_file::read(file)?)?;
+    #[cfg(feature = "terraform")]
+    super::root::ephemeral::supply_for_plan(&text, arguments)?;
+    #[cfg(not(feature = "terraform"))]
+    if !arguments.forma.property.is_empty() || !arguments.forma.var_files.paths.is_empty() {
+        return Err(CommandError::Argument(
+            "a saved plan takes no variables. Leave them out, or plan again".to_owned(),
+        ));
+    }
     if let Some(saved) = template_plan::SavedPlan::parse(&text, file)? {
         return template::apply_saved(session, arguments, saved).await;
+    }
+    #[cfg(feature = "terraform")]
+    if !arguments.simulate || arguments.detailed_exitcode {
+        Box::pin(super::root::check_checkout(session, &text)).await?;
     }
     let request = FormaCommand {
         plan: Some(text),
@@ -355,7 +370,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             let load = |lookups: &Lookups| {
                 load_forma(file, &input.var_files, &input.property, "destroy", "none", lookups)
             };
-            let Evaluated { forma, drawn } =
+            let Evaluated { mut forma, drawn } =
                 lookups::as_applied(session, arguments.project_id.as_ref(), arguments.take_over, load)?;
             #[cfg(feature = "terraform")]
             super::root::check_workspaces(&forma, false)?;
@@ -363,13 +378,23 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
                 super::stacks::check_property(session, name, &forma, arguments.project_id.as_deref()).await?;
             }
             check_no_stack_left_behind(session, &forma, arguments.project_id.as_deref()).await?;
+            if !arguments.only.is_empty() {
+                forma.selection.only.clone_from(&arguments.only);
+                forma.selection.destroy = true;
+                // The objects of a call are deleted by its present code.
+                #[cfg(feature = "terraform")]
+                sent_code::send(session, &forma, arguments.project_id.as_deref()).await?;
+            }
+            #[cfg(feature = "terraform")]
+            sent_code::send_roots(session, &forma, arguments.project_id.as_deref()).await?;
             let request = FormaCommand {
                 forma: Some(wire::write(&forma)),
                 places: Some(Places::of(&forma.source_map).to_json()),
                 ..base
             };
             let again = retry_command(&input.var_files, &input.property, || {
-                format!("{program} destroy {}{flags}", quoted_path(file))
+                let only = arguments.only.iter().flat_map(|name| [" --only ".to_owned(), shell_word(name)]);
+                format!("{program} destroy {}{}{flags}", quoted_path(file), only.collect::<String>())
             });
             (request, drawn, again)
         }
@@ -455,11 +480,13 @@ pub(crate) async fn graph(session: &Session, arguments: &Graph, file: &Path) -> 
     };
     let body = serde_json::to_value(body).unwrap_or_default();
     let answer = send_request(session, HttpMethod::Post, "/commands/graph", &[], Some(&body), &drawn).await?;
+    let graph: formwork_api::Graph = decode(&answer)?;
+    #[cfg(feature = "terraform")]
+    let graph = object_graph::with_objects(graph, &forma)?;
     if arguments.format == GraphFormat::Json {
-        json::print(&answer)?;
+        json::print(&serde_json::json!(graph))?;
         return Ok(Exit::Done);
     }
-    let graph: formwork_api::Graph = decode(&answer)?;
     json::print_text(&graph_view::render(&graph, arguments.format))?;
     Ok(Exit::Done)
 }

@@ -37,6 +37,8 @@ pub(in crate::commands) async fn send(
         };
         return Box::pin(change.submit(session, &request, &options, &sources)).await;
     }
+    #[cfg(feature = "terraform")]
+    Box::pin(crate::commands::root::check_checkout(session, &text)).await?;
     let body = json!(FormaCommand { plan: Some(text), ..request });
     send_request(session, HttpMethod::Post, "/commands", &session.in_environment(&[]), Some(&body), &sources)
         .await

@@ -11,8 +11,9 @@ use formwork_client::project::Project;
 use formwork_forma::Selection;
 
 /// The members of a selection that no released server knows, each with its flag.
-const NEW_MEMBERS: [(&str, &str); 5] = [
+const NEW_MEMBERS: [(&str, &str); 6] = [
     ("DeleteFirst", "--delete-first"),
+    ("Destroy", "destroy --only"),
     ("Exclude", "--exclude"),
     ("Force", "--force=LABEL"),
     ("KeepDrift", "--on-drift keep"),
@@ -30,6 +31,7 @@ pub(super) fn of(arguments: &FormaApply) -> Result<Selection, CommandError> {
     let keeps_by_default = context().project()?.is_some_and(Project::keeps_drift);
     Ok(Selection {
         only: arguments.only.clone(),
+        destroy: false,
         exclude: arguments.exclude.clone(),
         replace: arguments.replace.clone(),
         delete_first: arguments.delete_first.clone(),
@@ -59,6 +61,27 @@ pub(super) fn retry_flags(arguments: &FormaApply) -> String {
         .chain(refresh)
         .chain(on_drift)
         .collect()
+}
+
+/// The names that `--force` takes for a plan's drift. Those in a module call or a root are the addresses of objects.
+pub(super) fn names_to_force(planned: &FormaResult) -> Vec<String> {
+    let mut names = Vec::new();
+    for (drifted, name) in planned.drift.iter().zip(crate::ui::plan::drift_names(planned)) {
+        let addresses = drifted
+            .changes
+            .iter()
+            .filter_map(|change| change.path.strip_prefix("/resources/")?.split('/').next());
+        let objects: Vec<String> = addresses
+            .map(|address| format!("{name}/{}", address.replace("~1", "/").replace("~0", "~")))
+            .collect();
+        if drifted.resource_type == formwork_model::MODULE_TYPE && !objects.is_empty() {
+            names.extend(objects);
+        } else {
+            names.push(name);
+        }
+    }
+    names.dedup();
+    names
 }
 
 /// The flags that allow overwriting the drift of these resources.

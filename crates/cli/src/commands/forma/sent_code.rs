@@ -44,6 +44,20 @@ pub(crate) async fn send(
     Ok(())
 }
 
+/// Sends the code for a command that runs only that of root modules. Returns whether the forma has one.
+pub(crate) async fn send_roots(
+    session: &Session,
+    forma: &Forma,
+    project_id: Option<&str>,
+) -> Result<bool, CommandError> {
+    let mut calls = forma.resources.iter().filter(|resource| is_module(&resource.type_name));
+    let has_root = calls.any(|call| formwork_core_model::group::CallView::of(&call.properties).is_root());
+    if has_root {
+        send(session, forma, project_id).await?;
+    }
+    Ok(has_root)
+}
+
 /// The checksum of each called module, with each of its targets.
 fn called_modules(forma: &Forma) -> BTreeSet<(String, &str)> {
     let mut called = BTreeSet::new();

@@ -76,6 +76,7 @@ pub(super) async fn apply(
     reject_forma_flags(&[
         ("--mode patch", arguments.mode() == FormaMode::Patch),
         ("--on-failure restore", arguments.restores()),
+        ("--terraform-json", arguments.output.terraform_json.is_some()),
         ("--only", !arguments.only.is_empty()),
         ("--exclude", !arguments.exclude.is_empty()),
         ("--on-drift keep", arguments.keeps_drift() == Some(true)),
@@ -194,6 +195,7 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     reject_forma_flags(&[
         ("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade),
         ("--plan-out", arguments.plan_out.is_some()),
+        ("--only", !arguments.only.is_empty()),
     ])?;
     let name = required_name(&arguments.template)?;
     let declared = arguments.forma.file.as_deref().map(DeclaredResources::read).transpose()?;

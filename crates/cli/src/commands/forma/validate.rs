@@ -3,7 +3,7 @@
 use super::template::{self, reject_template_flags};
 use super::template_plan::locate_details;
 use crate::args::{DEFAULT_FORMA, Validate};
-use crate::commands::answer::{print_output, send_request};
+use crate::commands::answer::{print_output, response_body, send_request};
 use crate::commands::language::{self, Language};
 use crate::commands::request::Body;
 use crate::commands::template_values;
@@ -13,13 +13,24 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{error, json, say};
 use formwork_api::view::decode;
-use formwork_api::{ApiError, ErrorDetail, GraphForma, HttpMethod, Validation};
+use formwork_api::{ApiError, Detail, ErrorDetail, GraphForma, HttpMethod, Validation};
 use formwork_client::forma::{self, Checked, Evaluated, FormaInput};
-use formwork_core_model::{Severity, WireCode};
+use formwork_core_model::group::{CallView, is_module_call};
+use formwork_core_model::{Severity, SourceMap, WireCode};
 use formwork_diagnostics::clean;
 use formwork_forma::wire::{self, Places};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::path::Path;
+use std::sync::Arc;
+
+/// The parts of a valid file that were not checked.
+#[derive(Default)]
+pub(in crate::commands) struct Unchecked {
+    /// The lookups, such as reads of data sources, that were not performed.
+    pub(in crate::commands) lookups: Vec<String>,
+    /// The labels of the Terraform roots that could not be validated.
+    roots: Vec<String>,
+}
 
 pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<Exit, CommandError> {
     let file = arguments.forma.file.as_deref().unwrap_or(Path::new(DEFAULT_FORMA));
@@ -27,9 +38,13 @@ pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<
     let name = file.display().to_string();
     let mut answer = json!({ "valid": true, "file": name });
     let mut reservation = "";
-    if !unchecked.is_empty() {
-        answer["unchecked_lookups"] = unchecked.into();
+    if !unchecked.lookups.is_empty() {
+        answer["unchecked_lookups"] = unchecked.lookups.into();
         reservation = ", as far as it can be checked without its lookups";
+    }
+    if !unchecked.roots.is_empty() {
+        answer["unchecked_roots"] = unchecked.roots.into();
+        reservation = ", but its Terraform root was not validated";
     }
     print_output(&arguments.output, &answer, || {
         json::print_text(&format!("{} is valid{reservation}.\n", clean(&name)))
@@ -37,25 +52,26 @@ pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<
     Ok(Exit::Done)
 }
 
-/// Checks a forma or a template. Returns the lookups that were not performed.
+/// Checks a forma or a template.
 pub(in crate::commands) async fn check(
     session: &Session,
     arguments: &Validate,
-) -> Result<Vec<String>, CommandError> {
+) -> Result<Unchecked, CommandError> {
     let file = arguments.forma.file.as_deref().unwrap_or(Path::new(DEFAULT_FORMA));
     match Language::of(file, false) {
         Language::Forma => validate_forma(session, arguments, file).await,
-        Language::Template => validate_template(session, arguments, file).await.map(|()| Vec::new()),
+        Language::Template => {
+            validate_template(session, arguments, file).await.map(|()| Unchecked::default())
+        }
     }
 }
 
-/// Evaluates a forma (a Pkl file) and has the server validate the result. Returns the lookups, such as reads of data
-/// sources, that were not performed.
+/// Evaluates a forma (a Pkl file) and has the server validate the result.
 async fn validate_forma(
     session: &Session,
     arguments: &Validate,
     file: &Path,
-) -> Result<Vec<String>, CommandError> {
+) -> Result<Unchecked, CommandError> {
     reject_template_flags(None, &arguments.parameters)?;
     if !forma::is_json(file) {
         language::reject_other_files(file)?;
@@ -64,7 +80,9 @@ async fn validate_forma(
     let properties = &arguments.forma.property;
     let input = FormaInput { file, var_files, properties, command: "apply", mode: "reconcile" };
     let Checked { evaluated, unchecked } = forma::check(&context(), &input)?;
-    let Some(Evaluated { forma, drawn }) = evaluated else { return Ok(unchecked) };
+    let Some(Evaluated { forma, drawn }) = evaluated else {
+        return Ok(Unchecked { lookups: unchecked, roots: Vec::new() });
+    };
     let body = json!(GraphForma {
         project_id: arguments.project_id.clone(),
         forma: wire::write(&forma),
@@ -73,7 +91,30 @@ async fn validate_forma(
     session.supervision().map_or(Ok(()), |supervision| supervision.check_allowed(&body["forma"]))?;
     let query = query("validate", arguments);
     send_request(session, HttpMethod::Post, "/commands/graph", &query, Some(&body), &drawn).await?;
-    Ok(unchecked)
+    let is_root = |resource: &formwork_forma::Resource| {
+        is_module_call(&resource.type_name) && CallView::of(&resource.properties).is_root()
+    };
+    let mut roots = Vec::new();
+    // An assistant's check starts no program.
+    if session.supervision().is_none() && forma.resources.iter().any(is_root) {
+        roots = Box::pin(validate_roots(body, &drawn)).await?;
+    }
+    Ok(Unchecked { lookups: unchecked, roots })
+}
+
+/// Validates the Terraform roots of a forma on this machine, which has their checkouts. Prints the warnings, and returns the
+/// roots that could not be validated.
+async fn validate_roots(mut body: Value, sources: &Arc<SourceMap>) -> Result<Vec<String>, CommandError> {
+    if let Some(members) = body.as_object_mut() {
+        members.shift_remove("project_id");
+    }
+    let local = formwork_client::session::Session::stateless(&context()).await?;
+    let client = local.client().clone().with_timeout(None);
+    let answer = client.request(HttpMethod::Post, "/commands/graph", &[("roots", "true")], Some(&body)).await;
+    local.leave().await;
+    let answer = response_body(answer, sources)?;
+    error::print_details_in(&decode::<Vec<Detail>>(&answer["warnings"])?, Severity::Warning, sources);
+    Ok(decode(&answer["unchecked_roots"])?)
 }
 
 /// The query that sets `flag`. `providers` is sent only if it is set, because a server that does not know it rejects

@@ -6,7 +6,7 @@
 use super::options::RequestOptions;
 use super::parked::Parked;
 use super::template::FormationChange;
-use super::{plan_file, plan_scope, selection};
+use super::{plan_file, plan_scope, selection, terraform_json};
 use crate::args::{Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::answer::{exit_code, response_body, send_request};
 use crate::commands::applied_outputs;
@@ -192,6 +192,9 @@ impl PlanWorkflow<'_> {
         // The text of the plan file is left out of machine output.
         if let Some(members) = response.as_object_mut() {
             members.shift_remove("plan_file");
+        }
+        if let Some(path) = &self.output.terraform_json {
+            terraform_json::write(path, &mut response)?;
         }
         if refused.is_none()
             && let Some(path) = self.plan_out
@@ -464,7 +467,7 @@ impl PlanWorkflow<'_> {
             Some(format) => plan_report::print(planned, self.shown, format)?,
             None => plan::print_changes(&planned.plan, self.shown),
         };
-        plan::print_target_notes(&planned.plan);
+        plan::print_unlisted_notes(&planned.plan);
         shown::print_drift(&planned.drift);
         if self.output.plan_format.is_none() {
             plan::print_summary(&planned.plan);
@@ -473,7 +476,7 @@ impl PlanWorkflow<'_> {
             note_unmatched_query(planned);
         }
         if self.simulate && self.verb == "rollback" && selection::is_stopped_by_drift(request, planned) {
-            let names = plan::drift_names(planned);
+            let names = selection::names_to_force(planned);
             let labels: Vec<&str> = names.iter().map(String::as_str).collect();
             say(format_args!(
                 "rollback: would fail with exit code 3 because of drift: keep the changes with `--exclude LABEL`, or pass {} to overwrite them",
@@ -486,7 +489,7 @@ impl PlanWorkflow<'_> {
             ));
         }
         if self.simulate && self.verb == "apply" && selection::is_stopped_by_drift(request, planned) {
-            let names = plan::drift_names(planned);
+            let names = selection::names_to_force(planned);
             let labels: Vec<&str> = names.iter().map(String::as_str).collect();
             say(format_args!(
                 "apply: would fail with exit code 3 because of drift: update the source, or pass {} to overwrite the changes",
@@ -633,6 +636,9 @@ impl PlanWorkflow<'_> {
         if is_guarded && !self.options.take_over {
             query.push(("take_over", "false"));
         }
+        if self.output.terraform_json.is_some() {
+            query.push((terraform_json::PARAMETER, "true"));
+        }
         let query = session.in_environment(&query);
         if let Route::State(edit) = &self.route {
             let (path, body) = edit.clone().into_request(request);
@@ -648,7 +654,7 @@ impl PlanWorkflow<'_> {
         } else {
             client.submit_command_with_query(request, &query).await
         };
-        let answer = response_body(response, sources);
+        let answer = response_body(response, sources).map_err(terraform_json::explain_old_server);
         // An older server may have rejected `--refresh`. That must not be blamed on the selecting flags.
         if !self.options.refresh.reads_all() {
             return answer;
@@ -742,9 +748,10 @@ fn changes_only_descriptions(planned: &FormaResult) -> bool {
         && changes.iter().all(|change| change.effect.shown_action.is_unchanged())
 }
 
-/// Whether the request selects resources with `--only`.
+/// Whether the request is an apply with `--only`. An older server rejects a destroy with that flag by itself.
 fn has_only(request: &FormaCommand) -> bool {
-    request.forma.as_ref().is_some_and(|forma| forma["Selection"]["Only"].get(0).is_some())
+    let selection = request.forma.as_ref().map(|forma| &forma["Selection"]);
+    selection.is_some_and(|selection| selection["Only"].get(0).is_some() && selection["Destroy"] != true)
 }
 
 /// Fails if the server ignored `--only`, as an older one does: it would apply everything. A current one acknowledges

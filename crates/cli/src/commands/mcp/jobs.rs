@@ -86,7 +86,7 @@ impl JobContext<'_> {
                 else {
                     unreachable!("`validate` parses as itself")
                 };
-                Box::pin(forma::check(session, &arguments)).await.map(Value::from)
+                Box::pin(forma::check(session, &arguments)).await.map(|unchecked| unchecked.lookups.into())
             }
             Job::Plan(job) => Box::pin(self.plan(session, job)).await,
             Job::Drift { source, stack } => Box::pin(self.drift(session, source, stack)).await,

@@ -1,11 +1,14 @@
 //! Terraform root modules that run as they are. Each evaluation packages their files again, so an edit needs no command.
 
 mod backend;
+pub(super) mod ephemeral;
 mod providers;
+mod saved_plan;
 mod variables;
 
 pub(super) use backend::{Backend, check_backends, check_workspaces, is_managed, property};
 pub(super) use providers::{missing_providers, prepare};
+pub(super) use saved_plan::{check_checkout, check_checkout_of_review};
 pub(super) use variables::automatic_files;
 
 use super::{module, provider};
@@ -17,14 +20,18 @@ use formwork_client::roots::{RootDescription, RootRequest};
 use formwork_config::{DataDir, Environment};
 use formwork_hcl::Configuration;
 use formwork_http::{parse_url, with_causes};
-use formwork_model::sha256_hex;
 use formwork_module_install::{Bundle, Fetcher, RootOptions, Store, relative_source};
+use formwork_plugin_terraform::module::checkouts;
 use formwork_provider_install::{DEFAULT_HOST, Source};
 use std::path::{Path, PathBuf};
+use std::sync::Once;
 use variables::Variables;
 
-/// The directory, in the data directory, with the remote modules of roots.
-const DOWNLOADS: &str = "root-modules";
+/// The directory in which Terragrunt generates root modules.
+const TERRAGRUNT_CACHE: &str = ".terragrunt-cache";
+/// The limits of such a root.
+const TERRAGRUNT_LIMITS: &str = "Formwork does not run Terragrunt. The name of its generated directory depends on the \
+    checkout's path, so this project works in no other clone, and a plan sees an edit only after `terragrunt init`";
 
 /// A root module of a project.
 pub(crate) struct Root {
@@ -53,9 +60,7 @@ impl Root {
         registry: Option<&str>,
     ) -> Result<Bundle, CommandError> {
         let options = self.options(&Variables::of_files(self, files)?, true)?;
-        // A session loads the plugin that runs modules only if it finds this directory or a provider.
-        let store = modules::store()?;
-        std::fs::create_dir_all(&store).map_err(|source| CommandError::Write { path: store, source })?;
+        create_store()?;
         Ok(self.bundle(options, registry).await?.0)
     }
 
@@ -64,12 +69,10 @@ impl Root {
         if may_download {
             data_dir.prepare()?;
         }
-        let name = sha256_hex(self.directory.as_os_str().as_encoded_bytes());
         Ok(RootOptions {
             directory: self.directory.clone(),
             inputs: variables.public_values(&self.configuration),
             excluded: variables.paths.iter().cloned().chain(data_dir.root().canonicalize()).collect(),
-            downloads: data_dir.root().join(DOWNLOADS).join(name),
             may_download,
         })
     }
@@ -113,6 +116,13 @@ impl Root {
     }
 }
 
+/// Creates the directory of installed modules. A session loads the plugin that runs them only if it finds that or a provider.
+fn create_store() -> Result<(), CommandError> {
+    DataDir::locate(&Environment::from_process())?.prepare()?;
+    let store = modules::store()?;
+    std::fs::create_dir_all(&store).map_err(|source| CommandError::Write { path: store, source })
+}
+
 fn invalid(source: &str, problem: &dyn std::fmt::Display) -> CommandError {
     CommandError::Unavailable(format!("cannot read the root module `{source}`: {problem}"))
 }
@@ -123,7 +133,11 @@ pub(crate) fn describe(request: &RootRequest<'_>) -> Result<RootDescription, Str
 }
 
 fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandError> {
-    let root = Root::read(request.project, &request.project.join(request.path))?;
+    let directory = request.project.join(request.path);
+    if request.path.contains(TERRAGRUNT_CACHE) && !directory.exists() {
+        return Err(invalid(request.path, &format!("it does not exist. {TERRAGRUNT_LIMITS}")));
+    }
+    let root = Root::read(request.project, &directory)?;
     let confinement = request.confinement;
     let is_preview = confinement.is_some_and(|confinement| confinement.is_preview);
     let variables = if is_preview { Variables::new(&root)? } else { Variables::of_request(&root, request)? };
@@ -133,6 +147,13 @@ fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandErro
     let source = &root.source;
     if confinement.is_none() {
         store.install_unaccepted(&bundle).map_err(ModuleError::from)?;
+        let installed = modules::store()?;
+        checkouts::record(&installed, &checksum, request.project)
+            .map_err(|source| CommandError::Write { path: installed.join(&checksum), source })?;
+        if root.directory.iter().any(|name| name == TERRAGRUNT_CACHE) {
+            static WARNING: Once = Once::new();
+            WARNING.call_once(|| notice::warn(TERRAGRUNT_LIMITS));
+        }
         // A command chooses its providers before it evaluates the forma.
         if root.record()? && !providers::are_locked(&root, &bundle)? {
             return Err(CommandError::Unavailable(format!(
@@ -153,7 +174,7 @@ fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandErro
         )));
     }
     Ok(RootDescription {
-        working_directory: format!("{}/./{}", request.project.display(), source.trim_start_matches("./")),
+        working_directory: checkouts::working_directory(request.project, source),
         source: source.clone(),
         checksum,
         protected_in_module: bundle.manifest.protected,

@@ -15,8 +15,20 @@ use formwork_provider_install::{Address, Constraint, TERRAFORM_LOCK, TerraformLo
 /// Installs and locks the providers that the roots of a command's project have come to need. A session knows only the
 /// plugins that were installed before it began.
 pub(crate) async fn prepare(command: &Command) -> Result<(), CommandError> {
-    if !matches!(command, Command::Static(Static::Apply(_) | Static::Destroy(_) | Static::Validate(_))) {
+    if !matches!(
+        command,
+        Command::Static(Static::Apply(_) | Static::Destroy(_) | Static::Drift(_) | Static::Validate(_))
+    ) {
         return Ok(());
+    }
+    // A saved plan has chosen its providers, and only its roots may have to be installed.
+    if matches!(command, Command::Static(Static::Apply(arguments)) if arguments.plan.is_some()) {
+        let lock = context().pkl_project().and_then(|project| Lock::read(&project).ok()?);
+        return if lock.is_some_and(|lock| !lock.roots().is_empty()) {
+            super::create_store()
+        } else {
+            Ok(())
+        };
     }
     let file = context().subject.and_then(|file| file.canonicalize().ok());
     let Some(directory) = file.and_then(|file| nearest_project(file.parent()?)) else { return Ok(()) };

@@ -1,6 +1,6 @@
 //! Collects the values of a root's variables. Terraform gets them as text, and parses them itself.
 
-use super::{Root, invalid};
+use super::{Root, ephemeral, invalid};
 use crate::error::CommandError;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -8,6 +8,7 @@ use formwork_client::error::{LoadError, UsageError};
 use formwork_client::pkl::Confinement;
 use formwork_client::roots::{RootDescription, RootRequest};
 use formwork_client::settings::Assignment;
+use formwork_core_model::group::EphemeralValues;
 use formwork_diagnostics::text;
 use formwork_hcl::{Configuration, Inputs, Type, Variable};
 use formwork_hcl_import::assigned_values;
@@ -17,7 +18,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The starts of the environment variables that set a variable. The later one wins.
-const PREFIXES: [&str; 2] = ["TF_VAR_", "FORMWORK_VAR_"];
+pub(super) const PREFIXES: [&str; 2] = ["TF_VAR_", "FORMWORK_VAR_"];
 
 /// The sources of a root's variables.
 pub(super) struct Variables {
@@ -27,6 +28,8 @@ pub(super) struct Variables {
     files: Vec<(String, Secret<String>)>,
     /// The number of those that Terraform would not load by itself.
     named: usize,
+    /// The values of ephemeral variables, which are in neither of the above.
+    pub(super) ephemeral: EphemeralValues,
     /// The real paths of the files.
     pub(super) paths: Vec<PathBuf>,
 }
@@ -35,7 +38,14 @@ impl Variables {
     /// No values.
     pub(super) fn new(root: &Root) -> Result<Self, CommandError> {
         let declared = root.configuration.variables().map_err(|error| invalid(&root.source, &error))?;
-        Ok(Self { declared, environment: BTreeMap::new(), files: Vec::new(), named: 0, paths: Vec::new() })
+        Ok(Self {
+            declared,
+            environment: BTreeMap::new(),
+            files: Vec::new(),
+            named: 0,
+            ephemeral: EphemeralValues::default(),
+            paths: Vec::new(),
+        })
     }
 
     /// The values of the environment, of the files that Terraform loads by itself, and of these.
@@ -43,7 +53,7 @@ impl Variables {
         let mut this = Self::automatic(root, None)?;
         for path in paths {
             let text = this.read(path, None)?;
-            this.add_named(&name_of(path), text);
+            this.add_file(path, true, text)?;
         }
         Ok(this)
     }
@@ -55,14 +65,14 @@ impl Variables {
         for file in &request.files {
             let text = this.read(&file.path, confinement)?;
             let Some(mut values) = file.values.clone() else {
-                this.add_named(&name_of(&file.path), text);
+                this.add_file(&file.path, true, text)?;
                 continue;
             };
             // The others are the forma's own.
             values.retain(|name, _| this.declared.iter().any(|variable| variable.name == *name));
             if !values.is_empty() {
-                let name = name_of(&file.path.with_extension("json"));
-                this.add_named(&name, Secret::new(Value::Object(values).to_string()));
+                let text = Secret::new(Value::Object(values).to_string());
+                this.add_file(&file.path.with_extension("json"), true, text)?;
             }
         }
         for flag in request.flags {
@@ -80,12 +90,16 @@ impl Variables {
                 if confinement.is_some_and(|confinement| !confinement.variables.contains(&key)) {
                     return Err(LoadError::from(UsageError::VariableWithheld { key }).into());
                 }
-                this.environment.insert(variable.name.clone(), Secret::new(value));
+                if variable.ephemeral {
+                    this.ephemeral.environment.insert(variable.name.clone(), value);
+                } else {
+                    this.environment.insert(variable.name.clone(), Secret::new(value));
+                }
             }
         }
         for path in automatic_files(&root.directory) {
             let text = this.read(&path, confinement)?;
-            this.files.push((name_of(&path), text));
+            this.add_file(&path, false, text)?;
         }
         Ok(this)
     }
@@ -106,6 +120,26 @@ impl Variables {
         text::read(path).map(Secret::new).map_err(unreadable)
     }
 
+    /// Adds a file without the values of ephemeral variables. One that has no others is left out.
+    fn add_file(&mut self, path: &Path, is_named: bool, text: Secret<String>) -> Result<(), CommandError> {
+        let (values, rest) = ephemeral::split_file(path, text, &self.ephemeral_names())?;
+        self.ephemeral.extend(values);
+        match rest {
+            Some(text) if is_named => self.add_named(&name_of(path), text),
+            Some(text) => self.files.push((name_of(path), text)),
+            None => {}
+        }
+        Ok(())
+    }
+
+    pub(super) fn ephemeral_names(&self) -> Vec<String> {
+        self.declared
+            .iter()
+            .filter(|variable| variable.ephemeral)
+            .map(|variable| variable.name.clone())
+            .collect()
+    }
+
     fn add_named(&mut self, name: &str, text: Secret<String>) {
         self.named += 1;
         self.files.push((format!("{}:{name}", self.named), text));
@@ -115,6 +149,11 @@ impl Variables {
     fn add_flag(&mut self, configuration: &Configuration, Assignment { name, value }: &Assignment) {
         let Some(variable) = self.declared.iter().find(|variable| variable.name == *name) else { return };
         let value = value.as_deref().unwrap_or("true");
+        if variable.ephemeral {
+            self.ephemeral.values.remove(name);
+            self.ephemeral.environment.insert(name.clone(), value.to_owned());
+            return;
+        }
         let mut blocks = configuration.of_kind("variable");
         let has_type =
             blocks.any(|block| block.label(0) == Some(name.as_str()) && block.attribute("type").is_some());
@@ -162,6 +201,8 @@ impl Variables {
                 .map(|(key, text)| (key.clone(), STANDARD.encode(text.expose())))
                 .collect(),
             variables: self.declared.iter().map(|variable| variable.name.clone()).collect(),
+            ephemeral_variables: self.ephemeral_names(),
+            ephemeral: self.ephemeral.clone(),
             ..RootDescription::default()
         }
     }

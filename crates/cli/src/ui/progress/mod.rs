@@ -2,6 +2,7 @@
 
 mod already_exists;
 mod bar;
+mod run_log;
 mod screen;
 mod unknown_outcome;
 mod waiting_deletes;
@@ -199,6 +200,10 @@ impl Progress {
             Mode::Plain | Mode::Live | Mode::Failures => {}
         }
         let Some(label) = &event.logical_id else { return };
+        if let Some(line) = run_log::line_of(event) {
+            // The next tick redraws, since a script may print thousands of lines at once.
+            return self.log_line(event, label, &line);
+        }
         let kind = event.resource_type.as_deref().unwrap_or_default();
         let subject = |action: &str| clean(&format!("{action} {kind} {label}"));
         let planned = subject(action_name(event));
@@ -210,6 +215,7 @@ impl Progress {
                     .active
                     .shift_remove(&active_key(event, &planned))
                     .map(|active| active.since.elapsed());
+                self.end_log(event, label);
                 self.bar.finish(event);
                 let forgets = event.is_forget()
                     || event.action == EventAction::Delete

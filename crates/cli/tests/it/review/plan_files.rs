@@ -211,7 +211,6 @@ fn a_plan_takes_nothing_beside_it() {
         &["apply", "--plan", "the.plan", "--force"],
         &["apply", "main.pkl", "--plan-out", "a", "--mode", "patch", "--yes"],
         &["apply", "main.pkl"],
-        &["apply", "--plan", "the.plan", "--var-file", "main.pkl"],
         &["apply", "main.pkl", "--mode", "reconcile", "--yes", "--detailed-exitcode"],
         &["destroy", "main.pkl", "--query", "stack:a"],
     ] {

@@ -25,3 +25,4 @@ pub use properties::{Parameter, parameters, parameters_or_syntax_error};
 pub use stand_ins::{StandInCheck, check_with_stand_ins};
 pub use unchecked::{Checked, check};
 pub use var_files::Variables;
+pub use var_formats::values_for_root;

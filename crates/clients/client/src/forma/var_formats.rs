@@ -99,10 +99,10 @@ pub(super) fn read(context: &Context, path: &Path, draft: Option<&SourceFile>) -
 }
 
 /// The values of a file as plain JSON; `None` for a `.tfvars` file, which Terraform reads itself.
-pub(super) fn values_for_root(
-    context: &Context,
-    path: &Path,
-) -> Result<Option<Map<String, Value>>, LoadError> {
+///
+/// # Errors
+/// The file cannot be read, or is malformed.
+pub fn values_for_root(context: &Context, path: &Path) -> Result<Option<Map<String, Value>>, LoadError> {
     fn drop_spellings(value: &mut Value) {
         match value {
             Value::Object(members) if members.contains_key(NUMBER) => *value = members[NUMBER].clone(),

@@ -37,6 +37,16 @@ impl RootReader {
         answers.values().flatten().flat_map(|root| root.variables.iter().cloned()).collect()
     }
 
+    /// Takes the values of ephemeral variables out of a forma, and supplies them to the context's sessions.
+    pub(crate) fn take_ephemeral(
+        &self,
+        forma: &mut formwork_forma::Forma,
+    ) -> formwork_core_model::Diagnostics {
+        let answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+        let roots: Vec<&RootDescription> = answers.values().flatten().collect();
+        crate::ephemeral::take_from(forma, &roots, &self.context.ephemeral)
+    }
+
     /// Why a root could not be read, if one could not.
     pub(crate) fn failure(&self) -> Option<String> {
         let answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);

@@ -120,7 +120,8 @@ impl Host {
 
     /// Creates a host that serves only this command, from a store in memory.
     pub(super) async fn in_memory(context: &Context, settings: &Settings) -> Result<Self, SessionError> {
-        let (plugins, types) = outside_types(context, custom_types(settings)?, settings, None).await?;
+        let (plugins, types) =
+            outside_types(context, custom_types(settings)?, settings, Role::Command, None).await?;
         let owner = OwnerId::from(format!("{}@nowhere", std::process::id()));
         let store = stores::in_memory();
         let key = InstanceKey::generate();
@@ -151,7 +152,8 @@ impl Host {
     ) -> Result<(), SessionError> {
         settings.data_dir.prepare()?;
         let key = stores::instance_key(settings, &*store).await?;
-        let (plugins, types) = outside_types(context, CustomTypes::default(), settings, None).await?;
+        let (plugins, types) =
+            outside_types(context, CustomTypes::default(), settings, Role::Command, None).await?;
         let owner = Holder::command(now_millis()).owner();
         let opened = open_with(store, key, options(owner), types).await;
         if let Ok((control, _)) = &opened {
@@ -190,7 +192,7 @@ impl Host {
         }
         let is_confined = role == Role::Server || settings.confinement.includes_commands;
         let sandbox = is_confined.then(|| ServerSandbox::prepare(context, settings)).transpose()?;
-        let (plugins, types) = outside_types(context, custom, settings, sandbox.as_ref()).await?;
+        let (plugins, types) = outside_types(context, custom, settings, role, sandbox.as_ref()).await?;
         // Only one process at a time may set up the store, the key and the admin token.
         let turn = start_turn(settings).await?;
         let store = stores::open(context, settings).await?;
@@ -232,6 +234,7 @@ impl Host {
                 sign_on,
                 console: context.console,
                 exporter: context.exporter,
+                plan_exporter: context.plan_exporter,
                 ..agents.server_options()
             };
             Some(Serving::start(&control, &plugins, listeners, settings, options))
@@ -517,12 +520,15 @@ async fn outside_types(
     context: &Context,
     custom: CustomTypes,
     settings: &Settings,
+    role: Role,
     sandbox: Option<&ServerSandbox>,
 ) -> Result<(Arc<Plugins>, OutsideTypes), SessionError> {
     let mut host = plugins::host_access(settings);
     host.modules = sandbox.map(|sandbox| sandbox.modules.clone());
     host.sent_code = sandbox.and_then(|sandbox| sandbox.sent_code.clone());
-    let plugins = plugins::load_on_host(context, &settings.data_dir, Some(&host.paths), sandbox).await?;
+    let command = (role == Role::Command).then_some(settings);
+    let plugins =
+        plugins::load_on_host(context, &settings.data_dir, Some(&host.paths), sandbox, command).await?;
     let rules = Arc::new(crate::plan_rules::PklRules::default());
     let types =
         OutsideTypes { custom, plugins: plugins::types(&plugins), host: Some(host), rules: Some(rules) };
@@ -557,6 +563,7 @@ fn in_process(context: &Context, control: &Arc<Control>, agents: &Agents, token:
     let options = ServerOptions {
         monitor: telemetry::for_server(),
         exporter: context.exporter,
+        plan_exporter: context.plan_exporter,
         ..agents.server_options()
     };
     Client::in_process(formwork_server::local_router(control.clone(), options)).with_bearer(Some(token))

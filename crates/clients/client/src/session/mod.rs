@@ -10,6 +10,7 @@
 mod admin_token;
 mod agents;
 mod background;
+mod caller;
 pub mod destination;
 mod device_sign_in;
 mod host;
@@ -223,7 +224,9 @@ impl Session {
     }
 
     fn new(context: &Context, client: Client, location: Server) -> Self {
+        let ephemeral = context.ephemeral.clone();
         let client = client
+            .with_ephemeral_values(move || ephemeral.header())
             .with_traceparent(telemetry::traceparent())
             .with_provider_versions(&context.provider_versions());
         Self {

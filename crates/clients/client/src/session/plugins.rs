@@ -35,7 +35,7 @@ pub fn load<'a>(
     context: &'a Context,
     data_dir: &'a DataDir,
 ) -> BoxFuture<'a, Result<Arc<Plugins>, SessionError>> {
-    load_on_host(context, data_dir, None, None)
+    load_on_host(context, data_dir, None, None, None)
 }
 
 /// The parts of this machine that a server's targets may reach.
@@ -60,11 +60,13 @@ pub(super) fn host_access(settings: &Settings) -> HostAccess {
 }
 
 /// Like [`load`], for a server: the plugins are told which paths they must refuse, and each request chooses its versions.
+/// `command` has the settings of a server that answers only this process's command.
 pub(super) fn load_on_host<'a>(
     context: &'a Context,
     data_dir: &'a DataDir,
     paths: Option<&'a HostPaths>,
     sandbox: Option<&'a ServerSandbox>,
+    command: Option<&'a Settings>,
 ) -> BoxFuture<'a, Result<Arc<Plugins>, SessionError>> {
     Box::pin(async move {
         let mut settings = settings(data_dir)?;
@@ -73,6 +75,9 @@ pub(super) fn load_on_host<'a>(
             .extend(paths.map(|paths| (HostPaths::VARIABLE.to_owned(), Secret::new(paths.to_variable()))));
         if let Some(sandbox) = sandbox {
             sandbox.apply_to(&mut settings)?;
+        }
+        if let Some(command) = command {
+            super::caller::describe(context, command, sandbox.is_some(), &mut settings);
         }
         // Loading plugins does not create the data directory.
         let cache = data_dir.exists().then(|| settings.cache.clone());

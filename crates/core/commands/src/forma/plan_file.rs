@@ -156,8 +156,9 @@ impl Formae {
             let loaded_stacks =
                 of_rows.chain(preview.shown.plan.stacks.iter().map(|stack| stack.id.clone())).collect();
             let concealed = preview.prepared.stack_secrets.concealed_plan(&preview.shown.plan, &self.key);
+            let snapshot = self.plan_snapshot(request, &preview.prepared).await?;
             let (shown, inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
-            let planned = PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() };
+            let planned = PlannedForma { lookups: request.forma.lookups.clone(), snapshot, ..shown.into() };
             if planned.is_rejected {
                 return Ok((planned, None));
             }

@@ -228,7 +228,7 @@ impl FormationViews {
             let page = self.reader.operations(id, limit, offset).await?;
             let mut items = Vec::with_capacity(page.items.len());
             for record in page.items {
-                items.push(operation_view(&*self.reader, &self.secrets, record).await?);
+                items.push(operation_view(&*self.reader, &self.secrets, principal, record).await?);
             }
             Ok(Page { items, total: page.total })
         })

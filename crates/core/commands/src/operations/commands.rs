@@ -273,7 +273,7 @@ impl Operations {
             let found = self.reader.operation(id).await?.filter(|record| follows(principal, record));
             let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
             check_operation_environment(&*self.reader, principal, &record).await?;
-            let view = operation_view(&*self.reader, &self.secrets, record).await?;
+            let view = operation_view(&*self.reader, &self.secrets, principal, record).await?;
             let state = self.command_state(&view.record).await?;
             let updates =
                 view.plan.as_ref().map(|plan| updates(plan, &view.events, state)).unwrap_or_default();

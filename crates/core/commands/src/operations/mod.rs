@@ -1,6 +1,7 @@
 //! Reading, following and canceling operations.
 
 mod commands;
+mod run_logs;
 
 pub use commands::{
     CancelSelector, CommandList, CommandQuery, CommandState, CommandView, ResourceUpdate, UpdateState,
@@ -91,7 +92,7 @@ impl Operations {
     ) -> BoxFuture<'a, Result<OperationView, ControlError>> {
         Box::pin(async move {
             let record = self.record(principal, id).await?;
-            operation_view(&*self.reader, &self.secrets, record).await
+            operation_view(&*self.reader, &self.secrets, principal, record).await
         })
     }
 
@@ -115,6 +116,7 @@ impl Operations {
         Box::pin(async move {
             let record = self.record(principal, id).await?;
             let mut events = self.reader.events(id, after, limit).await?;
+            run_logs::withhold(principal, &record, &mut events);
             if events.iter().any(|event| event.failure.is_some() || event.note.is_some()) {
                 self.secrets.redact_failures(&mut [record], &mut events).await?;
             }
@@ -209,14 +211,17 @@ impl Operations {
     }
 }
 
-/// Loads an operation's events and plan, with secrets redacted from its failure messages.
+/// Loads an operation's events and plan for a caller, with secrets redacted from its failure messages.
 pub(crate) async fn operation_view(
     reader: &dyn Reader,
     secrets: &SecretHistory,
+    principal: &Principal,
     mut record: OperationRecord,
 ) -> Result<OperationView, ControlError> {
     let mut events = reader.events(&record.id, 0, MAX_EVENTS).await?;
+    run_logs::withhold(principal, &record, &mut events);
     secrets.redact_failures(std::slice::from_mut(&mut record), &mut events).await?;
+    run_logs::quote_in_failures(&mut record, &mut events);
     let plan = reader.plan_outline(&record.id).await?;
     let formation = record.stacks.first().cloned().unwrap_or_else(|| "".into());
     Ok(OperationView { record, events, plan, formation })

@@ -4,7 +4,7 @@ use formwork_access::authorise;
 use formwork_access::projects::ProjectRecords;
 use formwork_background::watched_stacks::{StackRef, WatchedStacks};
 use formwork_commands::forma::state::reaped::ReapedTargets;
-use formwork_commands::forma::{FormaStacks, Formae};
+use formwork_commands::forma::{FormaPlanner, FormaStacks, Formae};
 use formwork_commands::formation::FormationRecords;
 use formwork_core_model::{
     Action, Observation, OperationStatus, ProjectId, Row, RowId, StackId, WireCode, target_stack,
@@ -16,7 +16,7 @@ use formwork_deploy::observe::pasted::SecretSources;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
-use formwork_forma_model::is_forma_stack;
+use formwork_forma_model::{Forma, is_forma_stack};
 use formwork_identity::Principal;
 use formwork_rules::Law;
 use formwork_services::error::ControlError;
@@ -101,6 +101,7 @@ pub struct DriftReports {
     formation_records: Arc<FormationRecords>,
     stacks: Arc<FormaStacks>,
     watched: Arc<WatchedStacks>,
+    planner: Arc<FormaPlanner>,
     reader: Arc<dyn Reader>,
     pipeline: Arc<Pipeline>,
 }
@@ -112,6 +113,7 @@ impl DriftReports {
         formation_records: &Arc<FormationRecords>,
         stacks: &Arc<FormaStacks>,
         watched: &Arc<WatchedStacks>,
+        planner: &Arc<FormaPlanner>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
@@ -119,6 +121,7 @@ impl DriftReports {
             formation_records: formation_records.clone(),
             stacks: stacks.clone(),
             watched: watched.clone(),
+            planner: planner.clone(),
             reader: services.reader.clone(),
             pipeline: pipeline.clone(),
         }
@@ -135,6 +138,20 @@ impl DriftReports {
         project: Option<&'a ProjectId>,
         label: &'a str,
     ) -> BoxFuture<'a, Result<StackDrift, ControlError>> {
+        self.declared_stack(principal, project, label, None)
+    }
+
+    /// Like [`Self::stack`]. The root modules that `source` declares are read with its code and variables.
+    ///
+    /// # Errors
+    /// As [`Self::stack`].
+    pub fn declared_stack<'a>(
+        &'a self,
+        principal: &'a Principal,
+        project: Option<&'a ProjectId>,
+        label: &'a str,
+        source: Option<&'a Forma>,
+    ) -> BoxFuture<'a, Result<StackDrift, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
             let clearance = &self
@@ -145,7 +162,7 @@ impl DriftReports {
             let stack = self.stacks.known_stack(&project, label).await?;
             let Some(record) = &stack.record else { return Err(ControlError::not_found("Stack", label)) };
             formwork_commands::selection::check_stack_environment(clearance, &record.doc)?;
-            self.drift_of(clearance, &project, &stack.id, label).await
+            self.drift_of(clearance, &project, &stack.id, label, source).await
         })
     }
 
@@ -168,7 +185,7 @@ impl DriftReports {
                 .authorise(principal, &record.project, Purpose::Plan, effect.into())
                 .await?;
             self.pipeline.locks.ensure_idle(clearance, &record.id).await?;
-            let found = self.drift_of(clearance, &record.project, id, &record.doc.name).await?;
+            let found = self.drift_of(clearance, &record.project, id, &record.doc.name, None).await?;
             Ok(FormationDrift {
                 formation: id.clone(),
                 checked: found.checked,
@@ -201,7 +218,7 @@ impl DriftReports {
                 &self.pipeline.authoriser.authorise(principal, &project, Purpose::Plan, effects).await?;
             let mut all = ProjectDrift::default();
             for stack in stacks {
-                match self.drift_of(clearance, &project, &stack.id, &stack.name).await {
+                match self.drift_of(clearance, &project, &stack.id, &stack.name, None).await {
                     Ok(drift) => all.stacks.push(drift),
                     Err(error) if error.code == WireCode::OperationInProgress => all.busy.push(stack.name),
                     Err(error) => return Err(error),
@@ -218,9 +235,16 @@ impl DriftReports {
         project: &ProjectId,
         id: &StackId,
         name: &str,
+        source: Option<&Forma>,
     ) -> Result<StackDrift, ControlError> {
         let mut rows = self.idle_rows(clearance, id).await?;
-        self.pipeline.versions.follow([id.clone()].into()).await?;
+        if let Some(forma) = source {
+            self.pipeline.versions.adopt([id.clone()].into()).await?;
+            let own: Vec<&Row> = rows.iter().collect();
+            Box::pin(self.planner.declare_roots(clearance, project, forma, &own, &own)).await?;
+        } else {
+            self.pipeline.versions.follow([id.clone()].into()).await?;
+        }
         let revision = |row: &Row| (row.id.clone(), row.revision);
         let revisions: Vec<_> = rows.iter().map(revision).collect();
         // Objects on a reaped target are not read. They are reported as unreadable below.

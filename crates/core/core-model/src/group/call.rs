@@ -11,6 +11,8 @@ const PROTECTED: &str = "protectedInModule";
 /// The properties with a root module's variables.
 const ROOT_VARIABLES: [&str; 3] = ["variableFiles", "environmentInputs", "secretEnvironmentInputs"];
 
+/// The property with the names of a root module's ephemeral variables that have a value.
+pub const EPHEMERAL_INPUTS: &str = "ephemeralInputs";
 /// The property that the plugin reports for a call whose last run was limited to some objects.
 pub const PARTLY_APPLIED: &str = "partlyApplied";
 
@@ -38,6 +40,22 @@ impl<'a, L: Clone> CallView<'a, L> {
     pub fn protected_resources(&self) -> Vec<&'a str> {
         let listed = self.plain(PROTECTED).and_then(Json::as_array);
         listed.into_iter().flatten().filter_map(Json::as_str).collect()
+    }
+
+    /// The names of its ephemeral variables that have a value. The values are in no property.
+    pub fn ephemeral_inputs(&self) -> Vec<&'a str> {
+        let listed = self.plain(EPHEMERAL_INPUTS).and_then(Json::as_array);
+        listed.into_iter().flatten().filter_map(Json::as_str).collect()
+    }
+
+    /// Its `source`, if that is a plain string.
+    pub fn source(&self) -> Option<&'a str> {
+        self.plain("source")?.as_str()
+    }
+
+    /// The workspace of a root module, if that is a plain string.
+    pub fn workspace(&self) -> Option<&'a str> {
+        self.plain(WORKSPACE)?.as_str()
     }
 
     /// Whether its last run was limited to some objects. Only the properties that its plugin reports say so.

@@ -5,16 +5,20 @@
 
 mod call;
 mod changes;
+mod ephemeral;
+mod log;
 mod partial;
 mod released;
 #[cfg(test)]
 mod tests;
 
-pub use call::{CallView, PARTLY_APPLIED, is_root_variable};
+pub use call::{CallView, EPHEMERAL_INPUTS, PARTLY_APPLIED, is_root_variable};
 pub use changes::{
     ApprovedChange, AttributeChange, GroupChanges, ObjectChange, destroyed_objects, inner_addresses,
     is_declaration, is_inner_change, is_unplanned,
 };
+pub use ephemeral::EphemeralValues;
+pub use log::{LogKind, LogLine};
 pub use partial::{keep_unselected, mark_partial};
 pub(crate) use released::pinned_abilities;
 pub use released::{is_module_call, may_borrow_target, module_call_type, secret_marks_property};

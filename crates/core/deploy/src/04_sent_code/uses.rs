@@ -3,7 +3,7 @@
 use crate::sent_code::SentCode;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::group::{CallView, is_module_call};
-use formwork_core_model::{Action, Desired, Plan, ProjectId, Row, StackId, Step, Stored};
+use formwork_core_model::{Action, Desired, Expr, Plan, ProjectId, Row, StackId, Step, Stored};
 use formwork_engine::ImportQuestion;
 use formwork_identity::Principal;
 use formwork_planner::Question;
@@ -23,6 +23,12 @@ pub(crate) struct CodeUse<'a> {
 }
 
 impl<'a> CodeUse<'a> {
+    /// The call of a root module with these properties, on a stored target.
+    pub(crate) fn of_root(stack: &'a StackId, target: &'a str, properties: &Expr) -> Self {
+        let checksum = CallView::of(properties).checksum().map(str::to_owned);
+        Self { checksum, is_root: true, stack, target, declared: None }
+    }
+
     /// The calls that a plan creates, changes or imports.
     pub(crate) fn in_plan(plan: &'a Plan) -> Vec<Self> {
         let mut uses = Vec::new();

@@ -83,6 +83,7 @@ impl Observer {
                 rows: &known,
                 types: &*self.catalog,
                 fresh: &fresh,
+                wants_reports: false,
             };
             let answers =
                 self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.ask(request)).await;

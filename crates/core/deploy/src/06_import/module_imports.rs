@@ -101,6 +101,13 @@ fn refers_to_any(declared: &Expr, labels: &[Label]) -> bool {
     found
 }
 
+/// Evaluates a call's declaration as [`resolved`] does, with the stored properties of these rows.
+pub(crate) fn resolved_among<'r>(declared: &Expr, rows: impl Iterator<Item = &'r Row>) -> Json {
+    let properties =
+        |row: &Row| Some(((row.type_name.clone(), row.label.clone()), row.current.as_ref()?.echo.clone()));
+    resolved(declared, &rows.filter_map(properties).collect())
+}
+
 /// Evaluates a call's declaration for its plugin: the properties, the paths of the values that cannot be resolved, and
 /// the paths of the secret ones.
 fn resolved(declared: &Expr, known: &KnownProperties) -> Json {

@@ -5,10 +5,12 @@
 //! A provider's answer is an *opinion*. Reading a row's object may be *deferred* until a round shows that the plan
 //! needs it.
 
+mod declared_roots;
 mod lossy;
 pub(crate) mod provider_checks;
 pub(crate) mod provider_validation;
 pub mod refresh;
+pub mod root_validation;
 pub(crate) mod shown_reads;
 
 use crate::authorise::Clearance;
@@ -38,6 +40,8 @@ pub struct Consultation {
     pub deferred: DeferredReads,
     /// Whether it plans the request of an approved review again, or a restore, which its apply covers.
     pub is_approved: bool,
+    /// Whether plugins are asked for their [reports](formwork_core_model::report).
+    pub wants_reports: bool,
     target_reads: Vec<TargetRead>,
 }
 
@@ -83,6 +87,9 @@ impl Consultant {
                 return Ok(Consulted::NeedsReads(rows));
             }
             if questions.is_empty() {
+                if let Some(rows) = consultation.postponed_reads(result.is_err()) {
+                    return Ok(Consulted::NeedsReads(rows));
+                }
                 if let Ok(PlanOutput { plan, handover, warnings, .. }) = &mut result {
                     warnings.extend(formwork_platform::models::ignored_temperatures(request.desired));
                     // The run needs the providers' private data from these reads.
@@ -107,6 +114,7 @@ impl Consultant {
                 rows: request.rows,
                 types: request.catalog,
                 fresh: &consultation.fresh,
+                wants_reports: consultation.wants_reports,
             };
             let answers =
                 self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.ask(asked)).await;

@@ -1,8 +1,10 @@
 //! The changes that a request has agreed to: its scope, and the drift that it may overwrite.
 
 use crate::shared::steps::ResourceKey;
-use formwork_core_model::{Action, RowId, StackId, Step, is_target_stack};
-use std::collections::BTreeSet;
+use formwork_core_model::group::inner_path;
+use formwork_core_model::{Action, Path, RowId, StackId, Step, is_target_stack};
+use formwork_rules::ObjectAddress;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The stacks and targets that a request names. A change to any other is a cascade.
 #[derive(Debug, Default)]
@@ -38,6 +40,17 @@ pub struct OverwriteConsent {
     pub is_reconcile: bool,
     /// The resources of `--force=LABEL`.
     pub forced: BTreeSet<ResourceKey>,
+    /// The objects of `--force=LABEL/ADDRESS`, by their groups.
+    pub forced_objects: BTreeMap<ResourceKey, Vec<ObjectAddress>>,
     /// The resources of `--replace`, which may be created again if they were deleted.
     pub replaced: BTreeSet<ResourceKey>,
+}
+
+impl OverwriteConsent {
+    /// Whether a path in a group's properties lies in an object of `--force=LABEL/ADDRESS`.
+    pub fn forces_object(&self, group: &ResourceKey, path: &Path) -> bool {
+        let Some(selectors) = self.forced_objects.get(group) else { return false };
+        let object = inner_path(path).and_then(|(address, _)| ObjectAddress::parse(address));
+        object.is_some_and(|object| selectors.iter().any(|selector| selector.selects(&object)))
+    }
 }

@@ -23,9 +23,9 @@ use crate::shared::history::state_edit::StateEdit;
 use crate::shared::steps::ResourceKey;
 use formwork_core_model::{
     Action, Diagnostic, Handover, InputLeaf, InputPart, InstanceKey, Json, Observation, Plan, PlanHash, Row,
-    RowId, Secret, SecretSlots, SlotId, WireCode,
+    RowId, RowRef, Secret, SecretSlots, SlotId, WireCode,
 };
-use formwork_planner::{PartialText, PlanOutput, PluginFindings, ProviderValue};
+use formwork_planner::{PartialText, PlanOutput, PluginFindings, ProviderValue, Report};
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{ObjectChange, ObjectWrite, Reader};
@@ -66,6 +66,8 @@ pub struct PreparedPlan {
     pub partial_texts: Vec<PartialText>,
     /// The values that providers plan beyond the declarations, for steps without a patch, in the order of their rows.
     pub provider_values: Vec<ProviderValue>,
+    /// The reports of plugins, by row, if its request has asked for them.
+    pub reports: Vec<(RowRef, Report)>,
     /// The writes to the front end's own records, which begin with the operation.
     pub records: Vec<ObjectWrite>,
     /// The changes that record its file on the stacks which it leaves as they are. They need no operation.
@@ -117,6 +119,7 @@ impl PreparedPlan {
             findings: PluginFindings::default(),
             partial_texts: Vec::new(),
             provider_values: Vec::new(),
+            reports: Vec::new(),
             records: Vec::new(),
             file_changes: Vec::new(),
             confirms: PartsByStack::new(),
@@ -162,8 +165,16 @@ impl Preparer {
     /// # Errors
     /// `SECRET_NOT_DECRYPTABLE`.
     pub async fn prepare(&self, output: PlanOutput, rows: Vec<Row>) -> Result<PreparedPlan, ControlError> {
-        let PlanOutput { plan, mut secrets, handover, warnings, findings, partial_texts, provider_values } =
-            output;
+        let PlanOutput {
+            plan,
+            mut secrets,
+            handover,
+            warnings,
+            findings,
+            partial_texts,
+            provider_values,
+            reports,
+        } = output;
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().collect();
@@ -174,6 +185,7 @@ impl Preparer {
             findings,
             partial_texts,
             provider_values,
+            reports,
             ..PreparedPlan::new(Arc::new(plan), hash, rows)
         })
     }

@@ -1,7 +1,7 @@
 //! Turns the steps of a plan into the changes that users see, one for each resource.
 
 use super::Describer;
-use super::details::{ChangeDetails, PropertyChange, ShownAction, checkout};
+use super::details::{ChangeDetails, PropertyChange, ShownAction, checkout, stored_code};
 use crate::observe::drift::ResourceDrift;
 use crate::prepare::PreparedPlan;
 use formwork_core_model::target::is_target;
@@ -210,7 +210,7 @@ impl Describer {
                 }
                 details.add_partial_texts(step, basis.partial_texts);
                 details.add_defaults(basis.plan, step, basis.provider_values);
-                details.add_inner_ids(row, observed, self.catalog.hints());
+                details.complete_inner_changes(row, observed, self.catalog.hints(), &self.key);
                 // Settings that are recorded ahead of an update are shown once, with the update.
                 let is_same_row =
                     |id: &StepId| basis.plan.step(*id).is_some_and(|earlier| earlier.row == step.row);
@@ -241,7 +241,11 @@ impl Describer {
                 details.shown_action = ShownAction::of(basis.plan, step, details);
                 if step.action == Action::Update && details.shown_action.is_unchanged() {
                     *action = "no-op";
-                    details.warnings.push(checkout::note(step));
+                    if step.is_target() {
+                        details.warnings.extend(checkout::note(step));
+                    } else {
+                        details.warnings.push(stored_code::note(step));
+                    }
                 }
             }
         }

@@ -115,6 +115,7 @@ impl Assessor {
             saved_provider_versions: _,
             takes_decisions_later: _,
             restore_inputs: _,
+            reports: _,
         } = prepared;
         let inputs = SavedInputs {
             after_operation: Some(after_operation),

@@ -81,17 +81,31 @@ impl Operation {
             Phase::Accepted { deadline, .. } => deadline,
             _ => now.plus(self.retry_rules().poll_limit(key)),
         };
+        // A group's request id changes with each save of its state, which is no news to the user.
+        let only_saved = matches!(track.phase, Phase::Accepted { .. })
+            && self.progress.step(key.step).is_some_and(|step| self.progress.plan.is_group(&step.type_name));
         self.record(now, Entry::Accepted { attempt, request_id, native_id, poll_at, deadline });
         self.schedule.release_followers(&self.progress.layout, key.step);
-        let note = self.notes.get(&key).cloned();
-        self.out.emit_waiting(
-            &self.progress,
-            now,
-            key,
-            None,
-            note.as_deref().unwrap_or("in progress at the provider"),
-        );
+        if !only_saved {
+            let note = self.notes.get(&key).map_or("in progress at the provider", String::as_str);
+            self.out.emit_waiting(&self.progress, now, key, None, note);
+        }
         self.poll_later(now, key);
+    }
+
+    /// Reports the lines of an unfinished call's log.
+    pub(super) fn on_logged(&mut self, now: Timestamp, call: CallId, notes: &[String]) {
+        let key = TrackKey::of(call.step, call.kind);
+        if self
+            .progress
+            .facts
+            .track(key)
+            .is_some_and(|track| track.is_open() && track.attempt == call.attempt)
+        {
+            for note in notes {
+                self.out.emit_waiting(&self.progress, now, key, None, note);
+            }
+        }
     }
 
     /// Reports the provider's progress note for an unfinished call, each time it changes.

@@ -192,6 +192,7 @@ impl Operation {
             Input::ReadDone { step, answer } => self.on_read(now, step, answer),
             Input::AskDone { step, answer } => self.on_asked(now, step, answer),
             Input::Noted { call, note } => self.on_note(now, call, &note),
+            Input::Logged { call, notes } => self.on_logged(now, call, &notes),
             Input::LookupDone { step, found } => self.on_found(now, step, found),
             Input::OwnersFound { step, kind, found } => self.on_owners(now, TrackKey::of(step, kind), found),
             Input::BystandersChecked(damage) => self.bystanders.on_checked(damage),
@@ -358,6 +359,11 @@ impl Operation {
     /// Whether the operation has finished.
     pub fn is_finished(&self) -> bool {
         self.progress.facts.finished.is_some()
+    }
+
+    /// Whether it has been canceled.
+    pub fn is_canceled(&self) -> bool {
+        self.progress.facts.canceled.is_some()
     }
 
     /// How it ended.

@@ -15,6 +15,7 @@ pub(crate) mod rate;
 pub(crate) mod read_back;
 pub(crate) mod receipts;
 mod recheck;
+pub(crate) mod remarks;
 mod update;
 mod write_only;
 
@@ -23,6 +24,7 @@ use crate::private::{self, PendingPrivate};
 use crate::reads::contents::Transition;
 use crate::reads::owning_row::OwningRow;
 use crate::reads::recent::ReadInputs;
+use crate::roots::DeclaredRoot;
 use crate::run::type_limits::FetchedLimits;
 use crate::secrets::computed::{compute, traces_slot};
 use crate::secrets::fetch::SecretFetcher;
@@ -37,6 +39,7 @@ use crate::targets::{Config, ConfigCache, TargetLocation};
 use crate::versions::Versions;
 use crate::{Clock, Registry};
 use answer::{CallNotMade, MarkRules, RawResponse, deadline_failure};
+use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
     Action, ActorId, Failure, Fence, Guard, Handover, InstanceKey, Json, NativeId, OperationId, Path, Plan,
     Planned, ProjectId, RowId, Secret, SecretSlots, SlotId, StepId, Stored, TargetName, Timestamp, TypeName,
@@ -56,6 +59,7 @@ use place::{Misplaced, PlaceChecks};
 use prepared::{Prepared, Request};
 use rate::Rates;
 use read_back::ReadBack;
+use remarks::Remarks;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -116,7 +120,12 @@ impl Calls {
         // No call goes to a target that leads to another cluster or account than the one that has its resources.
         self.ensure_expected_place(location, &config).await.map_err(|why| why.of_attempt(call.id.attempt))?;
         self.add_foreign_members(&mut call, location, &places).await?;
-        let target_config = config.for_plugin(&*plugin);
+        let mut target_config = config.for_plugin(&*plugin);
+        if matches!(call.kind, CallKind::Delete { .. }) {
+            target_config = Requester::current().with_destroyed_root(&call.row, target_config);
+        } else {
+            Requester::current().forget_root(&call.row);
+        }
         let context = CallContext {
             step: Some(call.id.step),
             stack: Some(call.stack.clone()),
@@ -291,35 +300,34 @@ impl Calls {
         Ok(Prepared { plugin, context, request, row, private: None, places, redactor, replaced: None })
     }
 
-    /// Makes a call and returns its answer. For a call in progress, also returns the provider's status message.
-    pub(crate) async fn make(
-        &self,
-        prepared: Prepared,
-        read_back: Option<ReadBack>,
-    ) -> (Answer, Option<String>) {
+    /// Makes a call and returns its answer, with the provider's remarks.
+    pub(crate) async fn make(&self, prepared: Prepared, read_back: Option<ReadBack>) -> (Answer, Remarks) {
         let Prepared { plugin, context, request, row, private, mut places, redactor, replaced } = prepared;
         if self.closed.load(Ordering::SeqCst) {
             let failure = Failure::new(WireCode::InternalError, "the operation was abandoned");
-            return (CallNotMade::Unsent(failure).into(), None);
+            return (CallNotMade::Unsent(failure).into(), Remarks::default());
         }
         let polls = matches!(request, Request::Status(_));
         if !polls && self.clock.now() >= context.deadline {
-            return (CallNotMade::Unsent(deadline_failure()).into(), None);
+            return (CallNotMade::Unsent(deadline_failure()).into(), Remarks::default());
         }
         let creates = matches!(request, Request::Create(_));
         let known_id = request.native_id().cloned();
         let (type_name, target_config) = request.type_and_target();
         let _write = self.rates.writes.begin();
         let call = dispatch(&*plugin, &context, request, private, replaced);
-        let (raw, private) = private::split(self.bounded(&*plugin, context.deadline, call).await);
+        let (mut raw, private) = private::split(self.bounded(&*plugin, context.deadline, call).await);
         // Keep the provider's status message, and the new private bytes until the next commit stores them.
-        let mut note = None;
-        if let RawResponse::Answer(Ok(result)) = &raw {
+        let mut remarks = Remarks::default();
+        if let RawResponse::Answer(Ok(result)) = &mut raw {
+            if is_module_call(&type_name) {
+                remarks.log = remarks::take_log(result, &redactor);
+            }
             let step = context.step.and_then(|step| self.plan.step(step));
             if let Some((step, response)) = step.zip(result.resource_properties.as_ref()) {
                 remove_public(&mut places, response, step, &self.plan, self.registry.hints());
             }
-            note = result
+            remarks.note = result
                 .status_message
                 .as_deref()
                 .filter(|text| !text.trim().is_empty())
@@ -382,9 +390,9 @@ impl Calls {
             _ => {}
         }
         if !matches!(answer, Answer::InProgress { .. }) {
-            note = None;
+            remarks.note = None;
         }
-        (answer, note)
+        (answer, remarks)
     }
 
     /// Reads an object.
@@ -419,7 +427,7 @@ impl Calls {
         let request = ReadRequest {
             resource_type: read.type_name.clone(),
             native_id: read.native_id.clone(),
-            target_config: config.for_plugin(&*plugin),
+            target_config: self.with_declared_root(read.step, config.for_plugin(&*plugin)),
             redact_sensitive: true,
             prior_properties: read.prior.as_ref().map(without_secrets),
         };
@@ -471,6 +479,16 @@ impl Calls {
             }
         }
         answer
+    }
+
+    /// A target's configuration with the declaration that reads a step's root module, if it has one.
+    fn with_declared_root(&self, step: StepId, config: Secret<Json>) -> Secret<Json> {
+        let Some(step) = self.plan.step(step) else { return config };
+        let of_request = step.row.existing().and_then(|row| Requester::current().declared_root(row));
+        match of_request.or_else(|| DeclaredRoot::of_step(step, &self.slots, &self.handover)) {
+            Some(root) => root.add_to(config),
+            None => config,
+        }
     }
 
     /// The plan's answer to the same read, if it is [recent](crate::reads::recent).

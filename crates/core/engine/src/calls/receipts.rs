@@ -5,7 +5,8 @@
 
 use crate::Registry;
 use formwork_core_model::{
-    ClientToken, Entry, JournalEntry, OpenIntent, Outcome, Row, RowId, StepId, TargetRev, TypeName,
+    ClientToken, Entry, IntentKind, JournalEntry, OpenIntent, Outcome, Plan, Row, RowId, StepId, TargetRev,
+    TypeName,
 };
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -22,6 +23,16 @@ pub(crate) struct OpenCall {
     pub(crate) target: TargetRev,
     pub(crate) request_id: Option<String>,
     token: ClientToken,
+    is_undo: bool,
+}
+
+/// The way in which a plugin is asked to stop a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StopMode {
+    /// The call is still polled. It begins no further change, and may take its time.
+    Graceful,
+    /// Nobody waits for it any longer.
+    Abandoned,
 }
 
 /// The receipts of one operation.
@@ -61,6 +72,14 @@ impl Receipts {
         given_up
     }
 
+    /// The running calls that a cancel interrupts: those of groups, which would go on to change other objects. Undos are a part
+    /// of the cancel, and go on.
+    pub(crate) fn interruptible(&self, plan: &Plan) -> Vec<OpenCall> {
+        let goes_on =
+            |call: &&OpenCall| plan.is_group(&call.type_name) && call.request_id.is_some() && !call.is_undo;
+        self.open.values().filter(goes_on).cloned().collect()
+    }
+
     /// Tracks a row's open call, and closes the token of the call that it replaces.
     fn note(&mut self, row: &Row) {
         let has_receipt = |intent: &&OpenIntent| {
@@ -72,6 +91,7 @@ impl Receipts {
             target: intent.target.clone(),
             request_id: intent.request_id.clone(),
             token: intent.token,
+            is_undo: intent.kind == IntentKind::Undo,
         });
         let before = self
             .open

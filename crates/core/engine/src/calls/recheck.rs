@@ -3,14 +3,15 @@
 
 use crate::calls::Calls;
 use crate::calls::answer::{CallNotMade, QueryError, RawResponse};
-use crate::calls::receipts::OpenCall;
+use crate::calls::receipts::{OpenCall, StopMode};
 use crate::private::{send_reads, with_requests};
 use crate::secrets::data::DataSecrecy;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::redact::OperationRedactor;
 use crate::targets::TargetLocation;
-use formwork_core_model::{Failure, OperationErrorCode};
+use formwork_core_model::reserved::GRACEFUL;
+use formwork_core_model::{Failure, OperationErrorCode, Secret};
 use formwork_engine_core::{AskAnswer, AskCall};
 use formwork_planner::data_id;
 use formwork_plugin::{CallContext, CancelRequest, DataRequest, PlanChangeRequest, PropertyProblem};
@@ -83,12 +84,19 @@ impl Calls {
         Ok(AskAnswer::Opinion { changes, replaces: !opinion.replace_paths.is_empty() })
     }
 
-    /// Asks a plugin to stop a call that is no longer polled.
-    pub(crate) async fn stop_call(&self, call: OpenCall, location: &TargetLocation) {
+    /// Asks a plugin to stop an unfinished call.
+    pub(crate) async fn stop_call(&self, call: OpenCall, location: &TargetLocation, mode: StopMode) {
         let (Ok(plugin), Some(request_id)) = (self.plugin(&call.type_name), call.request_id) else { return };
         let Ok(config) = self.config(location).await.map(|config| config.for_plugin(&*plugin)) else {
             return;
         };
+        let mut config = config.into_exposed();
+        if mode == StopMode::Graceful
+            && let Some(members) = config.as_object_mut()
+        {
+            members.insert(GRACEFUL.to_owned(), true.into());
+        }
+        let config = Secret::new(config);
         let context =
             CallContext { step: Some(call.step), ..self.context(self.clock.now().plus(CANCEL_MILLIS)) };
         let cancel = async {

@@ -3,6 +3,8 @@
 //! The requester is task-local, so that it applies to every call of a request, whichever stage or check makes it.
 
 use crate::reads::recent::RecentReads;
+use crate::roots::RequestRoots;
+use formwork_core_model::group::EphemeralValues;
 use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,6 +22,7 @@ pub struct Requester {
     id: u64,
     bound: Option<ParallelismLimit>,
     reads: Option<Arc<RecentReads>>,
+    roots: Option<Arc<RequestRoots>>,
 }
 
 #[derive(Clone, Debug)]
@@ -39,12 +42,25 @@ impl Requester {
             turns: Arc::new(Semaphore::new(calls.get().into())),
             held: None,
         };
-        Self { id, bound: parallelism.map(bound), reads: Some(Arc::default()) }
+        let roots = Some(Arc::new(RequestRoots::new(Vec::new())));
+        Self { id, bound: parallelism.map(bound), reads: Some(Arc::default()), roots }
+    }
+
+    /// The same new requester, with values for the ephemeral variables of root modules.
+    #[must_use]
+    pub fn with_ephemeral_values(self, values: Vec<EphemeralValues>) -> Self {
+        Self { roots: Some(Arc::new(RequestRoots::new(values))), ..self }
     }
 
     /// The requester of an operation that this one begins.
     pub(crate) fn for_operation(&self) -> Self {
-        Self { reads: self.reads.clone(), ..Self::new(self.parallelism()) }
+        let new = Self::new(self.parallelism());
+        Self { reads: self.reads.clone(), roots: self.roots.clone().or(new.roots), ..new }
+    }
+
+    /// The root modules of the request; `None` for work that belongs to no request.
+    pub(crate) fn roots(&self) -> Option<&RequestRoots> {
+        self.roots.as_deref()
     }
 
     /// The latest reads of the request's plan; `None` for work that belongs to no request.
@@ -85,7 +101,7 @@ impl Requester {
     pub(crate) fn within_turn(&self) -> Self {
         let with_held =
             |bound: ParallelismLimit| ParallelismLimit { held: Some(Arc::new(Semaphore::new(1))), ..bound };
-        Self { id: self.id, bound: self.bound.clone().map(with_held), reads: self.reads.clone() }
+        Self { bound: self.bound.clone().map(with_held), ..self.clone() }
     }
 
     /// Its number, which is 0 for the default.

@@ -5,20 +5,23 @@ mod secrets;
 
 use crate::calls::answer::{QueryError, response_or_error};
 use crate::calls::rate::Share;
-use crate::concurrency::Purpose;
+use crate::concurrency::{Purpose, Requester};
 use crate::private::{FreshPrivate, send_reads, with_requests};
 use crate::progress::{self, CallKind};
 use crate::reads::observe::Observer;
+use crate::roots::DeclaredRoot;
 use crate::secrets::data::{DataSecrecy, add_declared};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
-use crate::secrets::to_digests::{SecretPlaces, secret_places};
-use formwork_core_model::reserved::ANNOUNCED_HOOKS;
+use crate::secrets::to_digests::{SecretPlaces, is_listed, secret_places};
+use formwork_core_model::reserved::{ANNOUNCED_HOOKS, PUBLIC_TEXTS, REPORT};
 use formwork_core_model::{
     ActorId, Catalog, Desired, Failure, INPUT_DEPTH, Json, Path, ProjectId, ResourceKind, Row, Secret,
-    Segment, TargetName, WireCode, depth, group,
+    Segment, TargetName, WireCode, depth, group, report,
 };
-use formwork_planner::{GroupReads, Opinion, ProviderChange, Question, QuestionKey, SecretOutputs, data_id};
+use formwork_planner::{
+    GroupReads, Opinion, ProviderChange, Question, QuestionKey, Report, SecretOutputs, data_id,
+};
 use formwork_plugin::{
     CallContext, DataRequest, Finding, PlanChangeRequest, PropertyChange, PropertyProblem,
 };
@@ -49,6 +52,8 @@ pub struct AskRequest<'a> {
     pub types: &'a dyn Catalog,
     /// The private bytes read during this planning. The values of data sources are added to it.
     pub fresh: &'a FreshPrivate,
+    /// Whether the plugins that plan are asked for their [reports](formwork_core_model::report).
+    pub wants_reports: bool,
 }
 
 impl Observer {
@@ -178,6 +183,7 @@ impl Observer {
         if is_group {
             let shown = resolver.request.fresh.shown_reads(question.key);
             send_reads(&mut request.target_config, shown.as_ref().map(|reads| &reads.0));
+            share_root(&mut request, question, resolver.request.desired.is_some(), shown.as_ref());
         }
         if let Some((native_id, prior)) = &question.object {
             let private = resolver.private(plugin, row, type_name, &target.name, native_id).await?;
@@ -186,6 +192,12 @@ impl Observer {
             places.extend(
                 resolver.row(row).map(|row| secret_places(row, self.registry.hints())).unwrap_or_default(),
             );
+        }
+        if resolver.request.wants_reports && (is_group || kind == ResourceKind::ProviderPlanned) {
+            let prior = request.prior_properties.get_or_insert_with(|| serde_json::json!({}));
+            if let Json::Object(members) = prior {
+                members.insert(REPORT.to_owned(), true.into());
+            }
         }
         let ask = |context: CallContext| {
             let request = request.clone();
@@ -197,6 +209,7 @@ impl Observer {
             .await;
         let answer = answer.map_err(|error| query_failure(&error, &redactor))?;
         let mut changes = answer.changes;
+        let report = if resolver.request.wants_reports { take_report(&mut changes, &redactor) } else { None };
         if !is_group && question.object.is_none() {
             keep_informative_changes(&mut changes, question, kind == ResourceKind::ProviderPlanned);
         }
@@ -204,10 +217,13 @@ impl Observer {
         let mut take = |name| if is_group { take_secret(&mut changes, name) } else { None };
         let reads = take(group::READS).map(GroupReads);
         let secret_outputs = take(group::secret_marks_property(type_name)).map(SecretOutputs);
+        let public = take(PUBLIC_TEXTS);
+        let is_secret =
+            |text: &str| redactor.finds(text) && !is_listed(public.as_ref().map(Secret::expose), text);
         let shown = |change: PropertyChange| {
             // The safety check reads the actions, so a secret that spells one must not hide it.
             let is_action = is_group && group::is_action(&change.path);
-            if is_action { action(change) } else { concealed(change, &places, &redactor) }
+            if is_action { action(change) } else { concealed(change, &places, &is_secret) }
         };
         let texts = answer.problems.iter().map(|problem| problem.message.as_str());
         let texts = texts.chain(answer.warnings.iter().map(String::as_str)).take(MAX_MESSAGES);
@@ -223,10 +239,38 @@ impl Observer {
             unless_changed: answer.unless_changed,
             reads,
             secret_outputs,
+            report,
             ..messages(&answer.problems, &answer.warnings, of_messages)
         };
         add_findings(&mut opinion, &answer.findings, of_messages);
         Ok(opinion)
+    }
+}
+
+/// Makes the reads of an existing root run the declaration of a question from its source. A question about its stored
+/// declaration gets the request's instead.
+fn share_root(
+    request: &mut PlanChangeRequest,
+    question: &Question,
+    is_of_source: bool,
+    reads: Option<&GroupReads>,
+) {
+    let is_root = group::is_module_call(&question.type_name)
+        && group::CallView::of(&question.properties.planned).is_root();
+    let Some(row) = question.properties.row.as_ref().filter(|_| is_root && question.object.is_some()) else {
+        return;
+    };
+    let requester = Requester::current();
+    if is_of_source {
+        let root = DeclaredRoot::planned(
+            request.properties.expose(),
+            [&request.unknown_paths, &request.secret_paths],
+            question.requested.as_deref(),
+            reads.map(|reads| &reads.0),
+        );
+        requester.declare_root(row, root);
+    } else {
+        request.target_config = requester.with_declared_root(row, request.target_config.clone());
     }
 }
 
@@ -253,6 +297,15 @@ fn take_secret(changes: &mut Vec<PropertyChange>, name: &str) -> Option<Secret<J
     let path = Path::of([name]);
     let index = changes.iter().position(|change| change.path == path)?;
     changes.remove(index).after.map(Secret::new)
+}
+
+/// Removes the change that has a report, and masks the secrets in its values that the plugin has not.
+fn take_report(changes: &mut Vec<PropertyChange>, redactor: &OperationRedactor) -> Option<Report> {
+    let mut found = take_secret(changes, REPORT)?.into_exposed();
+    let public = found.get(PUBLIC_TEXTS).cloned();
+    let is_secret = |text: &str| redactor.finds(text) && !is_listed(public.as_ref(), text);
+    report::for_each_value(&mut found, &mut |value| report::conceal(value, &is_secret));
+    Some(Report(Secret::new(found)))
 }
 
 /// Converts an error to a failure. A deadline that the plugin reports becomes a timeout, like the engine's own.
@@ -287,12 +340,16 @@ fn add_findings(opinion: &mut Opinion, findings: &[Finding], redactor: &Operatio
 }
 
 /// Drops both values of a change if either may contain a secret, even one that the provider does not mark.
-fn concealed(change: PropertyChange, places: &SecretPlaces, redactor: &OperationRedactor) -> ProviderChange {
+fn concealed(
+    change: PropertyChange,
+    places: &SecretPlaces,
+    is_secret: &dyn Fn(&str) -> bool,
+) -> ProviderChange {
     let PropertyChange { path, before, after, unknown, secret, .. } = change;
     let holds_secret = |value: &Json| {
         // A value that is nested too deeply is hidden too.
         let mut found = depth(value) > INPUT_DEPTH;
-        formwork_secret::for_each_text(value, &mut |text| found = found || redactor.finds(text));
+        formwork_secret::for_each_text(value, &mut |text| found = found || is_secret(text));
         found
     };
     let secret = secret
@@ -345,7 +402,10 @@ mod tests {
         let redactor = OperationRedactor::new(&[("s".into(), Secret::new(json!("hunter2hunter2")))].into());
         let places = [Path::of(["user"]).index(1).key("password")].into();
         let shown = |path: Path, after: Json| {
-            concealed(PropertyChange::new(path, Some(json!("old")), Some(after)), &places, &redactor).after
+            concealed(PropertyChange::new(path, Some(json!("old")), Some(after)), &places, &|text| {
+                redactor.finds(text)
+            })
+            .after
         };
         assert_eq!(shown(Path::of(["user"]).index(0).key("password"), json!("x")), None);
         assert_eq!(shown(Path::of(["user"]), json!([])), None);

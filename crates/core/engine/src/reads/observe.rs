@@ -4,6 +4,7 @@
 
 use crate::calls::answer::{LiveProperties, QueryError};
 use crate::calls::rate::{Rates, Share};
+use crate::concurrency::Requester;
 use crate::private::FreshPrivate;
 use crate::progress::{self, CallKind};
 use crate::reads::{QueryClient, TimeLimit};
@@ -212,7 +213,7 @@ impl Observer {
         let request = ReadRequest {
             resource_type: object.type_name.clone(),
             native_id: object.native_id.clone(),
-            target_config: config.for_plugin(&*plugin),
+            target_config: Requester::current().with_declared_root(&row.id, config.for_plugin(&*plugin)),
             redact_sensitive: true,
             prior_properties: Some(without_secrets(&object.echo)),
         };

@@ -5,7 +5,7 @@
 
 use crate::calls::lookup::OwnedIds;
 use crate::calls::place::PlaceChecks;
-use crate::calls::receipts::Receipts;
+use crate::calls::receipts::{OpenCall, Receipts, StopMode};
 use crate::calls::{Calls, Poll};
 use crate::concurrency::Requester;
 use crate::log;
@@ -369,16 +369,26 @@ impl Driver {
             monitor.committed(&events);
         }
         self.receipts.committed();
-        // Ask the plugins to stop the calls that the operation has stopped polling.
         for call in given_up {
-            let calls = Arc::clone(&self.calls);
-            let location = self.locate_for_step(call.step, &call.target);
-            let choice = self.work.versions_of(Some(call.step));
-            let span = log::step_span(&self.plan, call.step);
-            let stop = async move { calls.stop_call(call, &location).await };
-            self.receipts.spawn(choice.scope(stop.instrument(span)));
+            self.stop_call(call, StopMode::Abandoned);
+        }
+        // A request can be lost, so each turn repeats it. The plugin interrupts a run only once.
+        if self.operation.is_canceled() {
+            for call in self.receipts.interruptible(&self.plan) {
+                self.stop_call(call, StopMode::Graceful);
+            }
         }
         self.start(acts).await
+    }
+
+    /// Asks a plugin, in the background, to stop an unfinished call.
+    fn stop_call(&mut self, call: OpenCall, mode: StopMode) {
+        let calls = Arc::clone(&self.calls);
+        let location = self.locate_for_step(call.step, &call.target);
+        let choice = self.work.versions_of(Some(call.step));
+        let span = log::step_span(&self.plan, call.step);
+        let stop = async move { calls.stop_call(call, &location, mode).await };
+        self.receipts.spawn(choice.scope(stop.instrument(span)));
     }
 
     /// The writes that the hooks add to the operation's last commit; empty for any other commit.

@@ -11,6 +11,7 @@ use crate::calls::answer::CallNotMade;
 use crate::calls::lookup::{OwnedIds, find};
 use crate::calls::rate::Share;
 use crate::calls::read_back::ReadBack;
+use crate::calls::remarks::Remarks;
 use crate::calls::{Calls, Poll};
 use crate::concurrency::{CallDescriptor, CallOutcome, Gate, Purpose, Requester, Turn};
 use crate::log;
@@ -97,8 +98,8 @@ enum TaskKind {
 /// The output of a spawned task.
 enum TaskOutput {
     Input(Input),
-    /// The answer to a call. One that is in progress may have the provider's status message, and keep its turn.
-    Answered(CallId, (Answer, Option<String>), Option<Turn>),
+    /// The answer to a call. One that is in progress may keep its turn.
+    Answered(CallId, (Answer, Remarks), Option<Turn>),
     /// A call to this namespace has got its turn.
     Admitted(String, Box<(QueuedCall, Turn)>),
     /// The lane's reserved call is due.
@@ -239,7 +240,7 @@ impl Work {
         let keeps_turn = !self.plan.types.get(&call.type_name).is_some_and(|pinned| pinned.has_tiers);
         self.spawn(TaskKind::Call(id), async move {
             if let Some(answer) = check.await {
-                return TaskOutput::Answered(id, (answer, None), None);
+                return TaskOutput::Answered(id, (answer, Remarks::default()), None);
             }
             let answer = match calls.prepare(call, &location, sources, fence, places).await {
                 Ok(mut prepared) => {
@@ -257,7 +258,7 @@ impl Work {
                     turn.sent();
                     calls.make(prepared, read_back).await
                 }
-                Err(not_made) => (not_made.into(), None),
+                Err(not_made) => (not_made.into(), Remarks::default()),
             };
             let turn = after_write(turn, &answer.0, keeps_turn);
             TaskOutput::Answered(id, answer, turn)
@@ -624,7 +625,7 @@ impl Work {
                 self.spawn(TaskKind::Call(call), async move {
                     let answer = match calls.prepare_poll(poll, places).await {
                         Ok(prepared) => calls.make(prepared, read_back.map(|boxed| *boxed)).await,
-                        Err(not_made) => (not_made.into(), None),
+                        Err(not_made) => (not_made.into(), Remarks::default()),
                     };
                     // A turn that is not sent is the poll's own. Its latency says nothing, since a plugin may hold a poll.
                     let keeps_turn = turn.is_sent();
@@ -687,8 +688,11 @@ impl Work {
         self.idle -= usize::from(matches!(task_kind, Some(TaskKind::Wait)));
         match done {
             Ok((_, TaskOutput::Input(input))) => self.ready.push_back(input),
-            Ok((_, TaskOutput::Answered(call, (answer, note), turn))) => {
+            Ok((_, TaskOutput::Answered(call, (answer, Remarks { note, log }), turn))) => {
                 self.writes.extend(turn.map(|turn| (WriteKey::new(call.step, call.kind), turn)));
+                if !log.is_empty() {
+                    self.ready.push_back(Input::Logged { call, notes: log });
+                }
                 self.ready.extend(note.map(|note| Input::Noted { call, note }));
                 self.ready.push_back(Input::Answered { call, answer });
             }

@@ -4,6 +4,7 @@
 //! and of which the provider reports checksums.
 
 use crate::secrets::redact::OperationRedactor;
+use formwork_core_model::reserved::PUBLIC_TEXTS;
 use formwork_core_model::{
     Action, Certainty, Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, OMITTED_SECRETS, Path, Plan,
     Planned, PluginHints, Row, Segment, Step, Stored, StoredLeaf, Tree, digest_of,
@@ -182,8 +183,10 @@ fn public_part(declared: &Planned) -> Json {
 /// Providers should omit secrets, but the ledger must stay free of them even if one does not. A value at a secret
 /// path, and a string that contains one of the operation's secrets, therefore become digests. `digests` has those
 /// of the secrets that the provider omitted.
-pub(crate) fn conceal(properties: Json, digests: &[(Path, Digest)], secrecy: Secrecy<'_>) -> Stored {
+pub(crate) fn conceal(mut properties: Json, digests: &[(Path, Digest)], secrecy: Secrecy<'_>) -> Stored {
     let Secrecy { places, redactor, key, .. } = secrecy;
+    let public = properties.as_object_mut().and_then(|members| members.shift_remove(PUBLIC_TEXTS));
+    let has_secret = |text: &str| secrecy.has_secret(text) && !is_listed(public.as_ref(), text);
     let mut leaves: BTreeMap<Path, Digest> = digests.iter().cloned().collect();
     for place in places {
         if let Some(value) = place.get(&properties).filter(|value| !value.is_null()) {
@@ -194,12 +197,17 @@ pub(crate) fn conceal(properties: Json, digests: &[(Path, Digest)], secrecy: Sec
         find_secrets(stand_ins, &mut Path::of([OMITTED_SECRETS]), &|_| true, key, &mut leaves);
     }
     if !redactor.is_empty() {
-        find_secrets(&properties, &mut Path::root(), &|text| secrecy.has_secret(text), key, &mut leaves);
+        find_secrets(&properties, &mut Path::root(), &has_secret, key, &mut leaves);
     }
     if leaves.is_empty() {
         return Stored::Plain(properties);
     }
     place_leaves(Some(properties), &mut Path::root(), &leaves)
+}
+
+/// Whether a string is among a plugin's [`PUBLIC_TEXTS`].
+pub(crate) fn is_listed(public: Option<&Json>, text: &str) -> bool {
+    public.and_then(Json::as_array).is_some_and(|texts| texts.iter().any(|listed| listed == text))
 }
 
 /// Adds a digest to `leaves` for each string that contains a secret.

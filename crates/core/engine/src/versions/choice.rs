@@ -96,7 +96,7 @@ impl VersionChoice {
     }
 
     /// All versions that it has chosen.
-    pub(crate) fn versions(&self) -> ProviderVersions {
+    pub fn versions(&self) -> ProviderVersions {
         self.of_stack.as_deref().cloned().unwrap_or_else(|| self.state().general.clone())
     }
 

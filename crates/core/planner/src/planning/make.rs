@@ -93,6 +93,7 @@ pub(crate) fn make(
         findings: consultation.plugin_findings(),
         partial_texts,
         provider_values,
+        reports: consultation.reports(),
     })
 }
 

@@ -3,6 +3,7 @@
 
 use super::{CallError, Hosted};
 use crate::launch::Client;
+use formwork_model::module_call::NAMESPACE;
 use formwork_plugin::wire::{NO_REVIEWS, TIMEOUT_OF_EACH, pb};
 use formwork_plugin::{CallContext, PluginError, PropertyProblem, Review, ReviewRequest, ValidateRequest};
 use futures_util::future::join_all;
@@ -119,8 +120,10 @@ impl Hosted {
 
     /// The timeout of one validation.
     fn time_to_validate(&self) -> Duration {
-        // A plugin that runs a provider may have to start it first.
-        let factor = if self.report.description.provider_version.is_some() { 10 } else { 1 };
+        // A plugin that runs a provider or a module may have to start the provider first.
+        let starts_provider =
+            self.report.description.provider_version.is_some() || &*self.namespace == NAMESPACE;
+        let factor = if starts_provider { 10 } else { 1 };
         self.supervisor.limits().validate * factor
     }
 }

@@ -1,15 +1,15 @@
 //! `/drift`, `/formations/{formation_id}/drift` and `/stacks/{stack}/drift`: report the objects that were changed
 //! outside Formwork.
 
-use super::formae::PROJECT;
-use super::{Id, RouteResult, json};
+use super::formae::{PROJECT, forma};
+use super::{BodyReader, Id, RouteResult, json};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::endpoint::Endpoint;
 use crate::openapi::reference;
 use crate::query::Query;
-use crate::routing::get;
-use axum::extract::State;
+use crate::routing::{get, post};
+use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use formwork_api as wire;
 use formwork_control as control;
@@ -32,6 +32,19 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         // Objects are looked at while the caller waits.
         .patient(),
         of_stack("/stacks/{stack}/drift", "getStackDrift", "Show the drift of a stack"),
+        Endpoint::new(
+            Method::POST,
+            "/stacks/{stack}/drift",
+            "getDeclaredStackDrift",
+            "Show the drift of a stack, whose root modules are read with a forma's code",
+            post(show_declared),
+        )
+        .tag("formae")
+        .permission("stacks:PlanStack")
+        .body(reference("GraphForma"))
+        .answers(200, reference("StackDrift"))
+        .refuses(&[400, 401, 403, 404, 409, 413])
+        .patient(),
         // The same response is served under two paths.
         of_stack(
             "/stacks/{stack}/changes-since-last-reconcile",
@@ -79,6 +92,21 @@ async fn show_stack(
 ) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let drift = app.control.drift_reports().stack(&principal, project.as_ref(), &stack).await?;
+    json(StatusCode::OK, &stack_view(drift))
+}
+
+async fn show_declared(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(stack): Id,
+    request: Request,
+) -> RouteResult {
+    let reader = BodyReader::in_project(control::Gate::PlanForma, app.options.forma_body);
+    let body: wire::GraphForma = reader.read(&app, &principal, request).await?;
+    let named = body.project_id.map(ProjectId::from);
+    let forma = forma(body.forma, body.places, &app.control.projects().named(&principal, named.as_ref())?)?;
+    let drift =
+        app.control.drift_reports().declared_stack(&principal, named.as_ref(), &stack, Some(&*forma)).await?;
     json(StatusCode::OK, &stack_view(drift))
 }
 

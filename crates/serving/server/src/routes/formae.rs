@@ -52,6 +52,13 @@ const LIVE: Parameter = Parameter {
     doc: "Like `last_sync`, but the objects are read. That finds drift even if a plan would be refused.",
 };
 
+const ROOTS: Parameter = Parameter {
+    name: "roots",
+    kind: "boolean",
+    doc: "Only validate the Terraform roots, in their checkouts on the server's machine. For admins. The answer has `warnings` \
+          and `unchecked_roots` in place of the graph.",
+};
+
 pub(super) const PROVIDERS: Parameter = Parameter {
     name: "providers",
     kind: "boolean",
@@ -106,13 +113,19 @@ const AS_SAVED: Parameter = Parameter {
     doc: "With `plan` and `simulate`: show the plan without checking it against the state, so also if it is outdated.",
 };
 
+const TERRAFORM_PLAN: Parameter = Parameter {
+    name: "terraform_plan",
+    kind: "boolean",
+    doc: "With `forma` and `simulate` in an apply: also return the plan in the format of `terraform show -json`, without secrets.",
+};
+
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(Method::POST, "/commands", "submitCommand", "Apply or destroy a forma", post(submit))
             .tag("formae")
             .permission("stacks:ApplyStack")
             .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, SOURCE_ENVIRONMENT, TAKE_OVER, REFRESH, AS_SAVED])
-            .query([ON_FAILURE])
+            .query([ON_FAILURE, TERRAFORM_PLAN])
             .body(reference("FormaCommand"))
             .form(command_form::schema())
             .answers(200, reference("FormaAnswer"))
@@ -149,7 +162,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Method::POST, "/commands/graph", "graphForma", "Get the graph of a forma", post(graph))
             .tag("formae")
             .permission("stacks:PlanStack")
-            .query([VALIDATE, PROVIDERS, LAST_SYNC, LIVE])
+            .query([VALIDATE, PROVIDERS, ROOTS, LAST_SYNC, LIVE])
             .body(reference("GraphForma"))
             .answers(200, reference("Graph"))
             .refuses(&[400, 401, 403, 413])
@@ -194,8 +207,18 @@ pub(super) async fn run(
     body: wire::FormaCommand,
     query: &Query,
 ) -> RouteResult {
-    let options = request_options::of_forma(query, body.forma.as_ref())?;
+    let mut options = request_options::of_forma(query, body.forma.as_ref())?;
     request_options::check_restorable(&options, Some(&body))?;
+    options.wants_reports = query.flag(TERRAFORM_PLAN.name, false)?;
+    if options.wants_reports {
+        if !(body.command == wire::FormaCommandKind::Apply && body.simulate && body.forma.is_some()) {
+            return Err(ApiFailure::validation(
+                "`terraform_plan` requires an apply with `forma` and `simulate`",
+            ));
+        }
+        // Only an object that is read gets a report.
+        options.refresh = control::Refresh::All;
+    }
     match body.command {
         // An apply has either a forma or a plan file, and never a query.
         wire::FormaCommandKind::Apply => match (body.forma.is_some(), body.plan.is_some(), &body.query) {
@@ -254,11 +277,11 @@ async fn apply(
     match wanted {
         (true, true) => {
             let (planned, text) = app.control.formae().seal_plan(&principal, &apply).await?;
-            answer(None, planned, text)
+            previewed(app, planned, text).await
         }
         (true, false) => {
             let planned = app.control.formae().plan(&principal, &apply).await?;
-            answer(None, planned, None)
+            previewed(app, planned, None).await
         }
         (false, true) => Err(ApiFailure::validation("`plan_out` requires `simulate`")),
         (false, false) => {
@@ -266,6 +289,20 @@ async fn apply(
             applied(detached(async move { control.formae().apply(&principal, apply).await }).await?)
         }
     }
+}
+
+/// The response to the preview of an apply, with the plan in Terraform's format if it has a snapshot for that.
+async fn previewed(app: &App, mut planned: control::PlannedForma, plan_file: Option<String>) -> RouteResult {
+    let Some(snapshot) = planned.snapshot.take() else { return answer(None, planned, plan_file) };
+    let Some(exporter) = app.options.plan_exporter else {
+        return Err(ApiFailure::validation("This server was built without Terraform's format"));
+    };
+    let written = tokio::task::spawn_blocking(move || exporter(&snapshot)).await;
+    let written =
+        written.map_err(|_| ApiFailure::internal("The plan could not be written in Terraform's format"))?;
+    let mut body = document(None, planned, plan_file);
+    body[TERRAFORM_PLAN.name] = written.map_err(ApiFailure::validation)?;
+    large_answer::of(StatusCode::OK, body)
 }
 
 /// The error for `unknown_outcomes` in a request for a plan file.
@@ -481,6 +518,14 @@ async fn graph(
     let named = body.project_id.map(ProjectId::from);
     let project = app.control.projects().named(&principal, named.as_ref())?;
     let forma = forma(body.forma, body.places, &project)?;
+    if query.flag(ROOTS.name, false)? {
+        let result = app.control.formae().validate_roots(&principal, &project, &forma).await?;
+        let warnings: Vec<_> = result.found.iter().map(crate::failure::detail).collect();
+        return json(
+            StatusCode::OK,
+            &serde_json::json!({ "warnings": warnings, "unchecked_roots": result.unchecked }),
+        );
+    }
     if validate || providers {
         app.control.formae().check(&principal, named.as_ref(), &forma, providers).await?;
     }
@@ -501,7 +546,7 @@ async fn graph(
 }
 
 /// Decodes a body's forma, and attaches its `places`: the source positions for diagnostics.
-fn forma(json: Json, places: Option<Json>, project: &ProjectId) -> Result<Arc<Forma>, ApiFailure> {
+pub(super) fn forma(json: Json, places: Option<Json>, project: &ProjectId) -> Result<Arc<Forma>, ApiFailure> {
     let with_cause = |error: &dyn std::error::Error| match error.source() {
         Some(cause) => format!("{error}: {cause}"),
         None => error.to_string(),

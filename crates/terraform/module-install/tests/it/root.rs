@@ -121,6 +121,107 @@ async fn a_path_that_git_ignores_is_packaged_only_by_name() {
     assert_eq!(packaged["main/.formwork-left-out"].content, b"./key.pem");
 }
 
+fn git(directory: &Path, line: &str) {
+    let ran = std::process::Command::new("git").args(line.split(' ')).current_dir(directory).output();
+    assert!(ran.expect("git runs").status.success());
+}
+
+#[tokio::test]
+async fn an_ignored_path_that_its_archive_excludes_is_not_missed() {
+    let archive = |excludes: &str| {
+        format!(
+            "data \"archive_file\" \"a\" {{\n source_dir = \"${{path.module}}/src\"\n excludes = [\"{excludes}\"]\n}}\n"
+        )
+    };
+    let top =
+        directory(&[(".gitignore", "__pycache__/\n"), ("src/app.py", ""), ("src/__pycache__/app.pyc", "")]);
+    git(top.path(), "init");
+    for (excludes, is_missed) in [("__pycache__", false), ("**/*.pyc", false), ("*.pyc", true)] {
+        write(top.path(), &[("main.tf", &archive(excludes))]);
+        let has_list = files(top.path()).await.contains(&"main/.formwork-left-out".to_owned());
+        assert_eq!(has_list, is_missed, "{excludes}");
+    }
+}
+
+const SCRIPTED: &str = "resource \"a\" \"b\" {\n provisioner \"local-exec\" { command = \"make >log\" }\n}\n";
+
+#[tokio::test]
+async fn a_checkout_differs_in_its_code_but_not_in_its_logs() {
+    let committed = [("main.tf", SCRIPTED), ("Makefile", "all:")];
+    let top = directory(&committed);
+    git(top.path(), "init");
+    git(top.path(), "add .");
+    let untracked = [("new.sh", "true"), ("log", "")];
+    write(top.path(), &untracked);
+    let planned = bundle(top.path()).await.expect("a bundle");
+    for (file, differs) in [
+        ("log", false),
+        ("other", false),
+        ("main.tf", true),
+        ("Makefile", true),
+        ("new.sh", true),
+        ("more.tf", true),
+    ] {
+        write(top.path(), &[committed, untracked].concat());
+        write(top.path(), &[(file, "# edited")]);
+        assert_eq!(planned.difference_from(top.path()).as_deref(), differs.then_some(file));
+    }
+}
+
+#[tokio::test]
+async fn a_tracked_file_may_differ_only_if_the_root_writes_it() {
+    let root = "resource \"local_file\" \"a\" { filename = \"out.txt\" }\nresource \"a\" \"c\" { filename = \"app.zip\" }\n";
+    let top = directory(&[("main.tf", SCRIPTED), ("files.tf", root), ("out.txt", ""), ("app.zip", "")]);
+    git(top.path(), "init");
+    git(top.path(), "add .");
+    let planned = bundle(top.path()).await.expect("a bundle");
+    write(top.path(), &[("out.txt", "other")]);
+    assert_eq!(planned.difference_from(top.path()), None);
+    write(top.path(), &[("app.zip", "other")]);
+    assert_eq!(planned.difference_from(top.path()).as_deref(), Some("app.zip"));
+}
+
+#[tokio::test]
+async fn a_planned_package_is_rebuilt_without_the_files_of_a_later_job() {
+    let top = directory(&[("main.tf", SCRIPTED), ("Makefile", "all:"), (".gitignore", "build\n")]);
+    git(top.path(), "init");
+    git(top.path(), "add .");
+    let planned = bundle(top.path()).await.expect("a bundle").checksum();
+    write(top.path(), &[("log", "applying"), ("build/app", "")]);
+    assert!(bundle(top.path()).await.expect("a bundle").narrowed_to(&planned, top.path()).is_some());
+
+    write(top.path(), &[("Makefile", "other:")]);
+    assert!(bundle(top.path()).await.expect("a bundle").narrowed_to(&planned, top.path()).is_none());
+}
+
+#[tokio::test]
+async fn a_fresh_clone_at_the_same_path_gets_the_present_remote_module() {
+    let remote = directory(&[]);
+    git(remote.path(), "init -b main");
+    let publish = |text: &str| {
+        write(remote.path(), &[("main.tf", text)]);
+        git(remote.path(), "add .");
+        git(remote.path(), "-c user.name=test -c user.email=test@example.invalid commit -m edit");
+    };
+    let root = call("net", &format!("git::file://{}?ref=main", remote.path().display()));
+    let top = directory(&[("main.tf", &root)]);
+    let downloaded = async || {
+        let options =
+            RootOptions { directory: top.path().to_owned(), may_download: true, ..RootOptions::default() };
+        let (mut bundle, _) =
+            Fetcher::default().bundle_root(top.path(), ".", options).await.expect("a bundle");
+        bundle.files.files.remove("1/main.tf").expect("the module").content
+    };
+    publish("# old");
+    assert_eq!(downloaded().await, b"# old");
+    publish("# new");
+    assert_eq!(downloaded().await, b"# old");
+
+    std::fs::remove_dir_all(top.path()).expect("removed");
+    write(top.path(), &[("main.tf", &root)]);
+    assert_eq!(downloaded().await, b"# new");
+}
+
 #[tokio::test]
 async fn a_listed_directory_that_lacks_likely_credentials_is_marked_incomplete() {
     let top = directory(&[

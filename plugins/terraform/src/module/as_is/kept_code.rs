@@ -1,6 +1,6 @@
 //! Keeps the applied configuration of a root with its state.
 //!
-//! Only that configures its providers, so a read or a destroy needs it. Another machine with the same database has only
+//! Only that configures its providers, so a read or a destroy without a source needs it. Another machine with the same database has only
 //! the version in its own checkout. A server stores the code that it was sent by itself.
 
 use crate::module::manifest::{FILES, MANIFEST_FILE};

@@ -4,6 +4,7 @@
 
 use super::{AsIs, addresses, backend};
 use crate::module::call::is_identifier;
+use crate::module::caller;
 use crate::module::manifest::{Call, Manifest};
 use crate::module::root::{Module, Root};
 use crate::module::sent_text::SentEdits;
@@ -15,6 +16,8 @@ use std::{fs, io};
 
 /// The directory into which `init` fetches modules.
 pub(super) const FETCHED: &str = ".terraform/modules";
+/// The variable with more of OpenTofu's `encryption` block.
+const ENCRYPTION: &str = "TF_ENCRYPTION";
 /// The name in a workspace of each directory whose real name the package lacks.
 const LEVEL: &str = ".terraform-level";
 /// The most parents of the working directory that are linked for the paths in a configuration.
@@ -24,6 +27,8 @@ const MAX_LEVELS: usize = 8;
 pub(in crate::module) fn nesting(module: &Module) -> PathBuf {
     let inner: PathBuf = Path::new(&module.manifest.directory).iter().skip(1).collect();
     let used = (1..=MAX_LEVELS).take_while(|levels| module.mentions(&[&"../".repeat(*levels)])).count();
+    let linked = module.manifest.calls.iter().filter_map(|call| call.real_path.as_deref());
+    let used = linked.map(|path| path.iter().filter(|name| *name == "..").count()).fold(used, usize::max);
     let mut path: PathBuf =
         std::iter::repeat_n(LEVEL, 1 + used.saturating_sub(inner.iter().count())).collect();
     path.extend(&inner);
@@ -55,6 +60,8 @@ pub(in crate::module) fn module_paths(manifest: &Manifest) -> BTreeMap<&str, Pat
         let path = if is_remote(call) {
             let inner = call.directory.split_once('/').unwrap_or_default().1;
             Path::new(FETCHED).join(&call.key).join(inner)
+        } else if let Some(real) = &call.real_path {
+            real.clone()
         } else {
             let caller = call.key.rsplit_once('.').unwrap_or_default().0;
             paths.get(caller).cloned().unwrap_or_default().join(call.source.replace('\\', "/"))
@@ -62,6 +69,24 @@ pub(in crate::module) fn module_paths(manifest: &Manifest) -> BTreeMap<&str, Pat
         paths.insert(call.key.as_str(), cleaned(&path));
     }
     paths
+}
+
+/// Gives each local module that is behind a symbolic link its real path, as `init` does.
+pub(in crate::module) fn follow_links(manifest: &mut Manifest, checkout: &Path) {
+    let Ok(checkout) = checkout.canonicalize() else { return };
+    let written: Vec<PathBuf> = {
+        let paths = module_paths(manifest);
+        manifest.calls.iter().map(|call| checkout.join(&paths[call.key.as_str()])).collect()
+    };
+    for (call, written) in manifest.calls.iter_mut().zip(written) {
+        let Ok(real) = written.canonicalize() else { continue };
+        if call.directory.starts_with("main/") && real != cleaned(&written) {
+            let mut levels = checkout.ancestors().enumerate();
+            call.real_path = levels.find_map(|(up, above)| {
+                Some(Path::new(&"../".repeat(up)).join(real.strip_prefix(above).ok()?))
+            });
+        }
+    }
 }
 
 /// The path in the package of a configuration file that the program names.
@@ -109,7 +134,14 @@ impl AsIs {
         let path = workspace.path().to_owned();
         fs::write(path.join(FETCHED).join("modules.json"), records(&module.manifest))?;
         fs::write(path.join(".terraform/environment"), &self.workspace)?;
-        let directories = write_configuration(root, module, &path)?;
+        // The keys stay only for other states, since a key provider may need credentials of its own.
+        let encryption = caller::variable(ENCRYPTION).filter(|_| root.sent.is_none());
+        let keeps_keys = module.mentions(&[backend::OTHER_STATES])
+            || encryption.as_ref().is_some_and(|text| text.contains(backend::OTHER_STATES));
+        if let Some(text) = encryption.filter(|_| keeps_keys) {
+            workspace.environment.push((ENCRYPTION.into(), backend::only_keys(&text).into()));
+        }
+        let directories = write_configuration(root, module, &path, keeps_keys)?;
 
         let mut added = root.configuration.clone();
         addresses::unwrap_imports(&mut added);
@@ -136,7 +168,12 @@ impl AsIs {
 }
 
 /// Writes the configuration files around the root's directory `path`. Returns all directories there, relative to it.
-fn write_configuration(root: &Root, module: &Module, path: &Path) -> io::Result<BTreeSet<PathBuf>> {
+fn write_configuration(
+    root: &Root,
+    module: &Module,
+    path: &Path,
+    keeps_keys: bool,
+) -> io::Result<BTreeSet<PathBuf>> {
     let levels = nesting(module).iter().count() - 1;
     let top = cleaned(&path.join("../".repeat(levels)));
     let edits = SentEdits { places: None, checked_path: root.checked_path.clone() };
@@ -156,7 +193,7 @@ fn write_configuration(root: &Root, module: &Module, path: &Path) -> io::Result<
         for source in module.sources.iter().filter(|source| source.directory == from) {
             let mut text = source.rewritten().map_or_else(|| source.text.clone(), |rewritten| rewritten.text);
             if key.is_empty() {
-                text = backend::removed(&source.name, &text);
+                text = backend::removed(&source.name, &text, keeps_keys);
             }
             if edits.checked_path.is_some() {
                 text = edits.of_file(&source.name, &text);
@@ -170,6 +207,24 @@ fn write_configuration(root: &Root, module: &Module, path: &Path) -> io::Result<
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_module_behind_a_link_has_its_real_path() {
+        let top = tempfile::tempdir().expect("a directory");
+        for directory in ["prod/plain", "shared/modules/app"] {
+            fs::create_dir_all(top.path().join(directory)).expect("created");
+        }
+        std::os::unix::fs::symlink("../shared/modules/app", top.path().join("prod/app")).expect("linked");
+        let calls = json!([
+            { "key": "app", "source": "./app", "directory": "main/app" },
+            { "key": "plain", "source": "./plain", "directory": "main/plain" },
+        ]);
+        let mut manifest =
+            serde_json::from_value(json!({ "directory": "main", "calls": calls })).expect("valid");
+        follow_links(&mut manifest, &top.path().join("prod"));
+        let expected = ["", "../shared/modules/app", "plain"];
+        assert_eq!(module_paths(&manifest).into_values().collect::<Vec<_>>(), expected.map(PathBuf::from));
+    }
 
     #[test]
     fn each_module_has_the_path_that_init_gives_it() {

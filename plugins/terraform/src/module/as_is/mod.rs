@@ -6,21 +6,22 @@
 pub(super) mod addresses;
 mod backend;
 pub(super) mod checkout;
+pub(super) mod declared;
 pub(super) mod files;
 mod kept_code;
 pub(super) mod layout;
 pub(super) mod moves;
-mod objects_only;
 pub(super) mod other_state;
 mod reading;
-mod variables;
+pub(super) mod variables;
 
 use super::call::Call;
 use super::root::{Module, RootInputs};
 use crate::failure::Failure;
 use files::PackageCopy;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
-use variables::Variables;
+use variables::{DeclaredVariables, Variables};
 
 /// The workspace that always exists.
 const DEFAULT_WORKSPACE: &str = "default";
@@ -29,6 +30,8 @@ const DEFAULT_WORKSPACE: &str = "default";
 pub(super) struct AsIs {
     workspace: String,
     pub(super) variables: Variables,
+    /// The variables that it declares, if its caller's environment may set any.
+    pub(super) variable_names: BTreeSet<String>,
     /// Set unless it works in its checkout.
     copy: Option<PackageCopy>,
 }
@@ -43,9 +46,17 @@ impl AsIs {
                 "its `workspace` is not a valid name. Use letters, digits, `-` and `_`",
             ));
         }
+        let declared = if super::caller::has_inputs() {
+            // The program reports code that cannot be parsed.
+            DeclaredVariables::of(module).or_else(|_| DeclaredVariables::secret_ones(module))?
+        } else {
+            DeclaredVariables::secret_ones(module)?
+        };
+        let ephemeral = declared.ephemeral_values(call, parts.ephemeral, parts.sent.map(AsRef::as_ref))?;
         Ok(Self {
             workspace: workspace.to_owned(),
-            variables: Variables::of(call, &variables::sensitive_names(module)?)?,
+            variables: Variables::of(call, &declared.sensitive, ephemeral)?,
+            variable_names: declared.names,
             copy: (!parts.is_checkout).then(|| PackageCopy::new(parts, module)),
         })
     }

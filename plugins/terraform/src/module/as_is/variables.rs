@@ -3,13 +3,15 @@
 use crate::failure::Failure;
 use crate::module::call::{Call, INPUTS, ROOT_INPUTS, is_identifier, problem};
 use crate::module::root::Module;
+use crate::module::sent::SentCode;
 use crate::secrets::Secrets;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use formwork_core_model::group::{EPHEMERAL_INPUTS, EphemeralValues};
 use formwork_hcl::{Configuration, Dialect, literal, parse_file};
 use formwork_model::{Json, Path};
 use serde_json::Map;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The sources of a run's variables. All of it is secret.
 #[derive(Default)]
@@ -19,6 +21,8 @@ pub(in crate::module) struct Variables {
     pub(super) files: Vec<VariableFile>,
     /// The values of sensitive variables among them.
     pub(in crate::module) secrets: Secrets,
+    /// The values of ephemeral variables. Unlike those, they are masked without being stored.
+    pub(in crate::module) ephemeral_secrets: Secrets,
 }
 
 pub(super) struct VariableFile {
@@ -31,7 +35,11 @@ pub(super) struct VariableFile {
 }
 
 impl Variables {
-    pub(super) fn of(call: &Call, sensitive: &BTreeSet<String>) -> Result<Self, Failure> {
+    pub(super) fn of(
+        call: &Call,
+        sensitive: &BTreeSet<String>,
+        ephemeral: EphemeralValues,
+    ) -> Result<Self, Failure> {
         if let Some(path) = call.unknown.first() {
             let message = "must be known when a root is planned. First apply the resource that it refers to, with `--only`";
             return Err(problem(path.clone(), message));
@@ -62,8 +70,25 @@ impl Variables {
             variables.add_secrets(&assignments(&text), sensitive);
             variables.add_file(precedence(key).2, text);
         }
+        variables.add_ephemeral(ephemeral);
         variables.add_file("inputs.json", declared(call, sensitive)?.to_string());
         Ok(variables)
+    }
+
+    fn add_ephemeral(&mut self, EphemeralValues { environment, values, .. }: EphemeralValues) {
+        let whole = [Path::root()];
+        for (name, text) in environment {
+            self.ephemeral_secrets.add(&text);
+            self.ephemeral_secrets.add_declared(&assignments(&format!("{name} = {text}\n")), &whole);
+            let key = format!("TF_VAR_{name}");
+            self.environment.retain(|(earlier, _)| *earlier != key);
+            self.environment.push((key, text));
+        }
+        if !values.is_empty() {
+            let values: Json = values.into_iter().collect();
+            self.ephemeral_secrets.add_declared(&values, &whole);
+            self.add_file("ephemeral.json", values.to_string());
+        }
     }
 
     fn add_file(&mut self, shown: &str, text: String) {
@@ -123,19 +148,152 @@ fn declared(call: &Call, sensitive: &BTreeSet<String>) -> Result<Json, Failure> 
     Ok(values.into())
 }
 
-/// The names of a root's sensitive and ephemeral variables.
-pub(super) fn sensitive_names(module: &Module) -> Result<BTreeSet<String>, Failure> {
-    if !module.mentions(&["sensitive", "ephemeral"]) {
-        return Ok(BTreeSet::new());
+/// The literal values in a call's variable files.
+pub(super) fn assigned_in(call: &Call) -> Map<String, Json> {
+    let mut files: Vec<_> = call.properties[ROOT_INPUTS[2]].as_object().into_iter().flatten().collect();
+    files.sort_by_key(|&(key, _)| precedence(key));
+    let mut values = Map::new();
+    for text in files.into_iter().filter_map(|(_, encoded)| decoded(encoded)) {
+        if let Json::Object(own) = assignments(&text) {
+            values.extend(own);
+        }
     }
-    let directory = module.files.join(&module.manifest.directory);
-    let read = |dialect| Configuration::read_as(&directory, dialect).and_then(|parsed| parsed.variables());
-    let mut all = read(Dialect::OpenTofu).map_err(|error| Failure::rejected(error.to_string()))?;
-    if module.sources.iter().any(|source| !Dialect::Terraform.knows(&source.name)) {
-        all.extend(read(Dialect::Terraform).unwrap_or_default());
+    values
+}
+
+/// The values that a call gives its variables outside its secret groups. Those of the environment stay encoded.
+pub(super) fn public_values(call: &Call) -> Map<String, Json> {
+    let group = |name: &str| call.properties[name].as_object().cloned().unwrap_or_default();
+    let mut values = group(ROOT_INPUTS[0]);
+    values.extend(assigned_in(call));
+    values.extend(group(INPUTS[0]));
+    values
+}
+
+/// The names of the variables that a call's properties set.
+pub(super) fn names_set_by(call: &Call) -> BTreeSet<String> {
+    let groups = INPUTS.into_iter().chain([ROOT_INPUTS[0], ROOT_INPUTS[1]]);
+    let members = groups.filter_map(|group| call.properties[group].as_object()).flat_map(Map::keys);
+    let nulls = call.properties["nullInputs"].as_array().into_iter().flatten().filter_map(Json::as_str);
+    let mut names: BTreeSet<String> = members.cloned().chain(nulls.map(str::to_owned)).collect();
+    names.extend(assigned_in(call).into_iter().map(|(name, _)| name));
+    names
+}
+
+/// The variables of a root's code.
+#[derive(Default)]
+pub(super) struct DeclaredVariables {
+    pub(super) names: BTreeSet<String>,
+    /// The sensitive and the ephemeral ones.
+    pub(super) sensitive: BTreeSet<String>,
+    /// The ephemeral ones, and whether each is required.
+    pub(super) ephemeral: BTreeMap<String, bool>,
+}
+
+impl DeclaredVariables {
+    pub(super) fn of(module: &Module) -> Result<Self, Failure> {
+        let directory = module.files.join(&module.manifest.directory);
+        let read =
+            |dialect| Configuration::read_as(&directory, dialect).and_then(|parsed| parsed.variables());
+        let mut all = read(Dialect::OpenTofu).map_err(|error| Failure::rejected(error.to_string()))?;
+        if module.sources.iter().any(|source| !Dialect::Terraform.knows(&source.name)) {
+            all.extend(read(Dialect::Terraform).unwrap_or_default());
+        }
+        let mut this = Self::default();
+        for variable in all {
+            if variable.sensitive || variable.ephemeral {
+                this.sensitive.insert(variable.name.clone());
+            }
+            if variable.ephemeral {
+                this.ephemeral.insert(variable.name.clone(), variable.is_required);
+            }
+            this.names.insert(variable.name);
+        }
+        Ok(this)
     }
-    all.retain(|variable| variable.sensitive || variable.ephemeral);
-    Ok(all.into_iter().map(|variable| variable.name).collect())
+
+    /// Like [`Self::of`], but without parsing a root that has no secret variable.
+    pub(super) fn secret_ones(module: &Module) -> Result<Self, Failure> {
+        if module.mentions(&["sensitive", "ephemeral"]) { Self::of(module) } else { Ok(Self::default()) }
+    }
+
+    /// The names of those whose values may be stored.
+    pub(super) fn stored(self) -> BTreeSet<String> {
+        self.names.into_iter().filter(|name| !self.ephemeral.contains_key(name)).collect()
+    }
+
+    /// The values of the ephemeral ones: those that a request has `given`, or else those that the operator has.
+    ///
+    /// # Errors
+    /// One that is required, or that the call was declared with, has none. Its default could lead to another account.
+    pub(super) fn ephemeral_values(
+        &self,
+        call: &Call,
+        given: &[EphemeralValues],
+        sent: Option<&SentCode>,
+    ) -> Result<EphemeralValues, Failure> {
+        let mut all = EphemeralValues::default();
+        all.environment
+            .extend(self.ephemeral.keys().filter_map(|name| Some((name.clone(), granted(name, sent)?))));
+        for values in given {
+            if values.is_for_root(call.properties["source"].as_str(), call.workspace()) {
+                all.extend(values.clone());
+            }
+        }
+        all.environment.retain(|name, _| self.ephemeral.contains_key(name));
+        all.values.retain(|name, _| self.ephemeral.contains_key(name));
+        for (name, is_required) in &self.ephemeral {
+            let is_needed = *is_required || listed_ephemeral(call).any(|listed| listed == name);
+            if is_needed && all.names().all(|own| own != name) && !names_set_by(call).contains(name) {
+                let mut message = format!(
+                    "its ephemeral variable `{name}` has no value, and none is ever stored. {}",
+                    EphemeralValues::how_to_supply(name)
+                );
+                if crate::confinement::policy().is_some() {
+                    message = format!("{message}. {}", how_to_grant(name, sent));
+                }
+                return Err(Failure::rejected(message));
+            }
+        }
+        Ok(all)
+    }
+}
+
+/// The names of a root's ephemeral variables.
+pub(in crate::module) fn ephemeral_names(module: &Module) -> Result<Vec<String>, Failure> {
+    Ok(DeclaredVariables::secret_ones(module)?.ephemeral.into_keys().collect())
+}
+
+/// The ephemeral variables that a call was declared with.
+pub(super) fn listed_ephemeral(call: &Call) -> impl Iterator<Item = &str> {
+    call.properties[EPHEMERAL_INPUTS].as_array().into_iter().flatten().filter_map(Json::as_str)
+}
+
+/// The value of an ephemeral variable that the operator, or the user of a command without a server, has given all runs.
+fn granted(name: &str, sent: Option<&SentCode>) -> Option<String> {
+    let key = format!("TF_VAR_{name}");
+    match sent {
+        Some(sent) => sent.environment.iter().find(|(own, _)| *own == *key)?.1.to_str().map(str::to_owned),
+        // An operation that a command resumes has no request.
+        None => crate::module::caller::variable(&key).or_else(|| std::env::var(&key).ok()),
+    }
+}
+
+fn how_to_grant(name: &str, sent: Option<&SentCode>) -> String {
+    let setting =
+        if sent.is_some() { "the target's `grants`" } else { "the `environment` of `terraform-modules`" };
+    format!("For the server's own work, its operator can add `TF_VAR_{name}` to {setting} in `plugins.json`")
+}
+
+/// On a server, the warning about a root whose background work will lack an ephemeral value.
+pub(in crate::module) fn background_warning(call: &Call, sent: Option<&SentCode>) -> Option<String> {
+    crate::confinement::policy()?;
+    let name = listed_ephemeral(call).find(|name| granted(name, sent).is_none())?;
+    Some(format!(
+        "its ephemeral variable `{name}` is not stored, so the server's syncs, drift checks, policies and resumed operations will lack it and \
+         fail. {}",
+        how_to_grant(name, sent)
+    ))
 }
 
 #[cfg(test)]
@@ -156,7 +314,8 @@ mod tests {
     fn only_the_sensitive_values_of_a_file_are_secrets() {
         let text = STANDARD.encode("name = \"public\"\nlogin = { password = \"hidden\" }\n");
         let call = Call::new(&json!({ "variableFiles": { "terraform.tfvars": text } }), &[], &[]);
-        let variables = Variables::of(&call, &["login".to_owned()].into()).expect("valid");
+        let variables =
+            Variables::of(&call, &["login".to_owned()].into(), EphemeralValues::default()).expect("valid");
         assert_eq!(variables.secrets.texts().collect::<Vec<_>>(), ["hidden"]);
     }
 }

@@ -21,9 +21,10 @@ pub(super) use schemas::Schemas;
 
 use super::root::{NeededProvider, Root};
 use super::sent::SentCode;
-use super::workspace;
+use super::{caller, workspace};
 use crate::confinement;
 use crate::failure::Failure;
+use crate::naming::WORKING_DIRECTORY_KEY;
 use crate::provider::caller::{Caller, CommonDirectory, END_POLL_INTERVAL, HostOperation};
 use crate::provider::pool::{digest, lock};
 use crate::provider::writers::{HeldLock, WriteLock};
@@ -157,15 +158,17 @@ impl Proxies {
         let mut entries = Map::new();
         for (index, needed) in root.providers.iter().enumerate() {
             let installed = &needed.provider.installed;
+            let mut environment = variables(&root.providers, root.sent.as_deref());
+            environment.extend(caller::for_provider(root, needed, &environment));
             let launch = Launch {
-                environment: variables(&root.providers, root.sent.as_deref()),
+                environment,
                 sandbox: root.sandbox(),
                 directory: Some(needed.directory.clone()),
                 records: Some(records.clone()),
                 process_group: Some(processes.group),
                 ..Launch::new(installed.binary(), installed.settings.provider_name())
             };
-            // The stored schema must not depend on which other providers a run has, or on code that was sent.
+            // The stored schema must not depend on a run's other providers, on its caller's shell, or on code that was sent.
             let alone = Launch {
                 environment: variables(std::slice::from_ref(needed), None),
                 sandbox: confinement::sandbox(),
@@ -184,7 +187,10 @@ impl Proxies {
                 "Addr": { "Network": "unix", "String": socket.to_string_lossy() },
             });
             entries.insert(needed.address.clone(), entry);
-            let may_borrow = !is_apart && !needed.provider.is_bare() && has_only_own_variables(needed, root);
+            let may_borrow = !is_apart
+                && !needed.provider.is_bare()
+                && has_only_own_variables(needed, root)
+                && is_in_declared_checkout(needed);
             let upstreams = Arc::new(Upstreams::new(needed, operation.clone(), may_borrow, root.parallelism));
             all_upstreams.push(Arc::clone(&upstreams));
             let route = Route {
@@ -349,6 +355,13 @@ fn has_only_own_variables(needed: &NeededProvider, root: &Root) -> bool {
     variables(&root.providers, None).iter().all(|variable| {
         needed.provider.environment.contains(variable) || harmless.iter().any(|name| variable.0 == *name)
     })
+}
+
+/// Whether a provider runs in the checkout that its target names, as its bridge's process does. A saved plan may name another.
+fn is_in_declared_checkout(needed: &NeededProvider) -> bool {
+    let mut declared =
+        needed.targets.values().filter_map(|target| target.declared.expose()[WORKING_DIRECTORY_KEY].as_str());
+    declared.all(|directory| !directory.starts_with('/') || Path::new(directory) == needed.directory)
 }
 
 /// The variables that the program would pass to these providers. Its settings file is empty, and differs for each run.

@@ -350,6 +350,7 @@ fn workflow(
         output_consumer: args::Consumer::Human,
         output_schema: args::Machine::Json,
         plan_format: None,
+        terraform_json: None,
     };
     Ok(PlanWorkflow {
         submits: false,

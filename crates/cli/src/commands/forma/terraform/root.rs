@@ -12,7 +12,7 @@ use formwork_client::project::modules::LockedModule;
 use formwork_client::settings::Assignment;
 use formwork_diagnostics::text;
 use formwork_hcl::hcl::edit::expr::Expression;
-use formwork_hcl::{Call, Configuration, Dialect, Inputs, TopLevelBlock};
+use formwork_hcl::{Call, Configuration, Dialect, Inputs, NamedPath, TopLevelBlock};
 use formwork_hcl_import::{
     Cause, Class, Module, Warning, assigned_values, is_remote_state, provider_of, providers_of_call,
     remote_values, secret_candidates,
@@ -22,7 +22,7 @@ use formwork_plugin_terraform::state_file::{ProviderConfig, selects, without_key
 use formwork_provider_install::TERRAFORM_LOCK;
 use formwork_secret::Secret;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// The list of the modules that `terraform init` has installed.
@@ -55,6 +55,33 @@ fn dialect_of(directory: &Path) -> Dialect {
     let lock = text::read(directory.join(TERRAFORM_LOCK)).unwrap_or_default();
     let is_terraform = lock.lines().next().is_some_and(|line| line.contains("terraform init"));
     if is_terraform { Dialect::Terraform } else { Dialect::OpenTofu }
+}
+
+/// The code of the module that a block calls, and of those that Terraform has installed for it. `directory` is the root's.
+fn called_code(directory: &Path, call: &TopLevelBlock) -> Vec<Configuration> {
+    let list = text::read(directory.join(INSTALLED_MODULES)).unwrap_or_default();
+    let list: Value = serde_json::from_str(&list).unwrap_or_default();
+    let installed = list["Modules"].as_array().into_iter().flatten();
+    let own = installed
+        .filter(|module| module["Key"].as_str().and_then(|key| key.split('.').next()) == call.label(0));
+    let local = call.attribute("source").and_then(Expression::as_str);
+    let directories: BTreeSet<&str> = own.filter_map(|module| module["Dir"].as_str()).chain(local).collect();
+    directories.into_iter().filter_map(|own| Configuration::read(&directory.join(own)).ok()).collect()
+}
+
+/// Whether a module runs a script, or has a path that starts at the root module's `directory`.
+fn uses_paths(code: &Configuration, directory: &Path) -> bool {
+    let runs_script = |declared: &TopLevelBlock| {
+        declared.block.body.has_blocks("provisioner")
+            || declared.kind() == "data" && declared.label(0) == Some("external")
+    };
+    // The argument of a function that reads files begins with a dot. Any other string may only look like a path.
+    let starts_there = |path: &NamedPath| {
+        let written =
+            path.start.rsplit_once('/').filter(|_| path.is_partial).map_or(&*path.start, |(start, _)| start);
+        !path.is_in_module && (path.start.starts_with("./") || directory.join(written).exists())
+    };
+    code.blocks.iter().any(runs_script) || code.named_paths().iter().any(starts_there)
 }
 
 impl Root {
@@ -95,9 +122,14 @@ impl Root {
         self.configuration.of_kind("provider").any(|block| provider_of(&self.configuration, block) == name)
     }
 
-    /// Whether a module call may be passed a path relative to `directory`, the root module's. This is guessed from the
-    /// code, since a state does not show the files that a module reads.
-    pub(super) fn passes_paths(&self, directory: &Path) -> bool {
+    /// Whether a module call may use a path relative to the root module's directory. This is guessed from the code,
+    /// since a state does not show the files that a module reads.
+    pub(super) fn calls_use_paths(&self) -> bool {
+        self.modules.values().any(|module| module.uses_source_directory)
+    }
+
+    /// Whether a module call may be passed such a path.
+    fn passes_paths(&self, directory: &Path) -> bool {
         let passes = |declared: &TopLevelBlock| {
             let mut arguments =
                 declared.block.body.attributes().filter(|argument| !argument.has_key("source"));
@@ -109,8 +141,7 @@ impl Root {
                     || argument.value.as_str().is_some_and(is_file)
             })
         };
-        !self.modules.is_empty()
-            && self.configuration.of_kind("module").chain(self.configuration.of_kind("locals")).any(passes)
+        self.configuration.of_kind("module").chain(self.configuration.of_kind("locals")).any(passes)
     }
 
     /// A warning for each called module that reads the workspace's name, unless the state is of the default workspace.
@@ -119,21 +150,13 @@ impl Root {
         if input.workspace == DEFAULT_WORKSPACE {
             return Vec::new();
         }
-        let list = text::read(input.directory.join(INSTALLED_MODULES)).unwrap_or_default();
-        let list: Value = serde_json::from_str(&list).unwrap_or_default();
-        let reads_workspace = |directory: &str| {
-            let blocks = Configuration::read(&input.directory.join(directory)).unwrap_or_default().blocks;
-            let mut texts = blocks.iter().map(|declared| declared.block.body.to_string());
+        let reads_workspace = |code: &Configuration| {
+            let mut texts = code.blocks.iter().map(|declared| declared.block.body.to_string());
             texts.any(|text| text.contains("terraform.workspace") || text.contains("tofu.workspace"))
         };
         let warning = |call: &TopLevelBlock| {
             let name = call.label(0).filter(|name| self.modules.contains_key(*name))?;
-            let installed = list["Modules"].as_array().into_iter().flatten();
-            let own = installed
-                .filter(|module| module["Key"].as_str().and_then(|key| key.split('.').next()) == Some(name));
-            let local = call.attribute("source").and_then(Expression::as_str);
-            let mut directories = own.filter_map(|module| module["Dir"].as_str()).chain(local);
-            directories.any(reads_workspace).then(|| Warning {
+            called_code(&input.directory, call).iter().any(reads_workspace).then(|| Warning {
                 file: call.file.clone(),
                 line: call.line,
                 cause: Cause::Workspace,
@@ -222,9 +245,20 @@ impl Root {
             }
             let directory = installed_module(&input.directory, &call.name, "Dir").unwrap_or(call.source);
             let code = Configuration::read(&input.directory.join(directory)).ok();
+            let uses_source_directory = self.passes_paths(&input.directory)
+                || called_code(&input.directory, declared)
+                    .iter()
+                    .any(|code| uses_paths(code, &input.directory));
             self.modules.insert(
                 call.name,
-                Module { name, variables, configuration: code, outputs, providers: pairs },
+                Module {
+                    name,
+                    variables,
+                    configuration: code,
+                    outputs,
+                    providers: pairs,
+                    uses_source_directory,
+                },
             );
         }
         // Then the root module's own resources and data sources.

@@ -109,7 +109,7 @@ pub(super) async fn choose(
         // Relative paths in the state only resolve if the provider runs where Terraform ran.
         if instances
             .any(|instance| has_relative_path("", &instance.json.expose()["attributes"], &input.directory))
-            || root.is_some_and(|root| root.passes_paths(&input.directory))
+            || root.is_some_and(Root::calls_use_paths)
         {
             settings
                 .entry(WORKING_DIRECTORY_KEY)

@@ -4,12 +4,16 @@ mod addresses;
 mod calls;
 mod confinement;
 mod export;
+mod logs;
 mod losses;
 mod objects;
+mod present_code;
 mod remote_state;
 mod roots;
 mod rotations;
+mod selections;
 mod sent_code;
+mod terraform_json;
 mod unsaved;
 
 use super::bridged::Life;

@@ -286,6 +286,47 @@ fn an_output_may_be_named_default() {
 }
 
 #[test]
+fn a_saved_plan_runs_in_the_next_jobs_checkout_with_its_variables() {
+    let root = "resource \"terraform_data\" \"a\" {\n provisioner \"local-exec\" { command = \"sh deploy.sh\" }\n}\n";
+    let script = "echo \"$STAGE,$TF_CLI_ARGS,$JWT_SECRET\" >ran\n";
+    let Some(checkout) = Checkout::new(Program::OpenTofu, root) else { return };
+    let life = &checkout.life;
+    checkout.write("infra/prod/deploy.sh", script);
+    life.run(0, IMPORT);
+    life.run(0, "plan --plan-out saved");
+    let first = life.0.directory().display().to_string();
+    assert!(!life.read("saved").expect("the plan").contains(&first));
+
+    let next = life.0.home().join("next-job");
+    let copied = std::process::Command::new("cp").arg("-R").arg(&first).arg(&next).status();
+    assert!(copied.expect("it runs").success());
+    let apply = || {
+        let variables = [
+            ("STAGE", "staging"),
+            ("TF_CLI_ARGS", "-destroy"),
+            ("JWT_SECRET", "a secret of thirty-two bytes or more"),
+        ];
+        life.0
+            .command("apply --plan saved --yes")
+            .current_dir(&next)
+            .envs(variables)
+            .output()
+            .expect("it runs")
+    };
+    fs::write(next.join("infra/prod/deploy.sh"), "false\n").expect("written");
+    let refused = apply();
+    assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("`deploy.sh`"));
+
+    // The next job may have a machine of its own.
+    fs::write(next.join("infra/prod/deploy.sh"), script).expect("written");
+    fs::remove_dir_all(life.0.home().join(".local/share/formwork/modules")).expect("removed");
+    let applied = apply();
+    assert!(applied.status.success(), "{}", String::from_utf8_lossy(&applied.stderr));
+    assert_eq!(fs::read_to_string(next.join("infra/prod/ran")).expect("it ran"), "staging,,\n");
+    assert_eq!(life.read("infra/prod/ran"), None);
+}
+
+#[test]
 fn a_newer_state_is_imported_only_after_the_root_is_forgotten() {
     let Some(checkout) = Checkout::new(Program::OpenTofu, PAGE) else { return };
     let life = &checkout.life;

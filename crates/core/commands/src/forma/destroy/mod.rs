@@ -1,11 +1,13 @@
 //! Destroying the resources of a forma, a query or a stack.
 //!
-//! The submodules hold saved destroys, and the stacks that a forma declares without resources.
+//! The submodules hold saved destroys, the destroy of a call's objects, and the stacks that a forma declares without resources.
 
 pub(super) mod emptying;
+mod objects;
 pub mod saved_destroy;
 
 use super::effects::PolicyEdits;
+use super::objects::only::OnlySelection;
 use super::plan::left_behind::FormaRun;
 use super::plan::notes::notes;
 use super::plan::stack_labels;
@@ -112,6 +114,15 @@ impl DestroySelector {
     /// Parses the selector. Rejects an empty query, which would match everything.
     fn row_filter(&self) -> Result<RowFilter<'_>, ControlError> {
         match self {
+            Self::Declared(forma) if !forma.selection.only.is_empty() => {
+                let named = OnlySelection::of(forma)?.whole.into_iter().map(|at| &forma.resources[at]);
+                Ok(RowFilter::Declared {
+                    resources: named
+                        .map(|resource| (&*resource.stack, &resource.type_name, &resource.label))
+                        .collect(),
+                    targets: BTreeSet::new(),
+                })
+            }
             Self::Declared(forma) => {
                 let resources = forma.resources.iter();
                 let is_deleted = |target: &&formwork_forma_model::Target| {
@@ -144,6 +155,11 @@ impl DestroySelector {
 
     fn forma(&self) -> Option<&Forma> {
         if let Self::Declared(forma) = self { Some(&**forma) } else { None }
+    }
+
+    /// The forma, if all of it is destroyed.
+    fn whole_forma(&self) -> Option<&Forma> {
+        self.forma().filter(|forma| forma.selection.only.is_empty())
     }
 
     /// The stacks that the selector names, whether or not any of their resources is destroyed.
@@ -222,6 +238,7 @@ fn still_referenced(
         *hidden = serde_json::json!({ "stack": "(hidden)", "type": "(hidden)", "label": "(hidden)" });
     }
     let others = match what {
+        DestroySelector::Declared(_) if what.whole_forma().is_none() => "depend on those of `--only`",
         DestroySelector::Declared(_) => "outside the forma depend on resources that it declares",
         DestroySelector::Stack(_) => "in other stacks depend on resources in this stack",
         DestroySelector::Found(_) => "outside the query depend on resources that it matches",
@@ -300,6 +317,11 @@ impl Formae {
         Box::pin(async move {
             let project =
                 self.authoriser.project_to_write(principal, request.project_id.as_ref(), DESTROY).await?;
+            if let Some(forma) = request.what.forma()
+                && !OnlySelection::of(forma)?.objects.is_empty()
+            {
+                return self.destroy_objects(principal, &project, forma, &request.options, intent).await;
+            }
             let origin = &Origin::of(&request.options);
             let loading = Stage::for_names("load", || request.what.named());
             let mut all = self.stacks.stack_rows(&project).await?;
@@ -336,8 +358,8 @@ impl Formae {
                 self.stacks.reaped(&project).await?.check_none_of(targets)?;
             }
             // The forma's named policies are deleted too, unless a remaining stack uses them.
-            let RecordChanges { writes: records, settings } = match &request.what {
-                DestroySelector::Declared(forma) => {
+            let RecordChanges { writes: records, settings } = match request.what.whole_forma() {
+                Some(forma) => {
                     // A stack whose first apply has only just begun has no resources yet, and survives too.
                     let is_emptied = |rows: &[Row]| {
                         let mut live = rows.iter().filter(|row| row.is_live()).peekable();
@@ -347,7 +369,7 @@ impl Formae {
                         |label: &str| !all.iter().any(|(other, rows)| other == label && is_emptied(rows));
                     self.stacks.policy_deletions(&project, forma, remains).await?
                 }
-                DestroySelector::Found(_) | DestroySelector::Stack(_) => RecordChanges::default(),
+                None => RecordChanges::default(),
             };
             self.stacks.cover_policies(clearance, &project, PolicyEdits::deleting(&settings)).await?;
             // Plan the deletions, with the forma's credentials where the stored ones do not work.
@@ -359,6 +381,14 @@ impl Formae {
                 }
                 DestroySelector::Found(_) | DestroySelector::Stack(_) => SecretSlots::new(),
             };
+            if let Some(forma) = request.what.forma() {
+                warnings.extend(
+                    Box::pin(
+                        self.planner.destroy_roots_as_declared(clearance, &project, forma, &all, &to_delete),
+                    )
+                    .await?,
+                );
+            }
             let mut prepared = PreparedPlan {
                 records,
                 known_places,
@@ -367,9 +397,11 @@ impl Formae {
             prepared.secrets.extend(credentials);
             Box::pin(self.pipeline.preparer.complete_hooks(clearance, &mut prepared, &all)).await?;
             warnings.extend(self.stacks.lookup_readers(clearance, &prepared.plan).await?);
-            if let DestroySelector::Declared(forma) = &request.what {
+            if let Some(forma) = request.what.whole_forma() {
                 let run = FormaRun { forma, origin, project_id: request.project_id.as_ref(), destroys: true };
                 warnings.extend(self.leftovers.left_by_destroy(clearance, run, &all, &prepared.plan).await?);
+            }
+            if let Some(forma) = request.what.forma() {
                 prepared.notes = notes(&self.catalog, forma, &prepared.plan);
             }
             // The deleted policies are part of the plan, and so of its hash.

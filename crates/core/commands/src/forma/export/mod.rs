@@ -4,6 +4,7 @@
 //! secrets of a target need the right to send them elsewhere; without that they are left out.
 
 mod declarations;
+mod plan;
 
 use super::State;
 use super::secrets::secret_outputs::is_sealed;

@@ -34,7 +34,7 @@ pub struct NamedObjects<'r> {
 ///
 /// # Errors
 /// `VALIDATION_FAILED` if several have that name, or if no address follows it.
-fn split(
+pub(super) fn split(
     name: &str,
     groups: &[Address<'_>],
     among: &str,

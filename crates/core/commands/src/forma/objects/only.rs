@@ -30,9 +30,7 @@ impl OnlySelection {
                     selection.whole.extend(instances);
                     continue;
                 }
-                if let Some((call, inner)) =
-                    in_call(forma, name, "--only")?.or_else(|| as_in_terraform(forma, name))
-                {
+                if let Some((call, inner)) = objects_named(forma, name, "--only")? {
                     selection.objects.entry(call).or_default().push(inner.to_string());
                     continue;
                 }
@@ -41,6 +39,24 @@ impl OnlySelection {
         }
         Ok(selection)
     }
+}
+
+/// The index of a call and an address in it, for a name that is `CALL/ADDRESS` or the address alone.
+///
+/// # Errors
+/// As [`in_call`].
+pub(in crate::forma) fn objects_named(
+    forma: &Forma,
+    name: &str,
+    flag: &str,
+) -> Result<Option<(usize, ObjectAddress)>, ControlError> {
+    if let Some(found) = in_call(forma, name, flag)? {
+        return Ok(Some(found));
+    }
+    let all = forma.resources.iter().enumerate();
+    let calls = all.filter(|(_, resource)| is_group(&resource.type_name, TypeAbilities::default()));
+    let (indices, calls): (Vec<_>, Vec<_>) = calls.map(|(at, call)| (at, address(call))).unzip();
+    Ok(as_in_terraform(name, &calls).map(|(at, inner)| (indices[at], inner)))
 }
 
 /// The resources whose labels continue a name with a key, or with an address in the module that it names.
@@ -67,16 +83,13 @@ fn is_call_address(label: &str) -> bool {
     ObjectAddress::parse(label).is_some_and(|address| address.resource.is_none())
 }
 
-/// Reads a name as Terraform's address of objects, if only one call can have them. An imported call has its own address as its
-/// label; any other may be the root.
-fn as_in_terraform(forma: &Forma, name: &str) -> Option<(usize, ObjectAddress)> {
+/// Reads a name as Terraform's address of objects, if only one of the calls can have them. An imported call has its own address
+/// as its label; any other may be the root.
+pub(in crate::forma) fn as_in_terraform(name: &str, calls: &[Address<'_>]) -> Option<(usize, ObjectAddress)> {
     let mut found = Vec::new();
-    for (at, call) in forma.resources.iter().enumerate() {
-        if !is_group(&call.type_name, TypeAbilities::default()) {
-            continue;
-        }
+    for (at, call) in calls.iter().enumerate() {
         let bare = name.strip_prefix(&format!("{}/", call.stack)).unwrap_or(name);
-        let inner = if is_call_address(call.label.as_str()) {
+        let inner = if is_call_address(call.label) {
             bare.strip_prefix(&format!("{}.", call.label))
         } else {
             Some(bare)

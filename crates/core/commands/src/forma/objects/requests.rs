@@ -56,7 +56,9 @@ pub(in crate::forma) fn requested(
         }
     }
     for (at, addresses) in OnlySelection::of(forma)?.objects {
-        all.entry(at).or_default().only = addresses;
+        let requested = all.entry(at).or_default();
+        requested.only = addresses;
+        requested.destroy = forma.selection.destroy;
     }
     Ok(all)
 }
@@ -96,7 +98,7 @@ pub(in crate::forma) fn hand_over(
                 (&step.stack, &step.type_name, &step.label)
                     == (&stack.id, &resource.type_name, &resource.label)
             };
-            if !requested.only.is_empty() {
+            if requested.is_partial() {
                 plan.steps.iter_mut().filter(|step| is_own(step)).for_each(mark_partial);
             }
             let runs = |step: &&Step| {
@@ -111,9 +113,10 @@ pub(in crate::forma) fn hand_over(
                     resource.label
                 )));
             }
-            if !requested.only.is_empty() && steps.iter().any(|step| step.action == Action::Replace) {
+            if requested.is_partial() && steps.iter().any(|step| step.action == Action::Replace) {
+                let flag = if requested.only.is_empty() { "--exclude" } else { "--only" };
                 return Err(ControlError::validation(format!(
-                    "Cannot apply only some objects of `{0}`, because the whole call is replaced. Pass `--only {0}`.",
+                    "Cannot select some objects of `{0}`, because the whole call is replaced. Pass `{flag} {0}`.",
                     resource.label
                 )));
             }

@@ -2,6 +2,7 @@
 
 use super::forced::names_in_flags;
 use crate::forma::Rotate;
+use formwork_core_model::group::inner_path;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Plan, Row, RowRef, WireCode, as_text, same,
 };
@@ -11,6 +12,7 @@ use formwork_deploy::observe::drift::{DriftChange, DriftFound, ResourceDrift};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
 use formwork_forma_model::{Forma, stack_id};
+use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
 
 /// The most resources for which the message spells out `--force`.
@@ -18,7 +20,7 @@ const MAX_FLAGS: usize = 5;
 
 /// The error for an apply that would overwrite drift. It reports each change at its source location.
 pub(super) fn drift_error(forma: &Forma, prepared: &PreparedPlan, unforced: &[&Overwrite]) -> ControlError {
-    let mut error = error_with_hints(forma, prepared, unforced, |name, edit| {
+    let mut error = error_with_hints(forma, prepared, unforced, |_, name, edit| {
         format!("{edit}, `--force={name}` overwrites it")
     });
     if let Some(last) = error.diagnostics.last_mut() {
@@ -57,8 +59,8 @@ pub(super) fn rollback_drift_error(context: &GuardContext<'_>, unforced: &[&Over
         let message = "The rollback would overwrite drift. To submit it anyway, add `--force`.";
         return ControlError::new(WireCode::Drifted, message);
     }
-    error_with_hints(&Forma::default(), context.prepared, unforced, |name, _| {
-        format!("`--exclude {name}` keeps the change, `--force={name}` overwrites it")
+    error_with_hints(&Forma::default(), context.prepared, unforced, |resource, name, _| {
+        format!("`--exclude {resource}` keeps the change, `--force={name}` overwrites it")
     })
 }
 
@@ -68,24 +70,42 @@ pub(super) fn rotation_drift_error(request: &Rotate, unforced: &[&Overwrite]) ->
     let message = format!(
         "The rotation would overwrite the drift of `{}`. Resolve it as `formwork drift` suggests, or run `formwork rotate {} --force`.",
         labels.join("`, `"),
-        formwork_rules::shell_word(&request.generator)
+        shell_word(&request.generator)
     );
     ControlError::new(WireCode::Drifted, message)
 }
 
-/// An error with a diagnostic for each change. `hint` gets the resource's name, and the edit that would keep the change.
+/// An error with a diagnostic for each change. `hint` gets the resource's name, that of the changed object, and the edit
+/// that would keep the change.
 fn error_with_hints(
     forma: &Forma,
     prepared: &PreparedPlan,
     unforced: &[&Overwrite],
-    hint: fn(&str, &str) -> String,
+    hint: fn(&str, &str, &str) -> String,
 ) -> ControlError {
     let names = names_in_flags(&forma.resources, &prepared.plan, unforced);
     let described: Vec<String> = unforced
         .iter()
         .map(|blocked| format!("{} ({})", blocked.drift.logical_id, blocked.drift.resource_type))
         .collect();
-    let flags: Vec<String> = names.iter().map(|name| format!("--force={name}")).collect();
+    // A change in a group is named by its object.
+    let word = |name: &str, drift: &ResourceDrift, path: Option<&Path>| match path
+        .and_then(inner_path)
+        .filter(|_| prepared.plan.is_group(&drift.resource_type))
+    {
+        Some((address, _)) => shell_word(&format!("{name}/{address}")),
+        None => shell_word(name),
+    };
+    let mut flags = Vec::new();
+    for (Overwrite { drift, .. }, name) in unforced.iter().copied().zip(&names) {
+        let paths = drift_messages(drift, false).into_iter().map(|(path, _)| path);
+        let own: Vec<String> = paths.map(|path| format!("--force={}", word(name, drift, path))).collect();
+        if own.is_empty() {
+            flags.push(format!("--force={}", shell_word(name)));
+        }
+        flags.extend(own);
+    }
+    flags.dedup();
     let flags = if flags.len() > MAX_FLAGS { "--force=LABEL for each".to_owned() } else { flags.join(" ") };
     let message = format!(
         "{} resource(s) changed since they were last applied: {}. Copy the changes into the forma, or \
@@ -98,6 +118,8 @@ fn error_with_hints(
         let drift = &overwrite.drift;
         let at = declared_at(forma, &prepared.plan, &prepared.rows, drift);
         for (path, message) in drift_messages(drift, at.is_root()) {
+            let resource = shell_word(name);
+            let name = &word(name, drift, path);
             let is_omitted = path.is_some_and(|path| is_unset(&prepared.rows, drift, path));
             let patches = drift.patch.as_ref().filter(|origin| {
                 path.is_none_or(|path| origin.properties.iter().any(|name| Path::of([name]).contains(path)))
@@ -130,7 +152,7 @@ fn error_with_hints(
             } else {
                 "an edit of the forma keeps the change"
             };
-            found.push(error.hint(hint(name, edit)));
+            found.push(error.hint(hint(&resource, name, edit)));
         }
     }
     ControlError::new(WireCode::Drifted, message).with_diagnostics(found.errors().cloned())

@@ -2,20 +2,25 @@
 //!
 //! The excluded declarations are dropped and their rows are set aside, so the planner sees neither and plans the rest as
 //! usual, with its moves and deletions. The safety check sees the rows again.
+//!
+//! A call stays in the plan if only some of its objects are excluded, and its plugin leaves those out. The resources that depend
+//! on it are excluded, since any object may feed its outputs.
 
 use super::FormaPlanInput;
 use super::phases::ApplyPlanner;
 use super::selection::{as_references, partial_plan, referred_by};
-use crate::forma::state::address::{Address, find};
+use crate::forma::objects::only::objects_named;
+use crate::forma::state::address::{Address, find, is_named};
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, Mode, Path, Plan, ResourceDesired, Row, RowId, RowRef,
     TARGET_TYPE, is_target_stack, target_stack,
 };
 use formwork_deploy::shared::steps::ResourceKey;
-use formwork_forma_model::{Selection, stack_id};
+use formwork_forma_model::{Forma, stack_id};
 use formwork_planner::{Move, decide_new_labels, possible_moves};
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The most resources that the warning lists.
 const MAX_LISTED: usize = 10;
@@ -88,9 +93,10 @@ impl ApplyPlanner {
     /// `VALIDATION_FAILED` for a name that does not match exactly one resource, and for contradicting flags.
     pub(in crate::forma) async fn exclude(
         &self,
-        selection: &Selection,
+        forma: &Forma,
         input: &mut FormaPlanInput,
     ) -> Result<Option<Diagnostic>, ControlError> {
+        let selection = &forma.selection;
         if selection.exclude.is_empty() {
             return Ok(None);
         }
@@ -113,7 +119,10 @@ impl ApplyPlanner {
         // Find the excluded resources: the named ones, declared or about to be deleted, and their dependents.
         let owners = owners(desired, &rows, &moves);
         let dropped: Vec<&Row> = rows.iter().filter(|row| is_dropped(desired, row, &owners)).collect();
-        let keys = with_dependents(desired, named(desired, &dropped, &selection.exclude)?);
+        let Named { whole, mut objects } = named(forma, desired, &dropped)?;
+        let mut keys = dependents(desired, whole.iter().chain(objects.keys()).cloned().collect());
+        keys.extend(whole);
+        objects.retain(|call, _| !keys.contains(call));
         self.check_no_ambiguous_rename(desired, &rows, &owners, &keys)?;
         for stack in &mut desired.stacks {
             let id = stack.id.clone();
@@ -121,6 +130,14 @@ impl ApplyPlanner {
                 keys.contains(&(id.clone(), resource.type_name.clone(), resource.label.clone()))
             };
             let excluded: Vec<_> = stack.resources.extract_if(.., is_excluded).collect();
+            for call in &mut stack.resources {
+                if let Some(addresses) =
+                    objects.get(&(id.clone(), call.type_name.clone(), call.label.clone()))
+                {
+                    let requested = call.handling.requested.get_or_insert_default();
+                    Arc::make_mut(requested).exclude.clone_from(addresses);
+                }
+            }
             if let Some(replaced) =
                 excluded.iter().find(|resource| resource.handling.fixed.iter().any(Path::is_root))
             {
@@ -135,9 +152,12 @@ impl ApplyPlanner {
         }
         // Hide their rows from the planner, which would otherwise delete them as undeclared.
         let aside = rows_to_keep(desired, &rows, &owners, &dropped, &keys);
-        let labels =
-            keys.iter().map(|(_, _, label)| label.as_str()).chain(aside.iter().map(|row| row.label.as_str()));
-        let warning = warning(&labels.collect());
+        let mut names: BTreeSet<String> = keys.iter().map(|(_, _, label)| label.to_string()).collect();
+        names.extend(aside.iter().map(|row| row.label.to_string()));
+        for ((_, _, call), addresses) in &objects {
+            names.extend(addresses.iter().map(|address| format!("{call}/{address}")));
+        }
+        let warning = warning(&names, !objects.is_empty());
         input.exclusion.rows = aside.into_iter().map(|row| (row.id.clone(), row.clone())).collect();
         Ok(Some(warning))
     }
@@ -204,12 +224,17 @@ fn is_dropped(desired: &Desired, row: &Row, owners: &BTreeMap<RowId, ResourceKey
         && desired.stacks.iter().any(|stack| stack.id == row.stack && stack.mode == Mode::Reconcile)
 }
 
-/// The resources that `names` match, whether declared or about to be removed.
-fn named(
-    desired: &Desired,
-    dropped: &[&Row],
-    names: &[String],
-) -> Result<BTreeSet<ResourceKey>, ControlError> {
+/// The matches of the names of `--exclude`.
+#[derive(Default)]
+struct Named {
+    /// Resources, whether declared or about to be removed.
+    whole: BTreeSet<ResourceKey>,
+    /// The addresses in declared calls.
+    objects: BTreeMap<ResourceKey, Vec<String>>,
+}
+
+/// Reads the names of `--exclude`. A resource's label wins over an address that is spelled the same.
+fn named(forma: &Forma, desired: &Desired, dropped: &[&Row]) -> Result<Named, ControlError> {
     let resources = declared(desired).map(|(key, _)| key).filter(|(stack, ..)| !is_target_stack(stack));
     let keys: Vec<ResourceKey> = resources.chain(dropped.iter().copied().map(key_of_row)).collect();
     let stack_names: BTreeMap<_, &str> =
@@ -221,14 +246,23 @@ fn named(
             label: label.as_str(),
         })
         .collect();
-    names
-        .iter()
-        .map(|name| Ok(keys[find(name, &all, "in the forma or its stacks (`--exclude`)")?].clone()))
-        .collect()
+    let mut found = Named::default();
+    for name in &forma.selection.exclude {
+        if !is_named(name, &all)
+            && let Some((at, address)) = objects_named(forma, name, "--exclude")?
+        {
+            let call = &forma.resources[at];
+            let key = (stack_id(&desired.project, &call.stack), call.type_name.clone(), call.label.clone());
+            found.objects.entry(key).or_default().push(address.to_string());
+        } else {
+            found.whole.insert(keys[find(name, &all, "in the forma or its stacks (`--exclude`)")?].clone());
+        }
+    }
+    Ok(found)
 }
 
-/// Adds the resources and targets that depend on these, directly or not.
-fn with_dependents(desired: &Desired, mut keys: BTreeSet<ResourceKey>) -> BTreeSet<ResourceKey> {
+/// The resources and targets that depend on those in `open`, directly or not.
+fn dependents(desired: &Desired, mut open: Vec<ResourceKey>) -> BTreeSet<ResourceKey> {
     let project = &desired.project;
     let mut dependents: BTreeMap<ResourceKey, Vec<ResourceKey>> = BTreeMap::new();
     for (key, resource) in declared(desired) {
@@ -242,7 +276,7 @@ fn with_dependents(desired: &Desired, mut keys: BTreeSet<ResourceKey>) -> BTreeS
             add((target_stack(project), TARGET_TYPE.into(), target.as_str().into()));
         }
     }
-    let mut open: Vec<ResourceKey> = keys.iter().cloned().collect();
+    let mut keys = BTreeSet::new();
     while let Some(key) = open.pop() {
         open.extend(
             dependents.remove(&key).into_iter().flatten().filter(|dependent| keys.insert(dependent.clone())),
@@ -292,11 +326,12 @@ fn rows_to_keep<'r>(
     kept
 }
 
-/// The warning that lists the excluded resources.
-fn warning(labels: &BTreeSet<&str>) -> Diagnostic {
+/// The warning that lists the excluded resources. With `has_objects`, some are in calls, whose plugins leave out more.
+fn warning(labels: &BTreeSet<String>, has_objects: bool) -> Diagnostic {
     let mut listed: Vec<String> = labels.iter().take(MAX_LISTED).map(|label| format!("`{label}`")).collect();
     if labels.len() > MAX_LISTED {
         listed.push(format!("and {} more", labels.len() - MAX_LISTED));
     }
-    partial_plan(format!("This plan leaves out {}", listed.join(", ")), "--exclude")
+    let more = if has_objects { ", and any dependent objects" } else { "" };
+    partial_plan(format!("This plan leaves out {}{more}", listed.join(", ")), "--exclude")
 }

@@ -1,13 +1,15 @@
 //! `--force`, `--force=LABEL` and `--update-adopted`: which objects a request may overwrite.
 
 use super::command::Command;
-use crate::forma::state::address::{Address, find};
+use crate::forma::objects::only::as_in_terraform;
+use crate::forma::objects::split;
+use crate::forma::state::address::{Address, find, is_named};
+use formwork_core_model::group::is_group;
 use formwork_core_model::{Action, Desired, Mode, Plan, is_target_stack};
 use formwork_deploy::assess::overwrite::Overwrite;
 use formwork_deploy::prepare::consent::OverwriteConsent;
 use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_forma_model::{Forma, Resource, stack_id};
-use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +42,17 @@ pub(super) fn by_names(
         return Ok(consent);
     }
     let (addresses, keys): (Vec<_>, Vec<_>) = nameable(declared, plan).into_iter().unzip();
+    let is_call = |at: &usize| is_group(&keys[*at].1, plan.abilities(&keys[*at].1));
+    let calls: Vec<usize> = (0..keys.len()).filter(is_call).collect();
+    let call_names: Vec<Address<'_>> = calls.iter().map(|at| addresses[*at]).collect();
     for name in force {
+        if !is_named(name, &addresses)
+            && let Some((at, object)) = split(name, &call_names, "in the forma or its plan (`--force`)")?
+                .or_else(|| as_in_terraform(name, &call_names))
+        {
+            consent.forced_objects.entry(keys[calls[at]].clone()).or_default().push(object);
+            continue;
+        }
         let at = find(name, &addresses, "in the forma or its plan (`--force`)")?;
         consent.forced.insert(keys[at].clone());
     }
@@ -69,13 +81,13 @@ pub(super) fn adopt_unchanged(
     unchanged
 }
 
-/// For each overwrite, the word that names its resource on a command line.
+/// For each overwrite, the name of its resource on a command line, without quotes.
 pub(super) fn names_in_flags(declared: &[Resource], plan: &Plan, overwrites: &[&Overwrite]) -> Vec<String> {
     let names = shortest_names(&nameable(declared, plan));
     let mut words = Vec::new();
     for overwrite in overwrites {
         let name = names.get(&overwrite.resource).unwrap_or(&overwrite.drift.logical_id);
-        words.push(shell_word(name));
+        words.push(name.clone());
     }
     words
 }

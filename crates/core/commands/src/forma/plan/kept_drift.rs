@@ -1,11 +1,13 @@
 //! `--on-drift keep`: leaves the drifted resources that an edit does not change as they are.
 //!
 //! Their observations are hidden from the planner, which then finds nothing to do, so their rows stay as they were applied.
-//! One that gets a change all the same has been edited. It gets its observation back, and its drift stops the plan as usual.
+//! One that gets a change all the same has been edited. It gets its observation back, and its drift stops the plan as usual,
+//! unless it is a call that can [leave out](super::kept_objects) its drifted objects.
 
 use super::FormaPlanInput;
 use super::selection::forced_by_name;
 use crate::forma::FormaPlanner;
+use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{
     Action, BoundRef, Diagnostic, DiagnosticCode, InputLeaf, InputPart, Json, Observation, Path, Plan,
     RefPath, Row, RowId, RowRef, Segment, Stored, WireCode, same,
@@ -27,6 +29,8 @@ pub(super) struct KeptDrift {
     examined: BTreeSet<RowId>,
     /// The paths of the declarations whose drift is to be overwritten.
     forced: BTreeSet<Path>,
+    /// The warnings about the objects that calls leave out.
+    objects: Vec<Diagnostic>,
 }
 
 struct Kept {
@@ -91,6 +95,7 @@ impl FormaPlanner {
                 }
             }
         }
+        kept.objects = Box::pin(self.keep_objects(clearance, forma, input)).await;
         Ok(kept)
     }
 
@@ -108,9 +113,15 @@ impl FormaPlanner {
             for (resource, at) in stack.resources.iter().zip(&mut matched) {
                 let Some(row) = at.map(|at| &input.rows[at]) else { continue };
                 let is_forced = kept.forced.contains(&resource.path);
+                // A root can have changes without an edit, which only its plan shows.
+                let is_root =
+                    is_module_call(&resource.type_name) && CallView::of(&resource.properties).is_root();
                 // The differences after an unfinished call may be Formwork's own, and an import needs the read.
-                let may_keep =
-                    !is_forced && row.intent.is_none() && !row.is_unready() && resource.import.is_none();
+                let may_keep = !is_forced
+                    && !is_root
+                    && row.intent.is_none()
+                    && !row.is_unready()
+                    && resource.import.is_none();
                 if may_keep && input.observed.contains_key(&row.id) && kept.examined.insert(row.id.clone()) {
                     rows.push(row.clone());
                     paths.insert(row.id.clone(), resource.path.clone());
@@ -225,6 +236,7 @@ impl KeptDrift {
             return Err(ControlError::new(WireCode::Drifted, message));
         }
         let mut warnings: Vec<_> = self.hidden.into_values().map(|kept| kept.warning).collect();
+        warnings.extend(self.objects);
         warnings.sort_by(|left, right| left.path.cmp(&right.path));
         Ok(warnings)
     }

@@ -9,6 +9,7 @@ pub(crate) mod cascade;
 pub(crate) mod checks;
 pub mod command;
 mod create_options;
+mod declared_roots;
 mod delete_first;
 mod desired_state;
 mod discovered;
@@ -20,6 +21,7 @@ mod former_labels;
 pub(super) mod former_rows;
 mod inner_replacements;
 mod kept_drift;
+mod kept_objects;
 mod kept_patches;
 pub(super) mod left_behind;
 mod load;
@@ -105,6 +107,8 @@ pub struct PlannedForma {
     pub refresh: Option<RefreshReport>,
     /// How many rules have checked how many changes, if there are rules.
     pub rule_checks: Option<formwork_deploy::assess::rules::RuleChecks>,
+    /// The input for writing it in Terraform's format, if its request has asked for that.
+    pub snapshot: Option<Arc<formwork_forma_model::plan_export::PlanSnapshot>>,
 }
 
 impl From<ShownPlan> for PlannedForma {
@@ -156,6 +160,7 @@ impl PlannedForma {
             lookups: Vec::new(),
             refresh: None,
             rule_checks: None,
+            snapshot: None,
         }
     }
 
@@ -241,9 +246,9 @@ impl Formae {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let clearance =
                 &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
-            let shown =
-                self.assess_forma(clearance, &project, request, Intent::Preview).await?.preview().shown;
-            Ok(PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() })
+            let preview = self.assess_forma(clearance, &project, request, Intent::Preview).await?.preview();
+            let snapshot = self.plan_snapshot(request, &preview.prepared).await?;
+            Ok(PlannedForma { lookups: request.forma.lookups.clone(), snapshot, ..preview.shown.into() })
         })
     }
 

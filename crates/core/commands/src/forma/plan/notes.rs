@@ -1,5 +1,6 @@
 //! Builds the notes that the history stores with a forma's plan: the source lines of properties, and the variables.
 
+use formwork_core_model::group::CallView;
 use formwork_core_model::{Expr, ExprLeaf, Json, Mode, OnFailure, Path, Plan, Secret, Step, is_target_stack};
 use formwork_deploy::shared::history::{Notes, shown_variables};
 use formwork_deploy::shared::steps::changes_state;
@@ -55,6 +56,14 @@ fn variables(catalog: &TypeCatalog, forma: &Forma, plan: &Plan) -> BTreeMap<Stri
         let path = |keys: &Vec<String>| keys.iter().fold(Path::root(), |path, key| path.key(key.as_str()));
         let values = target.secret_keys.iter().filter_map(|keys| target.config.at(&path(keys))?.into_plain());
         settings.extend(values.map(|value| Expr::Leaf(ExprLeaf::Secret(Secret::new(value)))));
+    }
+    // The value of an ephemeral variable is not in the forma, and any variable may be a part of it.
+    if forma
+        .resources
+        .iter()
+        .any(|resource| !CallView::of(&resource.properties).ephemeral_inputs().is_empty())
+    {
+        settings.push(Expr::Leaf(ExprLeaf::Secret(Secret::new("(ephemeral)".into()))));
     }
     let more: Vec<&Expr> = forma.all_outputs().map(|output| output.value).chain(&settings).collect();
     shown_variables(

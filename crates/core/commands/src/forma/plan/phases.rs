@@ -239,7 +239,7 @@ impl ApplyPlanner {
         self.allow_moves(clearance, request, stacks, &mut input).await?;
         warnings.extend(stack_alias::check_origins(request, renames)?);
         self.renamer.add_renames(renames, stacks, &mut input).await?;
-        warnings.extend(self.exclude(&request.forma.selection, &mut input).await?);
+        warnings.extend(self.exclude(&request.forma, &mut input).await?);
         self.former_rows.load_with_former_rows(clearance, &whole.forma, stacks, &mut input).await?;
         delete_first::apply(&request.forma.selection.delete_first, &input.rows, &mut input.desired)?;
         findings.replacements = still_replaced(findings.replacements, &input.desired);
@@ -340,6 +340,7 @@ impl ApplyPlanner {
         warnings.extend(self.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
         warnings.extend(self.stacks.earlier_versions(project, &stacks).await?);
         warnings.extend(paused::warnings(&request.forma, &stacks));
+        warnings.extend(super::declared_roots::policy_warnings(&request.forma, &stacks));
         if request.mode == Mode::Patch {
             warnings.extend(patch_marks::policy_warnings(&self.stacks, &stacks, plan).await?);
         }
@@ -442,6 +443,8 @@ impl ApplyPlanner {
     /// Starts the consultation for a plan, with the reads that its request asks for.
     fn consultation(&self, clearance: &Clearance, project: &ProjectId, request: &ApplyForma) -> Consultation {
         let mut consultation = self.pipeline.consultant.consultation(clearance, request.options.plan_hash);
+        consultation.wants_reports = request.options.wants_reports;
+        consultation.postpone_roots();
         consultation.deferred.mode = request.options.refresh;
         consultation.deferred.forced = selection::forced(&request.forma, &request.options.decisions, project);
         consultation.deferred.forces_all = request.options.force;

@@ -38,6 +38,9 @@ pub(in crate::forma) fn forced(
     project: &ProjectId,
 ) -> BTreeSet<(StackId, Label)> {
     let calls = requests::requested(forma, decisions).unwrap_or_default().into_keys();
+    let of_objects =
+        forma.selection.force.iter().filter_map(|name| requests::in_call(forma, name, "").ok()?);
+    let calls = calls.chain(of_objects.map(|(at, _)| at));
     let resources = forced_by_name(forma).into_iter().chain(calls).map(|at| &forma.resources[at]);
     resources.map(|resource| (stack_id(project, &resource.stack), resource.label.clone())).collect()
 }
@@ -155,6 +158,11 @@ pub(crate) fn apply(forma: &Forma, desired: &mut Desired) -> Result<Option<Diagn
     }
     for stack in &mut desired.stacks {
         stack.mode = Mode::Patch;
+    }
+    if forma.selection.destroy {
+        let message = "This plan destroys only the selected objects and those that depend on them";
+        let warning = partial_plan(message.to_owned(), "--only");
+        return Ok(Some(warning.hint("remove them from the code too, or the next apply creates them again")));
     }
     let message = "This plan covers only the selected resources and what they depend on";
     Ok(Some(partial_plan(message.to_owned(), "--only")))

@@ -6,12 +6,15 @@ use formwork_access::authorise;
 use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
     Catalog, CheckContext, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json,
-    LookupRule, Mode, OnFailure, ProjectId, ResourceDesired, Row, TypeRules, is_target_stack, target_stack,
+    LookupRule, Mode, OnFailure, ProjectId, ResourceDesired, Row, TypeRules, WireCode, is_target_stack,
+    target_stack,
 };
 use formwork_deploy::authorise::Purpose;
+use formwork_deploy::consult::root_validation::RootValidation;
 use formwork_forma_model::{DesireRequest, Forma, Schemas, desired};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
+use formwork_services::host::is_limited;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_services::types::target_config::{TargetConfig, misconfigured};
@@ -52,6 +55,37 @@ impl Formae {
             }
             let found = self.pipeline.consultant.ask_providers(&clearance, &desired).await?;
             if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+        })
+    }
+
+    /// Runs `tofu validate` on the Terraform roots of a forma, and checks nothing else. A [limited](is_limited) caller may not
+    /// start their providers.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub fn validate_roots<'a>(
+        &'a self,
+        principal: &'a Principal,
+        project: &'a ProjectId,
+        forma: &'a Forma,
+    ) -> BoxFuture<'a, Result<RootValidation, ControlError>> {
+        Box::pin(async move {
+            if is_limited(principal) {
+                let message = "Only an admin can validate a root on a server. Run `formwork validate`, which does that locally.";
+                return Err(ControlError::new(WireCode::Forbidden, message));
+            }
+            let request = DesireRequest {
+                project,
+                mode: Mode::Reconcile,
+                on_failure: OnFailure::Continue,
+                catalog: &*self.catalog,
+            };
+            let result = self.pipeline.consultant.validate_roots(&desired(forma, &request)).await;
+            if result.found.has_errors() {
+                Err(ControlError::invalid_template(&result.found))
+            } else {
+                Ok(result)
+            }
         })
     }
 }

@@ -1,15 +1,18 @@
 //! Finds the changes of an object outside its declaration, and those of them that a step reverts.
 
 use super::DriftFinder;
-use formwork_core_model::group::is_group;
-use formwork_core_model::{Catalog as _, DriftedProperty, Observation, Patch, Row, Step};
+use formwork_core_model::group::{GroupChanges, RESOURCES, inner_path, is_group};
+use formwork_core_model::{Catalog as _, DriftedProperty, Observation, Patch, PatchOp, Path, Row, Step};
 use formwork_planner::{IgnoredChanges, UndeclaredChanges};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 impl DriftFinder {
     /// The properties outside the declaration that a step reverts, each with the edits that would keep it.
     pub(crate) fn reverted(&self, step: &Step, row: &Row, seen: &Observation) -> Vec<DriftedProperty> {
         let (Patch::Final(patch), Some(declared)) = (&step.patch, &step.after) else { return Vec::new() };
-        self.undeclared(row, seen, |changes| changes.reverted_by(patch, declared)).unwrap_or_default()
+        self.undeclared(row, seen, |changes| changes.reverted_by(&under_old_addresses(step, patch), declared))
+            .unwrap_or_default()
     }
 
     /// Inspects the changes outside a row's declaration; `None` if there are none, or its provider does not plan.
@@ -39,4 +42,23 @@ impl DriftFinder {
         };
         Some(inspect(&changes))
     }
+}
+
+/// A step's patch with the addresses that the objects of its group have before it, and under which they were read.
+fn under_old_addresses<'p>(step: &Step, patch: &'p [PatchOp]) -> Cow<'p, [PatchOp]> {
+    let objects = GroupChanges::decode(step).objects;
+    let moved: BTreeMap<&str, &str> =
+        objects.iter().filter_map(|object| Some((object.address, object.moved_from?))).collect();
+    if moved.is_empty() {
+        return Cow::Borrowed(patch);
+    }
+    let old_path = |path: &Path| {
+        let (address, rest) = inner_path(path)?;
+        Some(Path::of([RESOURCES, *moved.get(address)?]).join(&rest.iter().cloned().collect::<Path>()))
+    };
+    let renamed = |change: &PatchOp| PatchOp {
+        path: old_path(&change.path).unwrap_or_else(|| change.path.clone()),
+        ..change.clone()
+    };
+    patch.iter().map(renamed).collect()
 }

@@ -116,7 +116,8 @@ impl StackSecrets {
         }
     }
 
-    pub(crate) fn conceal(&self, value: &mut Json) {
+    /// Masks the parts of a value that contain a secret.
+    pub fn conceal(&self, value: &mut Json) {
         for path in self.paths_in(value, &Path::root()) {
             if let Some(part) = path.get_mut(value) {
                 *part = mask();

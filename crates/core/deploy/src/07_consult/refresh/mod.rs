@@ -3,6 +3,9 @@
 //! Planning starts from the stored state, and *trusts* each row that gives no reason for doubt. It then reads what the
 //! plan would change, and plans again until it needs nothing more (`needs.rs`).
 //!
+//! The read of a root module is a plan of its code. It is *postponed* until the planner has asked about the root, whose one
+//! run then answers both.
+//!
 //! **Architecture invariant:** an object that is not read has no observation. Its stored state therefore cannot
 //! be mistaken for a fresh read.
 
@@ -19,8 +22,9 @@ use crate::observe::drift::known_drift::KnownDrift;
 use crate::shared::request::Refresh;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::{
-    Catalog as _, Certainty, Label, Row, RowId, RowStatus, StackId, group, is_target_stack,
+    Catalog as _, Certainty, Label, Object, Row, RowId, RowStatus, StackId, group, is_target_stack,
 };
+use formwork_engine::Requester;
 use formwork_services::error::ControlError;
 use read_log::{PlanningBasis, ReadLog};
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,9 +43,41 @@ pub struct DeferredReads {
     /// The rows whose drift the request keeps. They stay trusted, whatever refers to them.
     kept: BTreeSet<RowId>,
     pub(crate) logs: BTreeMap<StackId, ReadLog>,
+    /// The roots that are yet to be read; `None` if none is postponed.
+    postponed: Option<BTreeSet<RowId>>,
 }
 
 impl Consultation {
+    /// Reads root modules with their declared code, after their questions.
+    pub fn postpone_roots(&mut self) {
+        Requester::current().begin_planning();
+        self.deferred.postponed = Some(BTreeSet::new());
+    }
+
+    /// Postpones the read of a row, if it is a root's. Returns whether it has.
+    pub fn postpone(&mut self, row: &Row) -> bool {
+        let is_root = |object: &&Object| {
+            group::is_module_call(&object.type_name) && group::CallView::of(&object.sent).is_root()
+        };
+        let (Some(postponed), Some(object)) =
+            (&mut self.deferred.postponed, row.current.as_ref().filter(is_root))
+        else {
+            return false;
+        };
+        self.fresh.remove(object);
+        postponed.insert(row.id.clone());
+        true
+    }
+
+    /// The roots to read once no question is open. After a plugin's rejection, a read would only fail in the same way.
+    pub(crate) fn postponed_reads(&self, is_rejected: bool) -> Option<BTreeSet<RowId>> {
+        let mut answers = self.opinions.answers.values();
+        if is_rejected && answers.any(|opinion| !opinion.problems.is_empty() || opinion.failure.is_some()) {
+            return None;
+        }
+        self.deferred.postponed.clone().filter(|rows| !rows.is_empty())
+    }
+
     /// Plans a drifted row from its stored state, so that only an edit gives it a change.
     pub fn keep_drift(&mut self, row: &RowId) {
         self.deferred.kept.insert(row.clone());
@@ -65,6 +101,11 @@ impl Consultation {
             self.opinions.trusted.remove(row);
         }
         let mut to_read = Vec::new();
+        if let Some(postponed) = &mut self.deferred.postponed {
+            let is_due = |row: &&Row| wanted.contains(&row.id) && postponed.contains(&row.id);
+            to_read.extend(rows.iter().filter(is_due).cloned());
+            postponed.retain(|row| !wanted.contains(row));
+        }
         if self.deferred.mode == Refresh::Changed {
             for row in rows {
                 if wanted.contains(&row.id) && self.deferred.rows.remove(&row.id) {
@@ -82,6 +123,19 @@ impl Consultant {
     /// # Errors
     /// The store fails.
     pub async fn defer_reads(
+        &self,
+        candidates: Vec<&Row>,
+        rows: &[Row],
+        places: &Places,
+        consultation: &mut Consultation,
+    ) -> Result<Vec<Row>, ControlError> {
+        let mut to_read = self.defer_by_mode(candidates, rows, places, consultation).await?;
+        to_read.retain(|row| !consultation.postpone(row));
+        Ok(to_read)
+    }
+
+    /// Returns the `candidates` that `--refresh` does not skip.
+    async fn defer_by_mode(
         &self,
         candidates: Vec<&Row>,
         rows: &[Row],

@@ -9,6 +9,8 @@ use formwork_core_model::{Json, Planned, Step, Stored};
 
 /// Formwork's own key in that configuration.
 const WORKING_DIRECTORY: &str = "workingDirectory";
+/// The key that only a target for roots and module calls has.
+const NESTED_TARGETS: &str = "Targets";
 /// Ends the checkout's part of a path from `paths.inCheckout`.
 const END_OF_CHECKOUT: &str = "/./";
 
@@ -23,14 +25,16 @@ pub(super) fn is_only_change(step: &Step, details: &ChangeDetails) -> bool {
     &*property.name == CONFIG && before.is_some() && before == after
 }
 
-/// The sentence that tells users of such a step.
-pub(in crate::describe) fn note(step: &Step) -> String {
+/// The sentence that tells users of such a step. There is none for the target of a root, which runs in the command's checkout.
+pub(in crate::describe) fn note(step: &Step) -> Option<String> {
     let properties = step.after.as_ref().map(Planned::masked).unwrap_or_default();
     let directory = properties[CONFIG][WORKING_DIRECTORY].as_str().unwrap_or_default();
-    format!(
-        "The target `{}` was applied from another checkout. Its providers run in `{directory}`.",
-        step.label.as_str()
-    )
+    properties[CONFIG].get(NESTED_TARGETS).is_none().then(|| {
+        format!(
+            "The target `{}` was applied from another checkout. Its providers run in `{directory}`.",
+            step.label.as_str()
+        )
+    })
 }
 
 /// A configuration without the checkout's part of its working directory; `None` if it has no such part.

@@ -1,6 +1,6 @@
 //! Decides, for every client, which action a change shows and whether it can lose data.
 
-use super::{ChangeDetails, DELETION_POLICY, InnerChange, checkout};
+use super::{ChangeDetails, DELETION_POLICY, InnerChange, checkout, stored_code};
 use formwork_core_model::group::InnerAction;
 use formwork_core_model::{Action, DeletionPolicy, Plan, Step};
 use serde::Deserialize as _;
@@ -47,6 +47,7 @@ impl ShownAction {
             Action::Adopt { .. } => Self::Overwrite,
             Action::Rename { .. } | Action::Edit { .. } if !details.moved_from.is_empty() => Self::Move,
             Action::Update if checkout::is_only_change(step, details) => Self::Record,
+            Action::Update if stored_code::is_only_change(step, details) => Self::Record,
             Action::Update | Action::Rename { .. } | Action::Edit { .. } => Self::Update,
             Action::Record if !details.settings.is_empty() => Self::Update,
             // A data source has no object of its own, so storing or dropping its values changes nothing.

@@ -3,9 +3,11 @@
 use super::PropertyChange;
 use super::provider::{is_computed, put};
 use crate::shared::secrets::attributes::shown_inner_attributes;
-use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange, is_state_only};
+use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange, RESOURCES, is_state_only};
+use formwork_core_model::reserved::SECRET_PLACEHOLDER;
 use formwork_core_model::{
-    Action, Observation, Path, Plan, Planned, PluginHints, Row, Segment, SourceRange, Step, Stored,
+    Action, Digest, InstanceKey, Json, OMITTED_SECRETS, Observation, Path, Plan, Planned, PlannedLeaf,
+    PluginHints, Row, Segment, SourceRange, Step, Stored, StoredLeaf, Tree, digest_of, mask,
 };
 use std::sync::Arc;
 
@@ -20,7 +22,7 @@ pub struct InnerChange {
     pub moved_from: Option<String>,
     /// For a delete: the provider's id of the object, unless that may be a generated value or the checksum of a secret.
     pub id: Option<String>,
-    /// The attributes that differ.
+    /// The attributes that differ; for a delete, all that are set.
     pub properties: Vec<PropertyChange>,
     /// Where the group's code declares it.
     pub place: Option<SourceRange>,
@@ -103,19 +105,62 @@ pub(super) fn changes(
         .collect()
 }
 
-/// Adds the ids of the objects that are deleted.
-pub(super) fn add_ids(
+/// Adds the ids and the attributes of the objects that are deleted.
+pub(super) fn add_deleted(
     changes: &mut [InnerChange],
     row: Option<&Row>,
     observed: Option<&Observation>,
     hints: &PluginHints,
 ) {
     let Some(response) = last_response(row, observed) else { return };
-    for change in changes {
-        if change.action == InnerAction::Delete && !is_state_only(&change.address) {
-            let attributes = shown_inner_attributes(response, &change.address, hints).unwrap_or_default();
-            change.id = attributes["id"].as_str().map(str::to_owned);
+    for change in changes.iter_mut().filter(|change| change.action == InnerAction::Delete) {
+        let Some(Json::Object(mut attributes)) = shown_inner_attributes(response, &change.address, hints)
+        else {
+            continue;
+        };
+        if !is_state_only(&change.address) {
+            change.id = attributes.get("id").and_then(Json::as_str).map(str::to_owned);
         }
+        if change.id.is_some() {
+            attributes.shift_remove("id");
+        }
+        let omitted = response.at(&Path::of([OMITTED_SECRETS, RESOURCES, change.address.as_str()]));
+        for (name, _) in omitted.and_then(|omitted| omitted.members()).unwrap_or_default() {
+            attributes.insert(name.to_string(), mask());
+        }
+        attributes.sort_keys();
+        for (name, value) in attributes {
+            let before = Some(Stored::Plain(value));
+            change.properties.push(PropertyChange { name: name.into(), before, ..PropertyChange::default() });
+        }
+    }
+}
+
+/// Turns the masks and the plugin's numbered placeholders in the changes' values into secrets.
+pub(super) fn mark_secrets(changes: &mut [InnerChange], key: &InstanceKey) {
+    for property in changes.iter_mut().flat_map(|change| &mut change.properties) {
+        property.before = property.before.take().map(|before| with_secrets(before, key, StoredLeaf::Digest));
+        property.after = property.after.take().map(|after| with_secrets(after, key, PlannedLeaf::Secret));
+    }
+}
+
+/// A value with a secret for each placeholder. Equal placeholders give equal digests.
+fn with_secrets<L>(value: Tree<L>, key: &InstanceKey, secret: fn(Digest) -> L) -> Tree<L> {
+    let is_placeholder = |plain: &Json| plain[SECRET_PLACEHOLDER].is_u64() || *plain == mask();
+    let below = |part: Tree<L>| with_secrets(part, key, secret);
+    match value {
+        Tree::Plain(plain) if is_placeholder(&plain) => Tree::Leaf(secret(digest_of(key, &plain))),
+        Tree::Plain(Json::Array(items)) => {
+            Tree::array(items.into_iter().map(Tree::Plain).map(below).collect())
+        }
+        Tree::Plain(Json::Object(members)) => Tree::object(
+            members.into_iter().map(|(name, member)| (name.into(), below(Tree::Plain(member)))).collect(),
+        ),
+        Tree::Array(items) => Tree::array(items.into_iter().map(below).collect()),
+        Tree::Object(members) => {
+            Tree::object(members.into_iter().map(|(name, member)| (name, below(member))).collect())
+        }
+        other => other,
     }
 }
 

@@ -6,6 +6,7 @@ mod effect;
 mod inner;
 mod properties;
 pub mod provider;
+pub(super) mod stored_code;
 
 pub use effect::ShownAction;
 pub use inner::InnerChange;
@@ -13,8 +14,8 @@ pub use properties::PropertyChange;
 
 use crate::shared::conventions::StackConventions;
 use formwork_core_model::{
-    Action, Catalog, Condition, DeletionPolicy, InputLeaf, Json, Metadata, Observation, Path, Plan,
-    PluginHints, Ref, RefPath, ResourceKind, Row, RowRef, Segment, Step, StepId, TargetName, mask,
+    Action, Catalog, Condition, DeletionPolicy, InputLeaf, InstanceKey, Json, Metadata, Observation, Path,
+    Plan, PluginHints, Ref, RefPath, ResourceKind, Row, RowRef, Segment, Step, StepId, TargetName, mask,
 };
 use formwork_planner::{PartialText, ProviderValue, ReferenceNames};
 use std::collections::{BTreeMap, BTreeSet};
@@ -142,14 +143,16 @@ impl ChangeDetails {
         });
     }
 
-    /// Adds the ids of the objects that it deletes in a group.
-    pub(crate) fn add_inner_ids(
+    /// Adds the ids and attributes of the objects that it deletes in a group, and marks the secrets within values.
+    pub(crate) fn complete_inner_changes(
         &mut self,
         row: Option<&Row>,
         observed: Option<&Observation>,
         hints: &PluginHints,
+        key: &InstanceKey,
     ) {
-        inner::add_ids(&mut self.inner_changes, row, observed, hints);
+        inner::add_deleted(&mut self.inner_changes, row, observed, hints);
+        inner::mark_secrets(&mut self.inner_changes, key);
     }
 
     /// Adds the provider's defaults, if the step is a create. `values` are in the order of their rows.

@@ -48,6 +48,7 @@ pub mod restore_losses;
 pub mod reviewed_objects;
 mod rotation_losses;
 pub(crate) mod rules;
+mod saved_roots;
 mod sent_code;
 mod step_permissions;
 mod unknown_outcomes;
@@ -139,6 +140,8 @@ static GUARDS: &[Guard] = &[
     // As late as it can be, so that little time is left for another operation to come between.
     guard!(outdated, Repeat::Always),
     guard!(generators),
+    // The next two read a root with the code that it lets through.
+    guard!(saved_roots),
     guard!(changed_objects, Repeat::Always),
     guard!(reviewed_objects),
     // The guards above explain a failing step better.

@@ -27,7 +27,7 @@ fn check_steps(context: &GuardContext<'_>, assessment: &mut Assessment) {
                 && !GroupChanges::decode(step).objects.is_empty()
             {
                 let message = format!(
-                    "`{}` was last applied with `--only`, so this could make the changes that were left out. Apply all of it first.",
+                    "`{}` was last applied with `--only` or `--exclude`, so this could make the changes that were left out. Apply all of it first.",
                     step.label
                 );
                 assessment.refuse(RefusalKind::Invalid, ControlError::validation(message).about(step));
@@ -45,7 +45,7 @@ fn check_restore(context: &GuardContext<'_>, assessment: &mut Assessment) {
         let mut own = context.plan.steps.iter().filter(|step| step.row.existing() == Some(&row.id));
         if let Some(step) = own.find(|step| step.action.has_effect()) {
             let message = format!(
-                "`{}` was last applied with `--only`, so a restore could make the changes that were left out. Apply it \
+                "`{}` was last applied with `--only` or `--exclude`, so a restore could make the changes that were left out. Apply it \
                  without `--on-failure restore`.",
                 step.label
             );

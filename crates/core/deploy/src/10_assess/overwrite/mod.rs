@@ -93,6 +93,18 @@ impl OverwriteFinder {
         Ok(found)
     }
 
+    /// The changes of a group's objects that its step would overwrite.
+    pub fn in_group(&self, step: &Step, row: &Row, seen: &Observation) -> Vec<DriftChange> {
+        let found =
+            self.overwrite(row, seen, &[step], &Attempts::new()).map(|overwrite| overwrite.drift.found);
+        let (Some(DriftFound::Changed(mut changes)), Observation::Present { properties, .. }) = (found, seen)
+        else {
+            return Vec::new();
+        };
+        changes.retain(|change| !is_unwritten(properties, &change.path));
+        changes
+    }
+
     /// The part of an object's drift that these steps overwrite, if any.
     fn overwrite(
         &self,

@@ -2,11 +2,12 @@
 //!
 //! After an interrupted create, it may be unknown whether the object exists. The next plan has a `resolve` step for it.
 
+use formwork_core_model::group::is_module_call;
 use formwork_core_model::{Action, NativeId, Plan, Row, RowRef, Step, StepId};
 use formwork_engine_core::{decision_names, is_decidable};
 use formwork_services::error::ControlError;
 use indexmap::IndexMap;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// For each resource whose create has an unknown outcome: the object that it created, or `None` if it created
 /// none. A key is `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
@@ -51,9 +52,9 @@ fn named_step<'p>(
         open.filter(|step| decision_names(plan, step).iter().any(|candidate| candidate == name)).collect();
     match named[..] {
         [step] => Ok(step),
-        [] => Err(ControlError::validation(format!(
-            "'{name}' needs no decision: it has no create whose outcome is unknown."
-        ))),
+        [] => Err(ControlError::validation(without_call(plan, name).unwrap_or_else(|| {
+            format!("'{name}' needs no decision: it has no create whose outcome is unknown.")
+        }))),
         _ => {
             let full_name = |step: &&Step| {
                 let [.., full] = decision_names(plan, step);
@@ -66,6 +67,20 @@ fn named_step<'p>(
             )))
         }
     }
+}
+
+/// The error for a name that seems to be the address of an object, without the module call that has it.
+fn without_call(plan: &Plan, name: &str) -> Option<String> {
+    let is_address = name.split('[').next().is_some_and(|start| start.contains('.') && !start.contains('/'));
+    if !is_address || plan.steps.iter().any(|step| step.label.as_str() == name) {
+        return None;
+    }
+    let calls = plan.steps.iter().filter(|step| is_module_call(&step.type_name));
+    let labels: BTreeSet<&str> = calls.map(|step| step.label.as_str()).collect();
+    let call = if labels.len() > 1 { "CALL" } else { labels.first().copied()? };
+    Some(format!(
+        "'{name}' is not a resource. Name an object of a module or a root with its call, as in '{call}/{name}'."
+    ))
 }
 
 /// Whether a row has an interrupted create that the user may decide.

@@ -60,6 +60,8 @@ pub struct RequestOptions {
     pub saved_confirmations: BTreeMap<String, u64>,
     /// Whether the request only asks if a saved plan or a review would run. It gets every check, and starts nothing.
     pub dry_run: bool,
+    /// Whether the preview of a forma comes with the snapshot from which it is written in Terraform's format.
+    pub wants_reports: bool,
 }
 
 /// The point in a project's history at which a saved plan was made.

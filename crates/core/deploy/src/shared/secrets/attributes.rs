@@ -2,6 +2,7 @@
 
 use crate::shared::secrets::clear_credentials;
 use formwork_core_model::group::RESOURCES;
+use formwork_core_model::report::is_unknown;
 use formwork_core_model::reserved::{APPLIED_CONTENT, TARGET_ADDRESS, UNDECLARABLE};
 use formwork_core_model::{ContentHint, Json, OMITTED_SECRETS, Object, Path, PluginHints, Stored, mask};
 use formwork_services::types::catalog::TypeCatalog;
@@ -49,6 +50,19 @@ pub fn shown_inner_attributes(response: &Stored, address: &str, hints: &PluginHi
         }
     }
     Some(attributes)
+}
+
+/// Masks the known attributes of an object that are computed from its own masked ones, and an id that repeats one of them.
+pub fn mask_checksums(object: &mut Json, declared: &[ContentHint], hints: &PluginHints) {
+    let before = object.clone();
+    mask_derived(object, &before, declared, hints);
+    for name in member_names(&before) {
+        if is_unknown(&before[name]) {
+            object[name] = before[name].clone();
+        } else if object[name] != before[name] && before[name] == before["id"] {
+            object["id"] = mask();
+        }
+    }
 }
 
 /// Masks the attributes that are computed from a masked property, by the `declared` contents or by their names.

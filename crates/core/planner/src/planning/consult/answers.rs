@@ -4,7 +4,7 @@ use super::{Consultation, QuestionState};
 use crate::planning::case::DeclaredResource;
 use crate::planning::cause::declaration_place;
 use crate::planning::draft::PlanDraft;
-use crate::{PluginFindings, ProviderValue};
+use crate::{PluginFindings, ProviderValue, Report};
 use formwork_core_model::reserved::ANNOUNCED_HOOKS;
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Handover, Json, Patch, Path, PlannedLeaf,
@@ -121,6 +121,17 @@ impl<'w, 'a> Consultation<'w, 'a> {
             }
         }
         findings
+    }
+
+    /// The reports in the answers that the plan relies on, in the order of their questions.
+    pub(crate) fn reports(&self) -> Vec<(RowRef, Report)> {
+        let mut reports = Vec::new();
+        for (index, opinion) in &self.relied_on {
+            if let Some(report) = &opinion.report {
+                reports.push((self.world.node(*index).name.clone(), report.clone()));
+            }
+        }
+        reports
     }
 
     /// The hooks that the dry runs which the plan relies on have announced, by row.

@@ -22,8 +22,9 @@ pub(super) async fn check(
     let overwrites = context.overwrites().await?;
     let causes = process_state::warnings(&context.assessor.catalog, context.prepared, &overwrites);
     if !overwrites.is_empty() && !context.options.force {
-        let unforced: Vec<&Overwrite> =
-            overwrites.iter().filter(|overwrite| !allows(consent, overwrite)).collect();
+        let left: Vec<Overwrite> =
+            overwrites.iter().filter_map(|overwrite| unforced_part(consent, overwrite)).collect();
+        let unforced: Vec<&Overwrite> = left.iter().collect();
         if unforced.is_empty() {
             let message = format!("This plan overwrites the drift of {} resource(s)", overwrites.len());
             assessment.warn([Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["Force"]), message)]);
@@ -46,6 +47,23 @@ pub(super) async fn check(
     assessment.warn(causes);
     assessment.drift = overwrites.into_iter().map(|overwrite| overwrite.drift).collect();
     Ok(())
+}
+
+/// The part of an overwrite that the request does not allow, if there is one.
+fn unforced_part(consent: &OverwriteConsent, overwrite: &Overwrite) -> Option<Overwrite> {
+    if allows(consent, overwrite) {
+        return None;
+    }
+    let mut left = overwrite.clone();
+    if let DriftFound::Changed(changes) = &mut left.drift.found
+        && consent.forced_objects.contains_key(&overwrite.resource)
+    {
+        changes.retain(|change| !consent.forces_object(&overwrite.resource, &change.path));
+        if changes.is_empty() {
+            return None;
+        }
+    }
+    Some(left)
 }
 
 fn allows(consent: &OverwriteConsent, overwrite: &Overwrite) -> bool {

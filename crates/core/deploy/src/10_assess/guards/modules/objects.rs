@@ -1,7 +1,7 @@
 //! Represents the objects of plain resources and of groups in one form, and tests whether two records describe the same
 //! object. No I/O.
 
-use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES};
+use formwork_core_model::group::{CallView, GroupChanges, InnerAction, RESOURCES};
 use formwork_core_model::{
     Action, Json, Observation, Plan, Planned, Row, RowRef, Segment, StackId, Step, Stored, TargetName,
 };
@@ -17,6 +17,8 @@ pub(super) struct Owner<'a> {
     pub(super) target: &'a TargetName,
     /// Whether the plan creates the objects.
     pub(super) is_new: bool,
+    /// Whether it is a root module, whose providers may lead anywhere: only its own code configures them.
+    pub(super) is_root: bool,
 }
 
 /// An object at a provider: that of a plain resource, or one of a group's.
@@ -95,6 +97,23 @@ impl ProviderObject<'_> {
         self.identity.global_id.is_some() && self.identity.global_id == other.identity.global_id
     }
 
+    /// Whether both have an id that no other object anywhere can have, and it is the same.
+    pub(super) fn is_proven_same(&self, other: &Self) -> bool {
+        let is_proof = |attribute: &IdentifyingAttribute| {
+            attribute.role == AttributeRole::Id
+                && attribute.value.as_str().is_some_and(is_unique_id)
+                && other.value(&attribute.name) == Some(&attribute.value)
+        };
+        self.has_same_global_id(other) || self.identity.attributes.iter().any(is_proof)
+    }
+
+    /// Whether both have a globally unique id, and those differ.
+    pub(super) fn has_other_global_id(&self, other: &Self) -> bool {
+        self.identity.global_id.is_some()
+            && other.identity.global_id.is_some()
+            && !self.has_same_global_id(other)
+    }
+
     /// Its name in messages.
     pub(super) fn description(&self) -> String {
         let label = self.owner.label;
@@ -106,6 +125,16 @@ impl ProviderObject<'_> {
         let attribute = self.identity.attributes.iter().find(|attribute| attribute.name == name)?;
         Some(&attribute.value)
     }
+}
+
+/// Whether an id is random, or includes its account or server: a UUID, an ARN, a URL, or a path of Azure or Google Cloud.
+fn is_unique_id(id: &str) -> bool {
+    let is_uuid = id.split('-').map(str::len).eq([8, 4, 4, 4, 12])
+        && id.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit())
+        // Consul's built-in objects have ids such as this in every cluster.
+        && !id.starts_with("00000000-");
+    is_uuid
+        || ["arn:", "https://", "/subscriptions/", "projects/"].iter().any(|prefix| id.starts_with(prefix))
 }
 
 /// The objects that a row has. The echo of a group whose run failed lacks some, so its observation is preferred.
@@ -133,6 +162,7 @@ pub(super) fn existing<'a>(
         label: row.label.as_str(),
         target: &object.target.name,
         is_new: false,
+        is_root: is_group && CallView::of(&object.sent).is_root(),
     };
     Some((owner, ResourceProperties::new(object.type_name.clone(), properties)))
 }
@@ -160,6 +190,8 @@ pub(super) fn created<'a>(plan: &Plan, step: &'a Step) -> Option<(Owner<'a>, Res
         label: step.label.as_str(),
         target: &step.target.name,
         is_new: true,
+        is_root: plan.is_group(&step.type_name)
+            && step.after.as_ref().is_some_and(|after| CallView::of(after).is_root()),
     };
     Some((owner, ResourceProperties::new(step.type_name.clone(), properties)))
 }
@@ -203,7 +235,14 @@ mod tests {
     ) -> bool {
         let stack = StackId::from("s");
         let target = TargetName::from("t");
-        let owner = Owner { row: RowRef::New(0), stack: &stack, label: "it", target: &target, is_new: false };
+        let owner = Owner {
+            row: RowRef::New(0),
+            stack: &stack,
+            label: "it",
+            target: &target,
+            is_new: false,
+            is_root: false,
+        };
         let [first, second] = attributes.map(|attributes| {
             let mut identity = ObjectIdentity::new(0, "cloud".to_owned(), kind.to_owned());
             identity.is_link = kind == "link";
@@ -229,6 +268,20 @@ mod tests {
         {
             let found = compare("instance", [&attributes; 2], |one, other| other.has_same_name(one));
             assert_eq!(found, expected, "{attributes}");
+        }
+    }
+
+    #[test]
+    fn only_a_random_or_qualified_id_proves_that_two_objects_are_one() {
+        for (id, expected) in [
+            ("5f0c7a1e-93b2-4c6d-8e1f-0a1b2c3d4e5f", true),
+            ("/subscriptions/1/resourceGroups/shop", true),
+            ("00000000-0000-0000-0000-000000000002", false),
+            ("shop", false),
+        ] {
+            let attributes = json!({ "id": id });
+            let found = compare("policy", [&attributes; 2], |one, other| other.is_proven_same(one));
+            assert_eq!(found, expected, "{id}");
         }
     }
 

@@ -2,6 +2,8 @@
 //!
 //! A delete may hit the same object or its container. A create overwrites an object whose name identifies it. All
 //! stacks of the project are compared. The groups' plugin identifies the objects, and this file compares them.
+//!
+//! Nothing shows where the providers of a root module lead, so equal names in two roots are only a warning.
 
 use super::objects::{ProviderObject, created, existing};
 use crate::assess::Assessor;
@@ -112,6 +114,7 @@ impl Assessor {
         let mut scopes = Scopes::new(&self.locator, ScopeSource::Records);
         let mut found = Vec::new();
         let mut reported = BTreeSet::new();
+        let mut warned = BTreeSet::new();
         for plugin in plugins {
             // Each plugin spells identities in its own way, so the groups of two plugins are not compared.
             // Of the other resources, the plugin gets only those that may have an object of one of its groups.
@@ -163,10 +166,18 @@ impl Assessor {
                 if reported.contains(&conflict.step.id) || conflict.is_overruled(plan, &rows, &reach) {
                     continue;
                 }
+                let is_hidden = hidden.contains(conflict.other.owner.stack);
+                if conflict.is_unproven_between_roots() {
+                    if conflict.deserves_warning() && warned.insert(conflict.step.id) {
+                        found.push(conflict.warning(&stack_names, is_hidden));
+                    }
+                    continue;
+                }
                 // A conflict counts only if both objects are in the same account, cluster or directory.
                 let one = location(project, conflict.affected);
                 let other = location(project, conflict.other);
                 let is_one_place = conflict.affected.has_same_global_id(conflict.other)
+                    || conflict.is_between_roots()
                     || scopes.coincide(one, other).await?
                     || !scopes.differ(one, other).await? && conflict.is_configured_alike(plan, &targets);
                 // A bucket's name is unique only within a scope, which a new target does not have yet.
@@ -176,8 +187,7 @@ impl Assessor {
                         || scopes.coincide(one, other).await?);
                 if is_one_place {
                     reported.insert(conflict.step.id);
-                    found
-                        .push(conflict.diagnostic(&stack_names, hidden.contains(conflict.other.owner.stack)));
+                    found.push(conflict.diagnostic(&stack_names, is_hidden));
                 }
             }
         }
@@ -425,6 +435,49 @@ fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Js
 }
 
 impl Conflict<'_, '_> {
+    fn is_between_roots(&self) -> bool {
+        let [one, other] = [self.affected.owner, self.other.owner];
+        one.is_root && other.is_root && one.row != other.row
+    }
+
+    /// Whether the objects are in two roots, and no id shows that they are one.
+    fn is_unproven_between_roots(&self) -> bool {
+        self.is_between_roots()
+            && (self.relation == Relation::Inside || !self.affected.is_proven_same(self.other))
+    }
+
+    /// Whether the names are known to be equal, and neither an id nor the source says that the objects are two.
+    fn deserves_warning(&self) -> bool {
+        let are_two = self.step.metadata.is_distinct()
+            || self.relation != Relation::Inside && self.affected.has_other_global_id(self.other)
+            // Each root writes such a file in the checkout that it runs in.
+            || self.affected.identity.relative_to.is_some();
+        self.relation != Relation::MaybeSame && !are_two
+    }
+
+    /// The warning for equal names in two roots. With `is_hidden`, it does not name the other one.
+    fn warning(&self, stack_names: &BTreeMap<StackId, String>, is_hidden: bool) -> Diagnostic {
+        let Self { step, affected, other, relation } = self;
+        let owner = match stack_names.get(other.owner.stack) {
+            _ if is_hidden => HIDDEN_RESOURCE.to_owned(),
+            Some(stack) => format!("{} of the stack `{stack}`", other.description()),
+            None => other.description(),
+        };
+        let link =
+            if *relation == Relation::Inside { "the name of the container of" } else { "the same name as" };
+        let message = format!(
+            "{} has {link} {owner}. If both roots lead to one server, this plan affects that too",
+            affected.description()
+        );
+        let label = affected.owner.label;
+        Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
+            .refined(ErrorCode::SharedObject)
+            .at_step(step)
+            .hint(format!(
+                "if they do not, `formwork {{ distinct = true }}` on `{label}` turns this warning off"
+            ))
+    }
+
     /// Whether the other resource is declared `distinct`, has no safeguard, and is in a stack that the caller may plan.
     fn is_overruled(&self, plan: &Plan, rows: &[&Row], reach: &Reach) -> bool {
         let other = self.other.owner;
@@ -525,9 +578,14 @@ impl Conflict<'_, '_> {
             let name = stack_names
                 .get(affected.owner.stack)
                 .map_or_else(|| label.to_owned(), |stack| format!("{stack}/{label}"));
+            // A call that stays need only forget this object.
+            let (kept, name) = match affected.address().filter(|_| step.action == Action::Update) {
+                Some(address) => ("it".to_owned(), format!("{name}/{address}")),
+                None => (format!("all objects of `{label}`"), name),
+            };
             let hint = format!(
-                "to leave all objects of `{label}` in place, run `formwork state rm {}`; to delete the object, remove the \
-                 other resource from the state",
+                "to leave {kept} in place, run `formwork state rm {}`; to delete the object, remove the other resource from \
+                 the state",
                 shell_word(&name)
             );
             ("also has", hint)

@@ -20,7 +20,7 @@ struct ModuleCall<'p> {
     deleted: Vec<&'p str>,
     /// The addresses of its objects, if the step deletes all of them.
     all: Vec<&'p str>,
-    /// Whether the user asks for the replacement of some.
+    /// Whether the user asks for the replacement or the deletion of some.
     is_requested: bool,
 }
 
@@ -48,7 +48,7 @@ fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = ModuleCall<'_>> {
                 .handover
                 .requested
                 .get(&step.id)
-                .is_some_and(|requested| !requested.replace.is_empty()),
+                .is_some_and(|requested| requested.destroy || !requested.replace.is_empty()),
             all: if deletes_call { inner_addresses(properties) } else { Vec::new() },
         })
     })

@@ -1,0 +1,39 @@
+//! `plan --terraform-json`: writes the plan in the format of `terraform show -json`.
+
+use crate::error::CommandError;
+use crate::ui::text::lines;
+use crate::ui::{notice, say};
+use formwork_files::{Flush, Mode};
+use serde_json::Value;
+use std::path::Path;
+
+/// The query parameter that asks for the document, and the member of the response that has it.
+pub(super) const PARAMETER: &str = "terraform_plan";
+
+/// Moves the document from a response to a file, and says what it leaves out.
+pub(super) fn write(path: &Path, response: &mut Value) -> Result<(), CommandError> {
+    let document =
+        response.as_object_mut().and_then(|members| members.shift_remove(PARAMETER)).ok_or_else(too_old)?;
+    // Tools quote the lines of a finding, which one long line would make useless.
+    formwork_files::write(path, format!("{document:#}\n").as_bytes(), Mode::Exact(0o600), Flush::Contents)
+        .map_err(|source| CommandError::Write { path: path.to_owned(), source })?;
+    let file = lines(&path.display().to_string());
+    for note in document["formwork"]["notes"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+        notice::warn(&format!("in {file}, {}", lines(note)));
+    }
+    say(format_args!(
+        "plan: wrote {file} in Terraform's format; its member `formwork` lists the withheld secrets and the missing parts"
+    ));
+    Ok(())
+}
+
+/// Explains the refusal of a server that does not know the parameter.
+pub(super) fn explain_old_server(error: CommandError) -> CommandError {
+    let CommandError::Refused { error: refusal, .. } = &error else { return error };
+    let unknown = refusal.body.known_meta().unknown_fields.unwrap_or_default();
+    if unknown.iter().any(|name| name == PARAMETER) { too_old() } else { error }
+}
+
+fn too_old() -> CommandError {
+    CommandError::Server("the server is too old for `--terraform-json`; upgrade and restart it".to_owned())
+}

@@ -1,0 +1,129 @@
+//! Checks that the checkout in which a saved plan or a review is applied has the code of the plan's roots.
+
+use super::Root;
+use super::variables::Variables;
+use crate::context::context;
+use crate::error::{CommandError, ModuleError};
+use crate::session::Session;
+use crate::ui::hint;
+use formwork_api::Review;
+use formwork_client::project::modules;
+use formwork_core_model::group::{CallView, is_module_call};
+use formwork_core_model::{Plan, read_stored};
+use formwork_diagnostics::text;
+use formwork_model::MODULE_TYPE;
+use formwork_module_install::{Bundle, Store};
+use formwork_plugin_terraform::module::checkouts;
+use serde::Deserialize;
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+
+/// The part of a plan file that is needed here. The server authenticates the file.
+#[derive(Deserialize)]
+struct PlanFile {
+    plan: Plan,
+}
+
+/// Refuses a plan that would run a root with other files than those that were planned, and installs the planned version
+/// if this machine lacks it. A remote server runs the code that it was sent.
+pub(crate) async fn check_checkout(session: &Session, plan_file: &str) -> Result<(), CommandError> {
+    if !runs_here(session) {
+        return Ok(());
+    }
+    let Ok(PlanFile { plan }) = read_stored(plan_file) else { return Ok(()) };
+    for step in plan.steps.iter().filter(|step| is_module_call(&step.type_name) && step.action.has_effect()) {
+        let Some(after) = step.after.as_ref().filter(|after| CallView::of(after).is_root()) else { continue };
+        let properties = after.masked();
+        if let (Some(source), Some(checksum)) =
+            (properties["source"].as_str(), CallView::of(after).checksum())
+        {
+            check_root(source, checksum).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The same for the review of an apply.
+pub(crate) async fn check_checkout_of_review(session: &Session, review: &Review) -> Result<(), CommandError> {
+    let Some(answer) = review.answer.as_ref().filter(|_| review.command == "apply" && runs_here(session))
+    else {
+        return Ok(());
+    };
+    for change in answer["plan"]["changes"].as_array().into_iter().flatten() {
+        let declared = &change["diff"]["desired"];
+        if change["resource_type"] == MODULE_TYPE
+            && change["action"] != "no-op"
+            && declared["workspace"].is_string()
+            && let (Some(source), Some(checksum)) =
+                (declared["source"].as_str(), declared["checksum"].as_str())
+        {
+            check_root(source, checksum).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether roots run in this machine's checkouts.
+fn runs_here(session: &Session) -> bool {
+    session.is_embedded() || session.address().is_none()
+}
+
+async fn check_root(source: &str, checksum: &str) -> Result<(), CommandError> {
+    let directory = modules::store()?;
+    let store = Store::new(directory.clone(), modules::CLASS_FILE);
+    let installed = store.intact(checksum);
+    // A root can run any program, so an assistant's request installs none.
+    if installed.is_none() && context().confinement.is_some() {
+        return Ok(());
+    }
+    // Outside a checkout, the root runs where it was planned. If that is gone too, it runs in a copy of its package.
+    let planned_in = installed.as_ref().and_then(|_| checkouts::recorded(&directory, checksum));
+    let is_clone = |own: &PathBuf| {
+        planned_in.as_ref().is_none_or(|other| !other.is_dir() || checkouts::are_of_one_project(own, other))
+    };
+    let own = context().pkl_project().filter(is_clone);
+    let mut projects = own.into_iter().chain(planned_in);
+    let Some(project) = projects.find(|project| project.join(source).is_dir()) else { return Ok(()) };
+    let again = format!("Check out the commit that was planned, or run `{} plan` again", hint::program());
+    if let Some(planned) = installed {
+        if let Some(file) = planned.difference_from(&project.join(source)) {
+            return Err(CommandError::Unavailable(format!(
+                "the plan was made for other code: `{file}` of the root module `{source}` differs in `{}`. {again}",
+                project.display()
+            )));
+        }
+    } else {
+        let Some(planned) = packaged(&project, source, checksum).await? else {
+            return Err(CommandError::Unavailable(format!(
+                "the plan was made for other code: the files or the remote modules of the root module `{source}` differ in \
+                 `{}`. {again}, without uncommitted files in the root's directory. If the plan's variables name files, \
+                 first run `{} validate` here with those variables",
+                project.display(),
+                hint::program()
+            )));
+        };
+        store.install_unaccepted(&planned).map_err(ModuleError::from)?;
+    }
+    checkouts::record(&directory, checksum, &project)
+        .map_err(|source| CommandError::Write { path: directory.join(checksum), source })
+}
+
+/// The version of a root that has this checksum, if its checkout has that.
+async fn packaged(project: &Path, source: &str, checksum: &str) -> Result<Option<Bundle>, CommandError> {
+    let root = Root::read(project, &project.join(source))?;
+    let mut options = root.options(&Variables::of_files(&root, &environment_files(&root))?, true)?;
+    // The plan took the environment's own files as variables, so its package lacks them.
+    options.excluded.extend(context().var_files(&[]).iter().filter_map(|path| path.canonicalize().ok()));
+    Ok(root.bundle(options, None).await?.0.narrowed_to(checksum, &root.directory))
+}
+
+/// The variable files that the selected environment names for a root. Their values may name files of its package.
+fn environment_files(root: &Root) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for path in context().var_files(&[]) {
+        let values: Value = serde_json::from_str(&text::read(&path).unwrap_or_default()).unwrap_or_default();
+        let named = values["rootVarFiles"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        files.extend(named.map(|name| root.directory.join(name)).filter(|file| file.is_file()));
+    }
+    files
+}

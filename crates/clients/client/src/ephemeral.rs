@@ -1,0 +1,210 @@
+//! Keeps the values of the ephemeral variables of Terraform root modules out of a forma, and sends them beside it.
+
+use crate::roots::RootDescription;
+use formwork_core_model::group::{CallView, EPHEMERAL_INPUTS, EphemeralValues, is_module_call};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path, Secret, Tree,
+};
+use formwork_forma::Forma;
+use indexmap::IndexMap;
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::fmt::Write as _;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The properties in which a forma sets a root's variables.
+const INPUTS: [&str; 2] = ["inputs", "secretInputs"];
+
+/// The values that a context and its clones have for ephemeral variables.
+#[derive(Clone, Default)]
+pub struct SuppliedValues(Arc<Mutex<Vec<EphemeralValues>>>);
+
+impl SuppliedValues {
+    /// Adds values, which take precedence. They replace any earlier ones for the same target, source and workspace.
+    pub fn supply(&self, values: EphemeralValues) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|earlier| !is_for_same_root(earlier, &values));
+        if !values.is_empty() {
+            all.push(values);
+        }
+    }
+
+    /// The value of [`EPHEMERAL_HEADER`](formwork_api::EPHEMERAL_HEADER), in ASCII; `None` without values.
+    pub(crate) fn header(&self) -> Option<Secret<String>> {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if all.is_empty() {
+            return None;
+        }
+        let mut text = String::new();
+        for unit in serde_json::json!(*all).to_string().encode_utf16() {
+            match u8::try_from(unit) {
+                Ok(byte @ b' '..=b'~') => text.push(byte.into()),
+                _ => _ = write!(text, "\\u{unit:04x}"),
+            }
+        }
+        Some(Secret::new(text))
+    }
+}
+
+fn is_for_same_root(left: &EphemeralValues, right: &EphemeralValues) -> bool {
+    (&left.target, &left.source, &left.workspace) == (&right.target, &right.source, &right.workspace)
+}
+
+/// Supplies the ephemeral values of the `described` roots that a forma declares, and leaves only their names in it.
+pub(crate) fn take_from(
+    forma: &mut Forma,
+    described: &[&RootDescription],
+    supplied: &SuppliedValues,
+) -> Diagnostics {
+    let mut found = Diagnostics::default();
+    let mut all: Vec<EphemeralValues> = Vec::new();
+    let mut written = Vec::new();
+    for root in forma.resources.iter_mut().filter(|resource| is_module_call(&resource.type_name)) {
+        let Some(description) = description_of(&root.properties, described) else { continue };
+        let mut values = EphemeralValues {
+            target: Some(root.target.to_string()),
+            source: Some(description.source.clone()),
+            workspace: CallView::of(&root.properties).workspace().map(str::to_owned),
+            ..description.ephemeral.clone()
+        };
+        let mut properties: IndexMap<Arc<str>, Expr> =
+            root.properties.members().into_iter().flatten().collect();
+        let (inputs, referring) = take_inputs(&mut properties, &description.ephemeral_variables);
+        written.extend(inputs.values.values().cloned());
+        values.extend(inputs);
+        values.environment.retain(|name, _| !referring.contains(name));
+        values.values.retain(|name, _| !referring.contains(name));
+        if !values.is_empty() {
+            let names: BTreeSet<&str> = values.names().collect();
+            properties.insert(EPHEMERAL_INPUTS.into(), Expr::Plain(names.into_iter().collect()));
+        }
+        root.properties = Expr::object(properties);
+        if all.iter().any(|other| is_for_same_root(other, &values) && *other != values) {
+            let message = format!(
+                "`{}` shares its directory, workspace and target with another root module, but has different ephemeral values",
+                root.label
+            );
+            let error = Diagnostic::error(DiagnosticCode::InvalidValue, root.path.clone(), message);
+            found.push(error.hint("give it a target of its own"));
+        }
+        all.push(values);
+    }
+    // A variable of the forma goes to the server with its value, unless it is sensitive.
+    let feeds_one = |property: &&mut Json| written.iter().any(|value| repeats(value, &property["Value"]));
+    for property in forma.properties.values_mut().filter(feeds_one) {
+        *property =
+            serde_json::json!({ "Flag": property["Flag"], "Type": property["Type"], "Sensitive": true });
+    }
+    for values in all {
+        supplied.supply(values);
+    }
+    found
+}
+
+/// The description from which a root with ephemeral variables has its properties. One directory may be read with several sets
+/// of variable files.
+fn description_of<'d>(properties: &Expr, described: &[&'d RootDescription]) -> Option<&'d RootDescription> {
+    let call = CallView::of(properties);
+    let files =
+        properties.at(&Path::of(["variableFiles"])).and_then(|files| literal(&files)).unwrap_or_default();
+    let has_files = |root: &&RootDescription| {
+        root.variable_files.len() == files.as_object().map_or(0, serde_json::Map::len)
+            && root.variable_files.iter().all(|(key, text)| files[key] == *text)
+    };
+    let is_own = |root: &&RootDescription| {
+        !root.ephemeral_variables.is_empty() && call.is_root() && call.source() == Some(root.source.as_str())
+    };
+    let own = || described.iter().copied().filter(is_own);
+    own().find(has_files).or_else(|| own().next())
+}
+
+/// Removes the inputs with these names, and returns their values. Also returns the names of those that stay, because they
+/// refer to a resource.
+fn take_inputs(
+    properties: &mut IndexMap<Arc<str>, Expr>,
+    names: &[String],
+) -> (EphemeralValues, BTreeSet<String>) {
+    let mut taken = EphemeralValues::default();
+    let mut referring = BTreeSet::new();
+    for group in INPUTS {
+        let Some(members) = properties.get(group).and_then(members_of) else { continue };
+        let mut inputs: IndexMap<Arc<str>, Expr> = members.into_iter().collect();
+        let count = inputs.len();
+        for name in names {
+            match inputs.get(name.as_str()).map(literal) {
+                Some(Some(value)) => {
+                    inputs.shift_remove(name.as_str());
+                    taken.values.insert(name.clone(), value);
+                }
+                Some(None) => _ = referring.insert(name.clone()),
+                None => {}
+            }
+        }
+        if inputs.is_empty() && count > 0 {
+            properties.shift_remove(group);
+        } else if inputs.len() < count {
+            properties.insert(group.into(), Expr::object(inputs));
+        }
+    }
+    (taken, referring)
+}
+
+/// The members of an object, which may be secret as a whole.
+fn members_of(value: &Expr) -> Option<Vec<(Arc<str>, Expr)>> {
+    let Tree::Leaf(ExprLeaf::Secret(whole)) = value else { return value.members() };
+    let secret = |member: &Json| Expr::Leaf(ExprLeaf::Secret(Secret::new(member.clone())));
+    Some(
+        whole
+            .expose()
+            .as_object()?
+            .iter()
+            .map(|(name, member)| (name.as_str().into(), secret(member)))
+            .collect(),
+    )
+}
+
+/// A value with its secrets in the clear; `None` if it has a reference.
+fn literal(value: &Expr) -> Option<Json> {
+    let plain = value.try_map::<Infallible, ()>(&mut |_, leaf| match leaf {
+        ExprLeaf::Secret(secret) => Ok(Some(Tree::Plain(secret.expose().clone()))),
+        _ => Err(()),
+    });
+    plain.ok()??.into_plain()
+}
+
+/// Whether a value has a string of a variable of the forma in it.
+fn repeats(value: &Json, variable: &Json) -> bool {
+    let mut texts = Vec::new();
+    formwork_secret::for_each_text(value, &mut |text| texts.push(text.to_owned()));
+    let mut is_repeated = !variable.is_null() && !variable.is_boolean() && value == variable;
+    formwork_secret::for_each_text(variable, &mut |part| {
+        // A short string may occur in it by chance.
+        is_repeated |= texts
+            .iter()
+            .any(|text| !part.is_empty() && text == part || part.len() >= 8 && text.contains(part));
+    });
+    is_repeated
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_header_is_ascii_and_has_only_the_latest_values_of_a_root() {
+        let supplied = SuppliedValues::default();
+        let with = |text: &str| EphemeralValues {
+            environment: [("token".to_owned(), text.to_owned())].into(),
+            ..EphemeralValues::default()
+        };
+        supplied.supply(with("old"));
+        supplied.supply(with("é\n\u{7f}🔑"));
+        let header = supplied.header().expect("it has values");
+        assert!(header.expose().bytes().all(|byte| byte.is_ascii_graphic()));
+        let read: Vec<EphemeralValues> = serde_json::from_str(header.expose()).expect("JSON");
+        assert_eq!(read, [with("é\n\u{7f}🔑")]);
+
+        supplied.supply(EphemeralValues::default());
+        assert!(supplied.header().is_none());
+    }
+}

@@ -1,0 +1,90 @@
+//! The root modules of a forma, for the commands that do not plan it, and the warning about their ephemeral variables.
+
+use crate::forma::FormaPlanner;
+use crate::forma::stacks::NamedStack;
+use formwork_core_model::group::{CallView, is_module_call};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, Mode, OnFailure, Path, ProjectId, Row, RowId, WireCode,
+};
+use formwork_deploy::authorise::Clearance;
+use formwork_forma_model::{DesireRequest, Forma, desired};
+use formwork_services::error::ControlError;
+use std::collections::BTreeSet;
+
+impl FormaPlanner {
+    /// Makes this request read and destroy the roots among `rows` with the forma's code and variables. They may refer to the
+    /// `known` rows.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` if the caller may not run that code.
+    pub async fn declare_roots(
+        &self,
+        clearance: &Clearance,
+        project: &ProjectId,
+        forma: &Forma,
+        rows: &[&Row],
+        known: &[&Row],
+    ) -> Result<(), ControlError> {
+        let mut resources = forma.resources.iter();
+        if !resources.any(|resource| {
+            is_module_call(&resource.type_name) && CallView::of(&resource.properties).is_root()
+        }) {
+            return Ok(());
+        }
+        let request = DesireRequest {
+            project,
+            mode: Mode::Patch,
+            on_failure: OnFailure::Continue,
+            catalog: &*self.catalog,
+        };
+        self.pipeline.consultant.declare_roots(clearance, &desired(forma, &request), rows, known).await
+    }
+
+    /// Does that for the rows that a destroy deletes. A caller who may not run the forma's code gets the applied one, and a
+    /// warning.
+    pub(in crate::forma) async fn destroy_roots_as_declared(
+        &self,
+        clearance: &Clearance,
+        project: &ProjectId,
+        forma: &Forma,
+        all: &[(String, Vec<Row>)],
+        to_delete: &BTreeSet<RowId>,
+    ) -> Result<Option<Diagnostic>, ControlError> {
+        let stored: Vec<&Row> = all.iter().flat_map(|(_, rows)| rows).collect();
+        let going: Vec<&Row> = stored.iter().copied().filter(|row| to_delete.contains(&row.id)).collect();
+        match self.declare_roots(clearance, project, forma, &going, &stored).await {
+            Err(error) if error.code == WireCode::Forbidden => {
+                let message = "Root modules are destroyed with their last applied code, since you may not run this version";
+                Ok(Some(Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message)))
+            }
+            declared => declared.map(|()| None),
+        }
+    }
+}
+
+/// A warning for each root with an ephemeral value in a stack that has policies.
+pub(super) fn policy_warnings(forma: &Forma, stacks: &[NamedStack]) -> Vec<Diagnostic> {
+    let has_policies = |label: &str| {
+        let declared = forma
+            .stacks
+            .iter()
+            .find(|stack| *stack.label == *label)
+            .and_then(|stack| stack.policies.as_ref());
+        let stored = stacks.iter().find(|stack| stack.label == label).and_then(NamedStack::doc);
+        declared.or(stored.map(|doc| &doc.policies)).is_some_and(|policies| !policies.is_empty())
+    };
+    let mut warnings = Vec::new();
+    for root in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
+        if let Some(name) = CallView::of(&root.properties).ephemeral_inputs().first()
+            && has_policies(&root.stack)
+        {
+            let message = format!(
+                "The ephemeral variable `{name}` of `{}` is not stored, so the TTL and auto-reconcile policies of stack `{}` \
+                 fail unless the server has `TF_VAR_{name}`",
+                root.label, root.stack
+            );
+            warnings.push(Diagnostic::warning(DiagnosticCode::InvalidValue, root.path.clone(), message));
+        }
+    }
+    warnings
+}

@@ -1,0 +1,92 @@
+//! Has the program validate the Terraform roots that a source declares. It gets no variable, and reads no object.
+
+use super::provider_checks::{MessageRedactor, display_message};
+use crate::consult::Consultant;
+use formwork_core_model::group::{CallView, is_module_call};
+use formwork_core_model::reserved::{PROVIDERS, TARGET, WARNING};
+use formwork_core_model::{
+    Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json, Path, ResourceDesired, Secret,
+    TargetName,
+};
+use formwork_engine::versions::VersionChoice;
+use formwork_plugin::ValidateRequest;
+use serde_json::json;
+
+/// The properties that identify a root's code.
+const CODE_PROPERTIES: [&str; 3] = ["source", "checksum", "workspace"];
+/// The setting of a target that names a root's checkout.
+const WORKING_DIRECTORY: &str = "workingDirectory";
+
+/// The result of validating roots.
+#[derive(Debug, Default)]
+pub struct RootValidation {
+    /// The errors and the warnings, at the roots' `source`.
+    pub found: Diagnostics,
+    /// The labels of the roots that could not be validated. A warning says why.
+    pub unchecked: Vec<String>,
+}
+
+impl Consultant {
+    /// Validates the code of the declared roots. That starts their providers on this machine, so call it only for its operator.
+    pub async fn validate_roots(&self, desired: &Desired) -> RootValidation {
+        let mut result = RootValidation::default();
+        for root in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+            if !is_module_call(&root.type_name) || !CallView::of(&root.properties).is_root() {
+                continue;
+            }
+            let path = root.properties_path.key(CODE_PROPERTIES[0]);
+            let about = |text: &str| {
+                display_message(&format!("`{}`: {text}", root.label), &MessageRedactor::default())
+            };
+            let warning =
+                |text: &str| Diagnostic::warning(DiagnosticCode::InvalidValue, path.clone(), about(text));
+            let answer = match self.registry.plugin(&root.type_name) {
+                Some(plugin) => {
+                    plugin.validate(request(root, desired)).await.map_err(|error| error.to_string())
+                }
+                None => Err("the plugin that runs it is not loaded".to_owned()),
+            };
+            let problems = answer.unwrap_or_else(|reason| {
+                result.unchecked.push(root.label.to_string());
+                result.found.push(
+                    warning(&format!("it was not validated: {reason}")).refined(ErrorCode::CheckFailed),
+                );
+                Vec::new()
+            });
+            for problem in problems {
+                result.found.push(if problem.path == Path::of([WARNING]) {
+                    warning(&problem.message).refined(ErrorCode::PluginWarning)
+                } else {
+                    Diagnostic::error(DiagnosticCode::InvalidValue, path.clone(), about(&problem.message))
+                });
+            }
+        }
+        result.found.locate(|diagnostic| desired.source_map.place(&diagnostic.path));
+        result
+    }
+}
+
+/// The request with a root's code and, under [`TARGET`], a configuration that names its checkout.
+fn request(root: &ResourceDesired, desired: &Desired) -> ValidateRequest {
+    let plain = |value: &Expr, name: &str| -> Json {
+        value.at(&Path::of([name])).and_then(Expr::into_plain).unwrap_or_default()
+    };
+    let mut resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
+    let name = root.target.as_ref().map(TargetName::as_str);
+    let target = resources.find(|resource| resource.is_target() && Some(resource.label.as_str()) == name);
+    let config = target.and_then(|target| target.as_target().config());
+    let directory = config.map(|config| plain(&config, WORKING_DIRECTORY));
+    let versions = VersionChoice::current().versions();
+
+    let mut properties =
+        json!({ TARGET: { "Targets": {}, WORKING_DIRECTORY: directory, PROVIDERS: versions } });
+    for name in CODE_PROPERTIES {
+        properties[name] = plain(&root.properties, name);
+    }
+    ValidateRequest {
+        resource_type: root.type_name.clone(),
+        label: root.label.clone(),
+        properties: Secret::new(properties),
+        secret_paths: Vec::new(),
+    }
+}

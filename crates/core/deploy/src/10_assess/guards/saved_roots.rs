@@ -1,0 +1,67 @@
+//! Prepares the root modules of a saved plan or a review, which have their code and no ephemeral value.
+
+use crate::assess::GuardContext;
+use crate::assess::assessment::{Assessment, RefusalKind};
+use crate::sent_code::CodeUse;
+use formwork_core_model::group::{CallView, EphemeralValues, is_module_call};
+use formwork_core_model::{Row, Step};
+use formwork_engine::{DeclaredRoot, Requester};
+use formwork_services::error::ControlError;
+
+/// Refuses a run that lacks an ephemeral value which the plan was made with, before any step has begun or an approval is
+/// used up. Makes the later reads of the roots run the plan's code.
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let GuardContext { plan, prepared, clearance, options, assessor, .. } = *context;
+    if options.saved_at.is_none() {
+        return Ok(());
+    }
+    let requester = Requester::current();
+    let mut roots = Vec::new();
+    for step in plan.steps.iter().filter(|step| is_module_call(&step.type_name)) {
+        if let Some(name) = lacking(step, &prepared.rows, &requester) {
+            let message = format!(
+                "`{}` needs a value for its ephemeral variable `{name}`, which no plan stores. {}.",
+                step.label,
+                EphemeralValues::how_to_supply(name)
+            );
+            assessment.refuse(RefusalKind::Blocked, ControlError::validation(message).about(step));
+        }
+        let root = DeclaredRoot::of_step(step, &prepared.secrets, &prepared.handover);
+        roots.extend(step.row.existing().zip(root).filter(|_| step.action.has_effect()));
+    }
+    if roots.is_empty() {
+        return Ok(());
+    }
+    // The sender of a review's code is its submitter, who was checked then.
+    let sender = options.review_id.is_none().then_some(&**clearance);
+    assessor.sent_code.check(sender, &plan.project, &CodeUse::in_plan(plan)).await?;
+    for (row, root) in roots {
+        requester.declare_root(row, root);
+    }
+    Ok(())
+}
+
+/// An ephemeral variable that a step's root was planned with, and for which the request has no value.
+fn lacking<'s>(step: &'s Step, rows: &'s [Row], requester: &Requester) -> Option<&'s str> {
+    if !step.action.has_effect() {
+        return None;
+    }
+    let given = requester.ephemeral_values(step.target.name.as_str());
+    if let Some(after) = &step.after {
+        return first_not_given(&CallView::of(after), given);
+    }
+    let row = rows.iter().find(|row| step.row.existing() == Some(&row.id))?;
+    first_not_given(&CallView::of(&row.current.as_ref()?.sent), given)
+}
+
+fn first_not_given<'s, L: Clone>(
+    call: &CallView<'s, L>,
+    mut given: Vec<&EphemeralValues>,
+) -> Option<&'s str> {
+    given.retain(|values| values.is_for_root(call.source(), call.workspace()));
+    let is_given = |name: &str| given.iter().flat_map(|values| values.names()).any(|own| own == name);
+    call.ephemeral_inputs().into_iter().find(|name| !is_given(name))
+}

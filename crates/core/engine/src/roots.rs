@@ -1,0 +1,160 @@
+//! What a request knows about root modules, and the store does not: their present declarations, and the values of their
+//! ephemeral variables.
+//!
+//! Only a root's code can read its objects, and a read is a plan of that code. So a read, a delete and the question of a drift
+//! check carry the declaration that the request has. Without one, the plugin runs the stored code.
+
+use crate::concurrency::Requester;
+use crate::private::{send_reads, with_requests};
+use formwork_core_model::group::{CallView, EphemeralValues, Requested, is_module_call};
+use formwork_core_model::reserved::DECLARED;
+use formwork_core_model::{
+    Action, Handover, Json, Path, PlannedLeaf, RowId, Secret, SecretSlots, SlotId, Step, Tree,
+};
+use serde_json::json;
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+static NEXT_PLANNING: AtomicU64 = AtomicU64::new(1);
+
+/// A root module as a request declares it.
+#[derive(Clone, Debug)]
+pub struct DeclaredRoot {
+    /// Its properties with their secrets, and the paths of the unknown and of the secret values.
+    call: Secret<Json>,
+    /// Whether it comes from a command that applies nothing, such as a destroy.
+    is_unplanned: bool,
+    requested: Option<Requested>,
+    reads: Option<Secret<Json>>,
+}
+
+impl DeclaredRoot {
+    /// The declaration of a destroy or a drift check: an object with `properties`, and the paths `unknown` and `secret`.
+    pub fn unplanned(mut call: Json) -> Self {
+        call["isUnplanned"] = true.into();
+        Self { call: Secret::new(call), is_unplanned: true, requested: None, reads: None }
+    }
+
+    /// The declaration that a question or a step has.
+    pub(crate) fn planned(
+        properties: &Json,
+        [unknown, secret]: [&[Path]; 2],
+        requested: Option<&Requested>,
+        reads: Option<&Secret<Json>>,
+    ) -> Self {
+        let call = Secret::new(json!({ "properties": properties, "unknown": unknown, "secret": secret }));
+        Self { call, is_unplanned: false, requested: requested.cloned(), reads: reads.cloned() }
+    }
+
+    /// The declaration that a step gives an existing root; `None` for any other step.
+    pub fn of_step(step: &Step, secrets: &SecretSlots, handover: &Handover) -> Option<Self> {
+        let declares = matches!(step.action, Action::Update | Action::Replace | Action::Record);
+        let after = step.after.as_ref().filter(|_| declares && is_module_call(&step.type_name))?;
+        if !CallView::of(after).is_root() {
+            return None;
+        }
+        let mut unknown = Vec::new();
+        let mut secret = Vec::new();
+        let Ok(filled) = after.try_map::<Infallible, Infallible>(&mut |path, leaf| {
+            let known = match leaf {
+                PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) => {
+                    secrets.get(&SlotId::new(digest.short()))
+                }
+                PlannedLeaf::Unknown { .. } => None,
+            };
+            let paths = if known.is_some() { &mut secret } else { &mut unknown };
+            paths.push(path.clone());
+            Ok(Some(Tree::Plain(known.map(|value| value.expose().clone()).unwrap_or_default())))
+        });
+        let reads =
+            handover.group_reads.get(&(step.stack.clone(), step.type_name.clone(), step.label.clone()));
+        let properties = filled.and_then(Tree::into_plain)?;
+        Some(Self::planned(&properties, [&unknown, &secret], handover.requested.get(&step.id), reads))
+    }
+
+    /// Adds it to the configuration of the root's target.
+    pub(crate) fn add_to(&self, config: Secret<Json>) -> Secret<Json> {
+        let mut config = with_requests(config, self.requested.as_ref());
+        send_reads(&mut config, self.reads.as_ref());
+        let mut members = config.expose().as_object().cloned().unwrap_or_default();
+        members.insert(DECLARED.to_owned(), self.call.expose().clone());
+        Secret::new(members.into())
+    }
+}
+
+/// The roots of one request, which its operation shares.
+#[derive(Debug)]
+pub(crate) struct RequestRoots {
+    /// The plugin reuses a root's plan only under the same number.
+    planning: AtomicU64,
+    ephemeral: Vec<EphemeralValues>,
+    declared: Mutex<HashMap<RowId, DeclaredRoot>>,
+}
+
+impl RequestRoots {
+    pub(crate) fn new(ephemeral: Vec<EphemeralValues>) -> Self {
+        let planning = NEXT_PLANNING.fetch_add(1, Ordering::Relaxed).into();
+        Self { planning, ephemeral, declared: Mutex::default() }
+    }
+
+    fn declared(&self) -> MutexGuard<'_, HashMap<RowId, DeclaredRoot>> {
+        self.declared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Requester {
+    /// Begins another planning, which reads all roots again.
+    pub fn begin_planning(&self) {
+        if let Some(roots) = self.roots() {
+            roots.planning.store(NEXT_PLANNING.fetch_add(1, Ordering::Relaxed), Ordering::Relaxed);
+            roots.declared().clear();
+        }
+    }
+
+    /// The number of its planning, which is 0 for work that belongs to no request.
+    pub(crate) fn planning(&self) -> u64 {
+        self.roots().map_or(0, |roots| roots.planning.load(Ordering::Relaxed))
+    }
+
+    /// Makes the later reads of a row run this declaration. The caller has checked that its code may run.
+    pub fn declare_root(&self, row: &RowId, root: DeclaredRoot) {
+        if let Some(roots) = self.roots() {
+            roots.declared().insert(row.clone(), root);
+        }
+    }
+
+    /// Drops the declaration of a row that is being written.
+    pub(crate) fn forget_root(&self, row: &RowId) {
+        if let Some(roots) = self.roots() {
+            roots.declared().remove(row);
+        }
+    }
+
+    pub(crate) fn declared_root(&self, row: &RowId) -> Option<DeclaredRoot> {
+        self.roots()?.declared().get(row).cloned()
+    }
+
+    /// A target's configuration with the row's declaration, if there is one.
+    pub(crate) fn with_declared_root(&self, row: &RowId, config: Secret<Json>) -> Secret<Json> {
+        match self.declared_root(row) {
+            Some(root) => root.add_to(config),
+            None => config,
+        }
+    }
+
+    /// The same for a delete. The declaration of a replacement is not that of the object which it replaces.
+    pub(crate) fn with_destroyed_root(&self, row: &RowId, config: Secret<Json>) -> Secret<Json> {
+        match self.declared_root(row) {
+            Some(root) if root.is_unplanned => root.add_to(config),
+            _ => config,
+        }
+    }
+
+    /// The values of ephemeral variables that it has for the roots on a target.
+    pub fn ephemeral_values(&self, target: &str) -> Vec<&EphemeralValues> {
+        let all = self.roots().into_iter().flat_map(|roots| &roots.ephemeral);
+        all.filter(|values| values.is_for_target(target)).collect()
+    }
+}

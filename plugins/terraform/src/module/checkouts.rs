@@ -1,0 +1,163 @@
+//! Names a root's directory by its project, and finds that directory on this machine.
+//!
+//! **Architecture invariant:** a root's target has `project:ID/./SOURCE` as its working directory, which is the same in every
+//! checkout. A directory counts as a checkout only while its `formwork.json` has that id.
+
+use super::call::Call;
+use crate::directory::{Directory, END_OF_CHECKOUT, project_id};
+use formwork_files::{Flush, Mode};
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt as _;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+/// Precedes a project's id in a working directory.
+const PROJECT: &str = "project:";
+/// The variable with the project of the command that has started this plugin. A server has none.
+const OF_COMMAND: &str = "FORMWORK_PLUGIN_CHECKOUT";
+/// The file, in an installed root's directory, with the project in which that version was last seen.
+const RECORD_FILE: &str = "checkout";
+
+/// The working directory of a root's target. A project without an id can only be named by its path.
+pub fn working_directory(project: &Path, source: &str) -> String {
+    let start =
+        project_id(project).map_or_else(|| project.display().to_string(), |id| format!("{PROJECT}{id}"));
+    format!("{start}{END_OF_CHECKOUT}{}", source.trim_start_matches("./"))
+}
+
+/// Notes that a project has an installed version of a root. A server with the same data directory runs it there.
+///
+/// # Errors
+/// The note cannot be written.
+pub fn record(modules: &Path, checksum: &str, project: &Path) -> io::Result<()> {
+    let project = std::path::absolute(project)?;
+    if recorded(modules, checksum).as_ref() == Some(&project) {
+        return Ok(());
+    }
+    let file = modules.join(checksum).join(RECORD_FILE);
+    formwork_files::write(&file, project.as_os_str().as_encoded_bytes(), Mode::Masked(0o666), Flush::Nothing)
+}
+
+/// The project that was last [recorded](record) for a version of a root.
+pub fn recorded(modules: &Path, checksum: &str) -> Option<PathBuf> {
+    let bytes = fs::read(modules.join(checksum).join(RECORD_FILE)).ok()?;
+    Some(OsString::from_vec(bytes).into())
+}
+
+/// Whether two directories are checkouts of one project. Without an id, a root stays in the checkout that planned it.
+pub fn are_of_one_project(one: &Path, other: &Path) -> bool {
+    project_id(one).is_some_and(|id| project_id(other) == Some(id))
+}
+
+/// The facts from which a target's working directory is found.
+pub(super) struct CheckoutSearch<'a> {
+    /// The directory of installed modules.
+    pub(super) modules: &'a Path,
+    /// The directory in which Formwork was started.
+    pub(super) started: &'a Path,
+    /// The declaration that is planned or applied.
+    pub(super) declared: Option<&'a Call>,
+    /// The declaration and the directory of the last run.
+    pub(super) applied: Option<&'a Call>,
+    pub(super) last: Option<&'a Directory>,
+}
+
+impl CheckoutSearch<'_> {
+    /// The directory that a setting names; `None` if this machine does not have it.
+    pub(super) fn find(&self, setting: &str) -> Option<PathBuf> {
+        self.find_from(setting, std::env::var_os(OF_COMMAND).map(PathBuf::from))
+    }
+
+    /// Moves a provider's working directory into the command's checkout, if `paths.inCheckout` gave it in another.
+    pub(super) fn follow(&self, directory: &mut PathBuf) {
+        let setting =
+            directory.to_str().filter(|text| text.starts_with('/') && text.contains(END_OF_CHECKOUT));
+        if let Some(found) = setting.and_then(|setting| self.find(setting)) {
+            *directory = found;
+        }
+    }
+
+    fn find_from(&self, setting: &str, of_command: Option<PathBuf>) -> Option<PathBuf> {
+        let as_written = || Some(self.started.join(setting)).filter(|path| path.is_dir());
+        let Some((start, relative)) = setting.split_once(END_OF_CHECKOUT) else { return as_written() };
+        let within = |project: PathBuf, id: &str| {
+            let directory = project.join(".").join(relative);
+            (project_id(&project).as_deref() == Some(id) && directory.is_dir()).then_some(directory)
+        };
+        if let Some(id) = start.strip_prefix(PROJECT) {
+            // The checkout of the last run need not have the files of a new declaration.
+            let last = self.last.filter(|_| self.declared.is_none()).and_then(Directory::root);
+            let call = self.declared.or(self.applied);
+            let seen = call.and_then(|call| recorded(self.modules, call.checksum().ok()?));
+            return [of_command, last, seen].into_iter().flatten().find_map(|project| within(project, id));
+        }
+        // `paths.inCheckout` and earlier releases give the path of some checkout, which may be gone.
+        let start = Path::new(start);
+        let id = if start.is_dir() {
+            project_id(start)
+        } else {
+            // Without a record of the project, a declaration is taken to come from the command's.
+            let of_declaration = || project_id(of_command.as_deref().filter(|_| self.declared.is_some())?);
+            self.last.and_then(Directory::project).map(str::to_owned).or_else(of_declaration)
+        };
+        let here = of_command.zip(id).and_then(|(project, id)| within(project, &id));
+        here.or_else(as_written)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    /// Two clones of a project and another project, each with a root in `infra`, and an installed version of that root.
+    fn machine() -> (tempfile::TempDir, Call) {
+        let top = tempfile::tempdir().expect("a directory");
+        for (name, id) in [("first", "a"), ("clone", "a"), ("other", "b")] {
+            fs::create_dir_all(top.path().join(name).join("infra")).expect("created");
+            let file = top.path().join(name).join("formwork.json");
+            fs::write(file, json!({ "id": id }).to_string()).expect("written");
+        }
+        let checksum = "0".repeat(64);
+        fs::create_dir(top.path().join(&checksum)).expect("created");
+        let properties = json!({ "source": "./infra", "checksum": checksum, "workspace": "default" });
+        (top, Call::new(&properties, &[], &[]))
+    }
+
+    #[test]
+    fn a_root_runs_in_the_commands_checkout_or_else_where_its_version_was_seen() {
+        let (top, call) = machine();
+        let top = top.path();
+        let setting = working_directory(&top.join("first"), "./infra");
+        assert_eq!(setting, "project:a/./infra");
+        let search =
+            CheckoutSearch { modules: top, started: top, declared: Some(&call), applied: None, last: None };
+        let from = |name: &str| search.find_from(&setting, Some(top.join(name)));
+        assert_eq!(from("other"), None);
+
+        record(top, call.checksum().expect("valid"), &top.join("first")).expect("recorded");
+        assert_eq!(from("other"), Some(top.join("first/infra")));
+        assert_eq!(from("clone"), Some(top.join("clone/infra")));
+    }
+
+    #[test]
+    fn a_released_target_follows_the_command_only_into_a_clone() {
+        let (top, call) = machine();
+        let top = top.path();
+        let setting = format!("{}/first/./infra", top.display());
+        let last = Directory::of(Path::new(&setting));
+        let search = CheckoutSearch {
+            modules: top,
+            started: top,
+            declared: None,
+            applied: Some(&call),
+            last: Some(&last),
+        };
+        let from = |name: &str| search.find_from(&setting, Some(top.join(name)));
+        assert_eq!(from("other"), Some(top.join("first/infra")));
+
+        fs::remove_dir_all(top.join("first")).expect("removed");
+        assert_eq!(from("clone"), Some(top.join("clone/infra")));
+        assert_eq!(from("other"), None);
+    }
+}
