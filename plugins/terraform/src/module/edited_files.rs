@@ -1,5 +1,6 @@
 //! Names the files in which a module differs from the one that its call last ran.
 
+use super::manifest::LEFT_OUT_FILE;
 use super::root::Module;
 use super::workspace::is_configuration;
 use formwork_hcl::{Links, Package};
@@ -32,19 +33,20 @@ pub(super) fn describe(module: &Module, before: &FileDigests) -> Option<String> 
         return None;
     }
     let after = digests(module);
-    if after.is_empty() || after == *before {
+    let listed = differences(before, &after);
+    if after.is_empty() || listed.is_empty() {
         return None;
     }
     let origin = if module.sent.is_some() { ", and was sent by a caller" } else { "" };
     let state = if before.is_empty() { "is new" } else { "has changed" };
-    Some(format!("the module's code {state}{origin}: {}", differences(before, &after)))
+    Some(format!("the module's code {state}{origin}: {listed}"))
 }
 
-/// Lists the files that differ. The module's own come first, and among those its configuration.
+/// Lists the user's files that differ. The module's own come first, and among those its configuration.
 fn differences(before: &FileDigests, after: &FileDigests) -> String {
     let paths: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
-    let mut paths: Vec<&String> =
-        paths.into_iter().filter(|path| before.get(*path) != after.get(*path)).collect();
+    let is_edited = |path: &&String| before.get(*path) != after.get(*path) && !path.ends_with(LEFT_OUT_FILE);
+    let mut paths: Vec<&String> = paths.into_iter().filter(is_edited).collect();
     paths.sort_by_key(|path| (!path.starts_with("main/"), !is_configuration(path)));
 
     let mut named = Vec::new();
@@ -69,6 +71,12 @@ fn differences(before: &FileDigests, after: &FileDigests) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_list_of_left_out_files_is_no_edit() {
+        let after = FileDigests::from([(format!("main/{LEFT_OUT_FILE}"), "1".to_owned())]);
+        assert_eq!(differences(&FileDigests::new(), &after), "");
+    }
 
     #[test]
     fn the_modules_own_configuration_is_named_first() {

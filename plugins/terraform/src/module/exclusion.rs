@@ -30,15 +30,18 @@ impl Runner {
         if excluded.is_empty() {
             return Ok(Vec::new());
         }
-        let native = excluded.iter().map(|address| format!("-exclude={CALL}.{address}")).collect();
+        let native = excluded.iter().map(flag).collect();
         let has_exclude = self.program(&root.directory, root.sent.as_ref()).await?.has_exclude;
         if has_exclude && unmatched(excluded, &requests.existing).is_none() {
             return Ok(native);
         }
-        let mut objects = match self.changing_objects(resolved, root).await {
+        let mut objects = match self.changing_objects(resolved, root, &[]).await {
             Ok(objects) => objects,
             // An object is often excluded because it cannot be planned.
-            Err(Failure::Rejected(_)) if has_exclude => return Ok(native),
+            Err(Failure::Rejected(_)) if has_exclude => {
+                Box::pin(self.check_each_is_needed(resolved, root, requests)).await?;
+                return Ok(native);
+            }
             Err(failure) => return Err(failure),
         };
         objects.extend(requests.existing.iter().cloned());
@@ -52,14 +55,44 @@ impl Runner {
         Ok(remaining.iter().map(|address| format!("-target={CALL}.{address}")).collect())
     }
 
-    /// The addresses that a whole plan would change, found without reading any object.
+    /// Checks the addresses that the state lacks, although the whole plan is rejected. Each is tried with only the others
+    /// excluded. If that is rejected too, it names the cause, or else the real plan fails as well.
+    async fn check_each_is_needed(
+        &self,
+        resolved: &ResolvedCall,
+        root: &Root,
+        requests: &Requests,
+    ) -> Result<(), Failure> {
+        for selector in &requests.exclude {
+            let others: Vec<String> =
+                requests.exclude.iter().filter(|other| *other != selector).map(flag).collect();
+            if others.is_empty() || requests.existing.iter().any(|object| selector.selects(object)) {
+                continue;
+            }
+            match self.changing_objects(resolved, root, &others).await {
+                Ok(objects) if !objects.iter().any(|object| selector.selects(object)) => {
+                    return Err(Failure::rejected(format!(
+                        "the call has no object at `{selector}`, or another `--exclude` already leaves it out. Correct \
+                         or remove that address"
+                    )));
+                }
+                Ok(_) | Err(Failure::Rejected(_)) => {}
+                Err(failure) => return Err(failure),
+            }
+        }
+        Ok(())
+    }
+
+    /// The addresses that a plan with these flags would change, found without reading any object.
     async fn changing_objects(
         &self,
         resolved: &ResolvedCall,
         root: &Root,
+        flags: &[String],
     ) -> Result<Vec<ObjectAddress>, Failure> {
         let mut workspace = Workspace::new(self.journal()?.directory(), root, &resolved.stored.state, &[])?;
-        let arguments = [&["plan", "-refresh=false"][..], &QUIET].concat();
+        let mut arguments = [&["plan", "-refresh=false"][..], &QUIET].concat();
+        arguments.extend(flags.iter().map(String::as_str));
         let is_root = root.as_is.is_some();
         let mut found = Vec::new();
         let note = |event: Json| {
@@ -74,6 +107,11 @@ impl Runner {
         ran?;
         Ok(found)
     }
+}
+
+/// OpenTofu's flag that excludes an address.
+fn flag(address: &ObjectAddress) -> String {
+    format!("-exclude={CALL}.{address}")
 }
 
 /// The first of the selectors that stands for none of the objects.

@@ -3,11 +3,12 @@
 //! They come from the installed code, so the graph needs no state, no credentials and no upload to a server.
 
 use crate::error::CommandError;
+use crate::ui::notice;
 use formwork_api::{Graph, GraphEdge, GraphNode};
 use formwork_client::project::modules;
 use formwork_core_model::group::{CallView, data_type_in, type_in};
 use formwork_forma::{Forma, Resource};
-use formwork_hcl::{Configuration, HclError};
+use formwork_hcl::{Configuration, Dialect, HclError};
 use formwork_model::module_call::is_module;
 use formwork_module_install::{Bundle, Store};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,12 +22,22 @@ pub(super) fn with_objects(mut graph: Graph, forma: &Forma) -> Result<Graph, Com
         else {
             continue;
         };
-        let modules = configurations(&bundle).map_err(|error| {
-            CommandError::Unavailable(format!("cannot read the code of `{}`: {error}", call.label))
-        })?;
-        add(&mut graph, call, &formwork_hcl::dependencies(&modules));
+        add(&mut graph, call, &blocks_of(call.label.as_str(), &bundle));
     }
     Ok(graph)
+}
+
+/// The blocks of a call's module with their dependencies; none, with a warning, if its code cannot be parsed.
+fn blocks_of(label: &str, bundle: &Bundle) -> Vec<(String, BTreeSet<String>)> {
+    match configurations(bundle) {
+        Ok(modules) => formwork_hcl::dependencies(&modules),
+        Err(error) => {
+            notice::warn(&format!(
+                "`{label}` is drawn without its objects, since its code cannot be read: {error}"
+            ));
+            Vec::new()
+        }
+    }
 }
 
 /// The configurations of a module and of those that it calls, by the keys of the calls.
@@ -34,14 +45,8 @@ fn configurations(bundle: &Bundle) -> Result<BTreeMap<String, Configuration>, Hc
     let called = bundle.manifest.calls.iter().map(|call| (call.key.as_str(), call.directory.as_str()));
     let mut all = BTreeMap::new();
     for (key, directory) in called.chain([("", bundle.manifest.directory.as_str())]) {
-        let mut texts = BTreeMap::new();
-        for (path, file) in &bundle.files.files {
-            let (parent, name) = path.rsplit_once('/').unwrap_or(("", path.as_str()));
-            if parent == directory && Configuration::is_file(name) {
-                texts.insert(name.to_owned(), String::from_utf8_lossy(&file.content).into_owned());
-            }
-        }
-        all.insert(key.to_owned(), Configuration::parse(&texts)?);
+        let configuration = bundle.files.configuration(directory, Dialect::OpenTofu)?;
+        all.insert(key.to_owned(), configuration.unwrap_or_default());
     }
     Ok(all)
 }
@@ -73,4 +78,25 @@ fn add(graph: &mut Graph, call: &Resource, blocks: &[(String, BTreeSet<String>)]
         }
     }
     graph.nodes.splice(at..at, nodes);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_hcl::File;
+
+    #[test]
+    fn a_module_that_cannot_be_parsed_has_no_blocks() {
+        let count = |code: &str| {
+            let mut bundle = Bundle::default();
+            bundle.manifest.directory.push_str("main");
+            bundle
+                .files
+                .files
+                .insert("main/main.tf".to_owned(), File { content: code.into(), is_program: false });
+            blocks_of("web", &bundle).len()
+        };
+        assert_eq!(count(r#"resource "a_b" "c" {}"#), 1);
+        assert_eq!(count(r#"resource "a_b" "c" {"#), 0);
+    }
 }

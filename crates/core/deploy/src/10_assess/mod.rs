@@ -323,6 +323,11 @@ impl AssessedPlan<'_> {
         &self.prepared.plan
     }
 
+    /// Its changes as they are shown. An unattended plan has none.
+    pub fn changes(&self) -> &[PlanChange] {
+        &self.assessment.changes
+    }
+
     /// Lets a restore store its report when it begins, with the warnings of plugins about its deletes.
     pub fn add_report(&mut self, apply: &OperationId, mut report: ReportDoc) {
         for warning in self.assessment.warnings(Intent::Run) {

@@ -1,6 +1,6 @@
 //! `--exclude`, `destroy --only` and `graph` on the objects of a root or a call, and equal names in two roots.
 
-use super::{Life, PLAIN_CALL, fails, with_providers};
+use super::{Life, PLAIN_CALL, fails, site, with_providers};
 use formwork_rig::Program;
 use std::fs;
 
@@ -39,6 +39,11 @@ fn root(program: Program, code: &str) -> Option<Life> {
 fn the_objects_of_a_root_are_excluded_destroyed_and_drawn_with_opentofu() {
     let Some(life) = root(Program::OpenTofu, CODE) else { return };
     exclude_and_destroy(&life, "site");
+    // An object that cannot be planned must not hide a mistyped address.
+    let broken = "resource \"terraform_data\" \"broken\" { input = tonumber(local_file.note.filename) }";
+    write(&life, &format!("{CODE}{broken}\n"));
+    let line = "plan --exclude terraform_data.broken --exclude local_file.titel";
+    fails(&life, line, "no object at `local_file.titel`");
     let graph = life.0.command("graph --format dot").output().expect("it runs").stdout;
     let graph = String::from_utf8_lossy(&graph);
     let is_edge =
@@ -50,6 +55,18 @@ fn the_objects_of_a_root_are_excluded_destroyed_and_drawn_with_opentofu() {
 fn the_objects_of_a_call_are_excluded_and_destroyed_with_terraform() {
     let Some(life) = with_providers(Program::Terraform, &["local"], CODE, PLAIN_CALL) else { return };
     exclude_and_destroy(&life, ".");
+}
+
+#[test]
+fn a_destroy_of_objects_neither_strands_a_dependent_nor_edits_a_target() {
+    let Some(life) = site() else { return };
+    life.run(0, "apply --yes");
+    let line = "destroy --yes --only web/local_file.page";
+    fails(&life, line, "2 resource(s) depend on `web`");
+    life.run(0, "destroy --yes --only link --only key");
+    life.edit("new tflocal.Config {}", r#"new tflocal.Config { workingDirectory = "." }"#);
+    fails(&life, line, "would also change `disk`");
+    assert!(life.read("public/index.txt").is_some());
 }
 
 fn exclude_and_destroy(life: &Life, directory: &str) {
@@ -72,12 +89,10 @@ fn exclude_and_destroy(life: &Life, directory: &str) {
 #[test]
 fn equal_names_in_two_roots_are_only_a_warning() {
     let Some(life) = root(Program::OpenTofu, CODE) else { return };
-    let shared = life.0.directory().join("shared.txt");
-    write(&life, &CODE.replace("note.txt", &shared.display().to_string()));
-    let apply = |stack: &str| life.run(0, &format!("apply --yes -p rootStack={stack}"));
-    apply("s");
-    apply("other");
-    write(&life, CODE);
-    let said = apply("other");
-    assert!(said.contains("has the same name as `local_file.note` in `root` of the stack `s`"), "{said}");
+    life.run(0, "apply --yes");
+    let said = life.run(0, "apply --yes -p rootStack=other");
+    for name in ["title", "page", "note"] {
+        let clause = format!("has the same name as `local_file.{name}` in `root` of the stack `s`");
+        assert!(said.contains(&clause), "{said}");
+    }
 }

@@ -192,6 +192,11 @@ impl DestroySet {
         let wanted = request.what.row_filter()?;
         let unsearched = wanted.unsearched(&request.options, stacks);
         let is_selected = |label: &str, row: &Row| wanted.has(label, row) && !unsearched.contains(label);
+        Ok(Self::selecting(all, is_selected))
+    }
+
+    /// Like [`Self::of`], for the rows that `is_selected` accepts with the label of their stack.
+    fn selecting(all: &[(String, Vec<Row>)], is_selected: impl Fn(&str, &Row) -> bool) -> Self {
         let live = || {
             let rows = all.iter().flat_map(|(label, rows)| rows.iter().map(move |row| (label, row)));
             rows.filter(|(_, row)| row.is_live())
@@ -220,23 +225,12 @@ impl DestroySet {
             }
         }
         dependents.sort_by_key(ToString::to_string);
-        Ok(Self { to_delete, selected, dependents })
+        Self { to_delete, selected, dependents }
     }
 }
 
 /// The error for a destroy that has dependents and may not cascade.
-fn still_referenced(
-    clearance: &Clearance,
-    what: &DestroySelector,
-    mut dependents: Vec<Json>,
-) -> ControlError {
-    // Do not name the dependents in stacks that the caller may not see.
-    let is_hidden = |dependent: &&mut Json| {
-        dependent["stack"].as_str().is_some_and(|stack| stack != TARGET_STACK && !clearance.sees_stack(stack))
-    };
-    for hidden in dependents.iter_mut().filter(is_hidden) {
-        *hidden = serde_json::json!({ "stack": "(hidden)", "type": "(hidden)", "label": "(hidden)" });
-    }
+fn still_referenced(clearance: &Clearance, what: &DestroySelector, dependents: Vec<Json>) -> ControlError {
     let others = match what {
         DestroySelector::Declared(_) if what.whole_forma().is_none() => "depend on those of `--only`",
         DestroySelector::Declared(_) => "outside the forma depend on resources that it declares",
@@ -247,6 +241,17 @@ fn still_referenced(
         "{} resource(s) {others}; nothing was destroyed. Destroy them too with --on-dependents cascade.",
         dependents.len()
     );
+    listing_dependents(clearance, message, dependents)
+}
+
+/// A `STILL_REFERENCED` error that names the dependents, except in stacks that the caller may not see.
+fn listing_dependents(clearance: &Clearance, message: String, mut dependents: Vec<Json>) -> ControlError {
+    let is_hidden = |dependent: &&mut Json| {
+        dependent["stack"].as_str().is_some_and(|stack| stack != TARGET_STACK && !clearance.sees_stack(stack))
+    };
+    for hidden in dependents.iter_mut().filter(is_hidden) {
+        *hidden = serde_json::json!({ "stack": "(hidden)", "type": "(hidden)", "label": "(hidden)" });
+    }
     ControlError::new(WireCode::StillReferenced, message)
         .with_meta(serde_json::json!({ "dependents": dependents }))
 }

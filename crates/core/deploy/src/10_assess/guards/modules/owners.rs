@@ -114,7 +114,6 @@ impl Assessor {
         let mut scopes = Scopes::new(&self.locator, ScopeSource::Records);
         let mut found = Vec::new();
         let mut reported = BTreeSet::new();
-        let mut warned = BTreeSet::new();
         for plugin in plugins {
             // Each plugin spells identities in its own way, so the groups of two plugins are not compared.
             // Of the other resources, the plugin gets only those that may have an object of one of its groups.
@@ -155,6 +154,7 @@ impl Assessor {
                 .into_iter()
                 .map(|identity| ProviderObject { owner: &owners[identity.resource], identity })
                 .collect();
+            let mut namesakes = BTreeMap::<_, BTreeSet<_>>::new();
             for conflict in [
                 delete_conflicts(plan, &deletes, &objects),
                 import_conflicts(plan, &objects),
@@ -168,8 +168,9 @@ impl Assessor {
                 }
                 let is_hidden = hidden.contains(conflict.other.owner.stack);
                 if conflict.is_unproven_between_roots() {
-                    if conflict.deserves_warning() && warned.insert(conflict.step.id) {
-                        found.push(conflict.warning(&stack_names, is_hidden));
+                    if conflict.deserves_warning(plan, &targets) {
+                        let clause = conflict.equal_names(&stack_names, is_hidden);
+                        namesakes.entry(conflict.step.id).or_default().insert(clause);
                     }
                     continue;
                 }
@@ -190,6 +191,8 @@ impl Assessor {
                     found.push(conflict.diagnostic(&stack_names, is_hidden));
                 }
             }
+            let warnings = namesakes.into_iter();
+            found.extend(warnings.filter_map(|(id, clauses)| Some(names_warning(plan.step(id)?, &clauses))));
         }
         Ok(found)
     }
@@ -224,6 +227,17 @@ fn unidentified(step: &Step, reason: &str) -> Diagnostic {
         .refined(ErrorCode::ContentsUnknown)
         .hint("run `formwork plugin list`, and repair or upgrade the plugin that runs this project's modules")
         .at_step(step)
+}
+
+/// The warning for the names that a root's step shares with other roots, with a clause for each.
+fn names_warning(step: &Step, clauses: &BTreeSet<String>) -> Diagnostic {
+    let label = step.label.as_str();
+    let clauses: Vec<&str> = clauses.iter().map(String::as_str).collect();
+    let message = format!("{}. If the roots lead to one place, this plan affects both", clauses.join("; "));
+    Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
+        .refined(ErrorCode::SharedObject)
+        .at_step(step)
+        .hint(format!("if they do not, `formwork {{ distinct = true }}` on `{label}` turns this warning off"))
 }
 
 /// The deletes of the types whose providers plan. Only those can have an object that a group has.
@@ -395,8 +409,9 @@ fn overwrite_conflicts<'t, 'a>(
     for new in objects.iter().filter(|object| object.owner.is_new) {
         let Some(name) = new.whole_name() else { continue };
         for other in remaining.get(&(new.full_kind(), name)).into_iter().flatten().copied() {
-            // A relative path starts at the directory of a command, which may be another for another stack.
+            // A relative path starts at the directory of a command, which may be another for another stack. A root has its own.
             let is_comparable = new.identity.relative_to.is_none()
+                || new.owner.is_root && other.owner.is_root
                 || (new.owner.stack, new.owner.target) == (other.owner.stack, other.owner.target);
             let involves_group = new.address().is_some() || other.address().is_some();
             if is_comparable && involves_group && other.owner.row != new.owner.row {
@@ -413,9 +428,8 @@ fn overwrite_conflicts<'t, 'a>(
     all
 }
 
-/// The configurations of the providers in an object's target: as the plan leaves it for a new object, else as it is
-/// stored.
-fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Json> {
+/// The properties of an object's target: as the plan leaves it for a new object, else as it is stored.
+fn target_of(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Json {
     let name = object.owner.target.as_str();
     let is_visible = |stack: &StackId| stack == object.owner.stack || is_target_stack(stack);
     let is_own_target =
@@ -427,7 +441,12 @@ fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Js
     };
     let stored = targets.iter().find(|row| is_target_named(row, name) && is_visible(&row.stack));
     let stored = stored.and_then(|row| Some(row.current.as_ref()?.sent.masked()));
-    let properties = planned.or(stored).unwrap_or_default();
+    planned.or(stored).unwrap_or_default()
+}
+
+/// The configurations of the providers in an object's target.
+fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Json> {
+    let properties = target_of(object, plan, targets);
     match properties[CONFIG]["Targets"].as_object() {
         Some(all) => all.values().map(|target| target["Config"].clone()).collect(),
         None => vec![properties[CONFIG].clone()],
@@ -447,17 +466,21 @@ impl Conflict<'_, '_> {
     }
 
     /// Whether the names are known to be equal, and neither an id nor the source says that the objects are two.
-    fn deserves_warning(&self) -> bool {
+    fn deserves_warning(&self, plan: &Plan, targets: &[&Row]) -> bool {
+        // A root without a directory works in a copy of its own.
+        let directories_differ = |key: &str| {
+            let [one, other] = [self.affected, self.other].map(|object| target_of(object, plan, targets));
+            one[CONFIG][key].is_null() || one[CONFIG][key] != other[CONFIG][key]
+        };
         let are_two = self.step.metadata.is_distinct()
             || self.relation != Relation::Inside && self.affected.has_other_global_id(self.other)
-            // Each root writes such a file in the checkout that it runs in.
-            || self.affected.identity.relative_to.is_some();
+            || self.affected.identity.relative_to.as_deref().is_some_and(directories_differ);
         self.relation != Relation::MaybeSame && !are_two
     }
 
-    /// The warning for equal names in two roots. With `is_hidden`, it does not name the other one.
-    fn warning(&self, stack_names: &BTreeMap<StackId, String>, is_hidden: bool) -> Diagnostic {
-        let Self { step, affected, other, relation } = self;
+    /// The clause of a warning about equal names in two roots. With `is_hidden`, it does not name the other one.
+    fn equal_names(&self, stack_names: &BTreeMap<StackId, String>, is_hidden: bool) -> String {
+        let Self { affected, other, relation, .. } = self;
         let owner = match stack_names.get(other.owner.stack) {
             _ if is_hidden => HIDDEN_RESOURCE.to_owned(),
             Some(stack) => format!("{} of the stack `{stack}`", other.description()),
@@ -465,17 +488,7 @@ impl Conflict<'_, '_> {
         };
         let link =
             if *relation == Relation::Inside { "the name of the container of" } else { "the same name as" };
-        let message = format!(
-            "{} has {link} {owner}. If both roots lead to one server, this plan affects that too",
-            affected.description()
-        );
-        let label = affected.owner.label;
-        Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
-            .refined(ErrorCode::SharedObject)
-            .at_step(step)
-            .hint(format!(
-                "if they do not, `formwork {{ distinct = true }}` on `{label}` turns this warning off"
-            ))
+        format!("{} has {link} {owner}", affected.description())
     }
 
     /// Whether the other resource is declared `distinct`, has no safeguard, and is in a stack that the caller may plan.
