@@ -6,6 +6,7 @@ use formwork_core_model::setting_names::{holds_credential, mentions_credential};
 use formwork_model::{Json, Path};
 use formwork_secret::{Redactor, Secret, for_each_text, may_be_word, repeats_secret};
 use std::ffi::OsString;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 /// Secret strings. A [`Redactor`] is expensive to build, so that waits until there is a message.
@@ -107,7 +108,7 @@ impl Secrets {
         self.public.iter().any(|public| {
             // A literal that is just the secret may be its origin, so it must not exempt every copy.
             if public == secret {
-                return text == secret && may_be_word(secret);
+                return text == secret && (may_be_word(secret) || is_network(secret));
             }
             let mut starts = public.match_indices(secret).filter_map(|(offset, _)| at.checked_sub(offset));
             starts.any(|start| text.as_bytes()[start..].starts_with(public.as_bytes()))
@@ -125,6 +126,12 @@ impl Secrets {
         }
         redactor
     }
+}
+
+/// Whether a text is a CIDR block. Unrelated rules name the same ones, and a policy must see an open `0.0.0.0/0`.
+fn is_network(text: &str) -> bool {
+    text.split_once('/')
+        .is_some_and(|(address, bits)| address.parse::<IpAddr>().is_ok() && bits.parse::<u8>().is_ok())
 }
 
 /// Whether a variable or a setting is taken for a credential. `text` is its value, if that is a string.

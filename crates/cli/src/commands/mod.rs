@@ -87,6 +87,7 @@ pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     context::configure(invocation.global.profile.clone(), invocation.global.eval_limits);
     machine::choose(&invocation.global, &invocation.command);
     activity::choose(&invocation.global);
+    forma::terraform_json::remove_earlier(&invocation.command).inspect_err(machine::print_error)?;
     environment::select(&invocation.global, &invocation.command).inspect_err(machine::print_error)?;
     context::set_rollback_policy(RollbackPolicy::of(&invocation.command));
     local_only::note(&invocation.command);

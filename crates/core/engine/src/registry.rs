@@ -211,6 +211,15 @@ impl Registry {
         group::is_group(type_name, abilities.unwrap_or_default())
     }
 
+    /// Whether a type's plugin can be asked for a [report](formwork_core_model::report). The plugin protocol has no such
+    /// request, so only the plugins that run modules and providers can.
+    pub(crate) fn gives_reports(&self, type_name: &TypeName) -> bool {
+        let has_own_plugin =
+            self.plugins.read().unwrap_or_else(PoisonError::into_inner).contains_key(type_name);
+        group::is_module_call(type_name)
+            || !has_own_plugin && self.providers.iter().any(|provider| provider.serves(type_name))
+    }
+
     /// The plugin that serves the first type of a namespace.
     pub(crate) fn plugin_of_namespace(&self, namespace: &str) -> Option<Arc<dyn ResourcePlugin>> {
         let plugins = self.plugins.read().unwrap_or_else(PoisonError::into_inner);
@@ -234,5 +243,25 @@ impl fmt::Debug for Registry {
             .debug_map()
             .entries(plugins.iter().map(|(type_name, plugin)| (type_name.as_str(), plugin.namespace())))
             .finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_modules_and_providers_are_asked_for_reports() {
+        let registry = Registry::new().with_providers(vec![Provider {
+            name: "aws".to_owned(),
+            namespace: "AWS".to_owned(),
+            address: "hashicorp/aws".to_owned(),
+            versions: Vec::new(),
+            written_by: |_, _| None,
+            presumed_writer: None,
+        }]);
+        assert!(registry.gives_reports(&group::module_call_type()));
+        assert!(registry.gives_reports(&"AWS::S3::Bucket".into()));
+        assert!(!registry.gives_reports(&"ACME::Store::Blob".into()));
     }
 }

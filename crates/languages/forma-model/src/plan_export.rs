@@ -19,6 +19,8 @@ pub struct PlanSnapshot {
     pub provider_versions: BTreeMap<String, String>,
     /// Whether it covers only some resources of its stacks.
     pub is_partial: bool,
+    /// Whether it has changes, and is not rejected.
+    pub is_applyable: bool,
 }
 
 /// One resource of a plan.
@@ -32,6 +34,8 @@ pub struct PlannedResource {
     pub former_label: Option<String>,
     /// Its type.
     pub type_name: String,
+    /// Whether it is a root module.
+    pub is_root: bool,
     /// The label of its target.
     pub target: String,
     /// The actions on its object, in their order. It has none if the object stays as it is.

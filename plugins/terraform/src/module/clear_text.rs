@@ -11,8 +11,14 @@ use formwork_model::{Json, Path};
 use formwork_secret::{MIN_SECRET_BYTES, for_each_text, has_secret_form, may_be_word, repeats_secret};
 use std::collections::BTreeSet;
 
-/// The literal texts in a module's code, and in its call's public inputs and variable files.
+/// Those of [`all`] that are long enough to contain a secret which is searched for.
 pub(super) fn of(module: &Module, call: &Call, secrets: &Secrets) -> Vec<String> {
+    let found = all(module, call, secrets);
+    found.into_iter().filter(|text| text.len() >= MIN_SECRET_BYTES && !has_secret_form(text)).collect()
+}
+
+/// The literal texts and whole numbers in a module's code, and in its call's public inputs and variable files.
+pub(super) fn all(module: &Module, call: &Call, secrets: &Secrets) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for source in &module.sources {
         if source.name.rsplit('.').next() == Some("json") {
@@ -24,6 +30,7 @@ pub(super) fn of(module: &Module, call: &Call, secrets: &Secrets) -> Vec<String>
     for (name, value) in call.properties[INPUTS[0]].as_object().into_iter().flatten() {
         if !call.is_secret_at(&Path::of([INPUTS[0], name])) {
             for_each_text(value, &mut |text| _ = found.insert(text.to_owned()));
+            add_numbers(value, &mut found);
         }
     }
     // A variable file often has credentials that are not declared as sensitive, so only ordinary words in it are exempt.
@@ -36,10 +43,19 @@ pub(super) fn of(module: &Module, call: &Call, secrets: &Secrets) -> Vec<String>
         let file = STANDARD.decode(encoded.as_str().unwrap_or_default()).unwrap_or_default();
         found.extend(literals(&String::from_utf8_lossy(&file)).into_iter().filter(has_only_words));
     }
-    found.into_iter().filter(|text| text.len() >= MIN_SECRET_BYTES && !has_secret_form(text)).collect()
+    found
 }
 
-/// The literal parts of the strings in a file, apart from the labels of blocks and the values that it declares as sensitive.
+fn add_numbers(value: &Json, found: &mut BTreeSet<String>) {
+    match value {
+        Json::Number(number) => _ = found.insert(number.to_string()),
+        Json::Array(items) => items.iter().for_each(|item| add_numbers(item, found)),
+        Json::Object(members) => members.values().for_each(|member| add_numbers(member, found)),
+        _ => {}
+    }
+}
+
+/// The whole numbers and the literal parts of the strings in a file, apart from the labels of blocks and the values that it declares as sensitive.
 fn literals(text: &str) -> Vec<String> {
     let tokens = scan(text);
     let word = |at: usize| tokens.get(at).and_then(|token| text.get(token.span.clone())).unwrap_or_default();
@@ -61,6 +77,8 @@ fn literals(text: &str) -> Vec<String> {
             open.push(word(at));
         } else if tokens[at].kind == TokenKind::Close {
             open.pop();
+        } else if word(at).parse::<i64>().is_ok() {
+            found.push(word(at).to_owned());
         }
         let after = tokens.get(at + 1).and_then(|next| text.get(tokens[at].span.end..next.span.start));
         match (open.last(), after) {
@@ -109,7 +127,8 @@ variable "user" {
 variable "host" { default = "db" }
 resource "a_b" "label" {
   url  = "tcp://${lower("Host")}:1\nnext"
-  key  = sensitive("hidden")
+  key  = sensitive(["hidden", 4711])
+  port = 22
   text = <<-E
     line ${var.user}
   E
@@ -117,6 +136,6 @@ resource "a_b" "label" {
 "#;
         let mut found = literals(text);
         found.retain(|part| !part.is_empty());
-        assert_eq!(found, ["db", "tcp://", "Host", ":1", "next", "line"]);
+        assert_eq!(found, ["db", "tcp://", "Host", ":1", "next", "22", "line"]);
     }
 }

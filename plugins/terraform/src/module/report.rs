@@ -4,19 +4,21 @@
 use super::call::Call;
 use super::root::{PENDING, VALUE};
 use super::runner::{ModulePlan, ResolvedCall, Runner};
+use super::secrecy::{Secrecy, marks_at};
 use super::stored::{is_blank, public_texts};
 use super::workspace::{PLAN, Workspace};
-use super::{CALL, inner_address};
+use super::{CALL, clear_text, inner_address};
 use crate::failure::Failure;
 use crate::schema::Block;
 use crate::secrets::Secrets;
 use crate::value::properties::Shape;
 use formwork_core_model::report::{conceal, for_each_value, unknown};
 use formwork_core_model::reserved::{PUBLIC_TEXTS, REPORT};
-use formwork_model::{Json, Path, mask};
+use formwork_model::{Json, Path, as_text, mask};
 use formwork_plugin::PropertyChange;
+use formwork_secret::MIN_SECRET_BYTES;
 use serde_json::{Map, json};
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 /// The members of an element of `resource_changes` that are copied. A later version may add one that has values.
@@ -50,9 +52,11 @@ impl Runner {
                 .iter()
                 .any(|all| all.get(name).is_some_and(|found| found.is_secret))
         };
+        let literals = root.module.as_ref().map(|module| clear_text::all(module, call, &planned.secrets));
         let facts = ReportInputs {
             is_root: call.workspace().is_some(),
-            secrets: &root.secrets,
+            secrets: &planned.secrets,
+            literals: literals.unwrap_or_default(),
             block_of: &block_of,
             is_secret_output: &is_secret_output,
         };
@@ -64,6 +68,8 @@ impl Runner {
 struct ReportInputs<'a> {
     is_root: bool,
     secrets: &'a Secrets,
+    /// The texts and numbers that the source has in the clear.
+    literals: BTreeSet<String>,
     /// The schema of an element of `resource_changes`.
     block_of: &'a dyn Fn(&Json) -> Option<Arc<Block>>,
     is_secret_output: &'a dyn Fn(&str) -> bool,
@@ -82,12 +88,17 @@ impl ReportInputs<'_> {
         let mut objects = Vec::new();
         let mut passed_on = Vec::new();
         for object in listed {
-            let (mut reported, marked) = self.object(object);
+            let (mut reported, mut marked) = self.object(object);
             reported["schema_version"] = versions.get(&type_of(object)).copied().unwrap_or_default().into();
             for text in marked.iter().filter_map(Json::as_str) {
                 secrets.add(text);
             }
-            // A provider repeats a value without its mark, and a number or a short text is found only as a whole.
+            // A provider repeats a value without its mark, and a number or a short text is found only as a whole. One that
+            // the source has in the clear, such as a port, is no sign of a copy.
+            marked.retain(|scalar| {
+                scalar.as_str().is_none_or(|text| text.len() < MIN_SECRET_BYTES)
+                    && !self.literals.contains(&*as_text(scalar))
+            });
             mask_equal(&mut reported["change"], &marked);
             if object["type"] == "terraform_data" {
                 passed_on.extend(marked);
@@ -99,7 +110,6 @@ impl ReportInputs<'_> {
         }
         let configuration = &plan["configuration"];
         let mut report = json!({
-            "is_root": self.is_root,
             "terraform_version": plan["terraform_version"],
             "resource_changes": objects,
             "provider_config": configuration["provider_config"],
@@ -135,8 +145,27 @@ impl ReportInputs<'_> {
         let block = (self.block_of)(object);
         let shape = block.as_deref().map_or(Shape::Plain, Shape::Object);
         let mut marked = Vec::new();
-        reported.insert("change".to_owned(), masked_change(&object["change"], shape, &mut marked));
+        let mut change = masked_change(&object["change"], shape, &mut marked);
+        self.mask_as_planned(object, block.as_deref(), &mut change);
+        reported.insert("change".to_owned(), change);
         (reported.into(), marked)
+    }
+
+    /// Masks the parts of an object's change that the shown plan hides.
+    fn mask_as_planned(&self, object: &Json, block: Option<&Block>, masked: &mut Json) {
+        let change = &object["change"];
+        for name in super::changes::keys([&change["before"], &change["after"]]) {
+            // The `output` of `terraform_data` is a copy of its `input`, without the sensitive marks.
+            let marked = if object["type"] == "terraform_data" && name == "output" { "input" } else { name };
+            let marks = ["before_sensitive", "after_sensitive"].map(|side| marks_at(&change[side], marked));
+            let secrecy = Secrecy { secrets: self.secrets, block, name, marks };
+            let found = secrecy.of([&change["before"][name], &change["after"][name]]);
+            for (side, marks) in ["before", "after"].into_iter().zip(&found) {
+                if let Some(value) = masked[side].get_mut(name) {
+                    mask_marked(value, marks);
+                }
+            }
+        }
     }
 
     fn outputs(&self, plan: &Json) -> Map<String, Json> {
@@ -226,6 +255,20 @@ impl Part<'_> {
     }
 }
 
+/// Masks the parts of a value that have a mark.
+fn mask_marked(value: &mut Json, marks: &Json) {
+    match value {
+        _ if *marks == true => *value = mask(),
+        Json::Array(items) => {
+            items.iter_mut().enumerate().for_each(|(at, item)| mask_marked(item, &marks[at]))
+        }
+        Json::Object(members) => {
+            members.iter_mut().for_each(|(key, member)| mask_marked(member, &marks[key]))
+        }
+        _ => {}
+    }
+}
+
 /// Adds the numbers and the strings in a value.
 fn add_scalars(value: &Json, scalars: &mut Vec<Json>) {
     match value {
@@ -262,9 +305,12 @@ mod tests {
         let plan = json!({ "resource_changes": changes.iter().map(object).collect::<Json>() });
         let mut secrets = Secrets::default();
         secrets.add("stored-token");
+        secrets.add("ada");
+        secrets.set_public(vec!["0.0.0.0/0".to_owned()]);
         let facts = ReportInputs {
             is_root: true,
             secrets: &secrets,
+            literals: ["22", "tcp", "ada", "0.0.0.0/0"].map(str::to_owned).into(),
             block_of: &|_| None,
             is_secret_output: &|_| false,
         };
@@ -289,6 +335,27 @@ mod tests {
         let tags = json!({ "pin": mask(), "team": "web" });
         assert_eq!(found[0]["before"], json!({ "tags": tags }));
         assert_eq!(found[0]["after"], json!({ "id": unknown(false), "tags": tags }));
+    }
+
+    #[test]
+    fn a_value_that_the_source_has_in_the_clear_is_not_taken_for_a_copy() {
+        let rule = json!({ "port": 22, "protocol": "tcp", "from": "0.0.0.0/0" });
+        let change = json!({
+            "after": { "input": [rule, "123"], "open": rule, "copy": "123" },
+            "after_sensitive": { "input": true },
+        });
+        let found = reported(&[("terraform_data", change), ("a_b", json!({ "after": rule }))]);
+        assert_eq!(found[0]["after"], json!({ "input": mask(), "open": rule, "copy": mask() }));
+        assert_eq!(found[1]["after"], rule);
+    }
+
+    #[test]
+    fn a_short_secret_beside_another_is_masked_as_in_the_plan() {
+        let change = json!({ "after": { "login": ["ada", "stored-token"], "name": "ada" } });
+        assert_eq!(
+            reported(&[("a_b", change)])[0]["after"],
+            json!({ "login": [mask(), mask()], "name": "ada" })
+        );
     }
 
     #[test]

@@ -28,7 +28,7 @@ mod template_plan;
 mod template_safeguards;
 #[cfg(feature = "terraform")]
 mod terraform;
-mod terraform_json;
+pub(super) mod terraform_json;
 mod unfinished_import;
 mod validate;
 mod work;

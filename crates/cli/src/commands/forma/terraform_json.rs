@@ -1,21 +1,40 @@
 //! `plan --terraform-json`: writes the plan in the format of `terraform show -json`.
 
+use crate::args::{Command, Static};
 use crate::error::CommandError;
 use crate::ui::text::lines;
 use crate::ui::{notice, say};
-use formwork_files::{Flush, Mode};
 use serde_json::Value;
+use std::fs;
 use std::path::Path;
 
 /// The query parameter that asks for the document, and the member of the response that has it.
 pub(super) const PARAMETER: &str = "terraform_plan";
+
+/// Removes the file of an earlier run, which a pipeline would check if this plan failed. A link or a mounted file is emptied.
+pub(in crate::commands) fn remove_earlier(command: &Command) -> Result<(), CommandError> {
+    let Command::Static(Static::Apply(arguments)) = command else { return Ok(()) };
+    let Some(path) = arguments.output.terraform_json.as_ref().filter(|path| path.is_file()) else {
+        return Ok(());
+    };
+    if path.extension().is_some_and(|extension| extension == "pkl") {
+        return Err(CommandError::Argument(format!(
+            "`--terraform-json` would overwrite `{}`. Give it the file to write, such as `plan.json`",
+            path.display()
+        )));
+    }
+    if !path.is_symlink() && fs::remove_file(path).is_ok() {
+        return Ok(());
+    }
+    formwork_files::overwrite(path, b"").map_err(|source| CommandError::Write { path: path.clone(), source })
+}
 
 /// Moves the document from a response to a file, and says what it leaves out.
 pub(super) fn write(path: &Path, response: &mut Value) -> Result<(), CommandError> {
     let document =
         response.as_object_mut().and_then(|members| members.shift_remove(PARAMETER)).ok_or_else(too_old)?;
     // Tools quote the lines of a finding, which one long line would make useless.
-    formwork_files::write(path, format!("{document:#}\n").as_bytes(), Mode::Exact(0o600), Flush::Contents)
+    formwork_files::overwrite(path, format!("{document:#}\n").as_bytes())
         .map_err(|source| CommandError::Write { path: path.to_owned(), source })?;
     let file = lines(&path.display().to_string());
     for note in document["formwork"]["notes"].as_array().into_iter().flatten().filter_map(Value::as_str) {

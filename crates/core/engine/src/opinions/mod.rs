@@ -1,6 +1,7 @@
 //! Asks providers the planner's questions, in parallel. Secrets are decrypted for each question and redacted from
 //! its answer.
 
+mod report;
 mod secrets;
 
 use crate::calls::answer::{QueryError, response_or_error};
@@ -17,11 +18,9 @@ use crate::secrets::to_digests::{SecretPlaces, is_listed, secret_places};
 use formwork_core_model::reserved::{ANNOUNCED_HOOKS, PUBLIC_TEXTS, REPORT};
 use formwork_core_model::{
     ActorId, Catalog, Desired, Failure, INPUT_DEPTH, Json, Path, ProjectId, ResourceKind, Row, Secret,
-    Segment, TargetName, WireCode, depth, group, report,
+    Segment, TargetName, WireCode, depth, group,
 };
-use formwork_planner::{
-    GroupReads, Opinion, ProviderChange, Question, QuestionKey, Report, SecretOutputs, data_id,
-};
+use formwork_planner::{GroupReads, Opinion, ProviderChange, Question, QuestionKey, SecretOutputs, data_id};
 use formwork_plugin::{
     CallContext, DataRequest, Finding, PlanChangeRequest, PropertyChange, PropertyProblem,
 };
@@ -52,7 +51,7 @@ pub struct AskRequest<'a> {
     pub types: &'a dyn Catalog,
     /// The private bytes read during this planning. The values of data sources are added to it.
     pub fresh: &'a FreshPrivate,
-    /// Whether the plugins that plan are asked for their [reports](formwork_core_model::report).
+    /// Whether the Terraform plugins are asked for their [reports](formwork_core_model::report).
     pub wants_reports: bool,
 }
 
@@ -193,7 +192,8 @@ impl Observer {
                 resolver.row(row).map(|row| secret_places(row, self.registry.hints())).unwrap_or_default(),
             );
         }
-        if resolver.request.wants_reports && (is_group || kind == ResourceKind::ProviderPlanned) {
+        let wants_report = resolver.request.wants_reports && self.registry.gives_reports(type_name);
+        if wants_report {
             let prior = request.prior_properties.get_or_insert_with(|| serde_json::json!({}));
             if let Json::Object(members) = prior {
                 members.insert(REPORT.to_owned(), true.into());
@@ -209,7 +209,7 @@ impl Observer {
             .await;
         let answer = answer.map_err(|error| query_failure(&error, &redactor))?;
         let mut changes = answer.changes;
-        let report = if resolver.request.wants_reports { take_report(&mut changes, &redactor) } else { None };
+        let report = if wants_report { report::take(&mut changes, &places, &redactor) } else { None };
         if !is_group && question.object.is_none() {
             keep_informative_changes(&mut changes, question, kind == ResourceKind::ProviderPlanned);
         }
@@ -297,15 +297,6 @@ fn take_secret(changes: &mut Vec<PropertyChange>, name: &str) -> Option<Secret<J
     let path = Path::of([name]);
     let index = changes.iter().position(|change| change.path == path)?;
     changes.remove(index).after.map(Secret::new)
-}
-
-/// Removes the change that has a report, and masks the secrets in its values that the plugin has not.
-fn take_report(changes: &mut Vec<PropertyChange>, redactor: &OperationRedactor) -> Option<Report> {
-    let mut found = take_secret(changes, REPORT)?.into_exposed();
-    let public = found.get(PUBLIC_TEXTS).cloned();
-    let is_secret = |text: &str| redactor.finds(text) && !is_listed(public.as_ref(), text);
-    report::for_each_value(&mut found, &mut |value| report::conceal(value, &is_secret));
-    Some(Report(Secret::new(found)))
 }
 
 /// Converts an error to a failure. A deadline that the plugin reports becomes a timeout, like the engine's own.

@@ -293,7 +293,8 @@ async fn apply(
 
 /// The response to the preview of an apply, with the plan in Terraform's format if it has a snapshot for that.
 async fn previewed(app: &App, mut planned: control::PlannedForma, plan_file: Option<String>) -> RouteResult {
-    let Some(snapshot) = planned.snapshot.take() else { return answer(None, planned, plan_file) };
+    let Some(mut snapshot) = planned.snapshot.take() else { return answer(None, planned, plan_file) };
+    Arc::make_mut(&mut snapshot).is_applyable = planned.changes_anything() && !planned.is_rejected;
     let Some(exporter) = app.options.plan_exporter else {
         return Err(ApiFailure::validation("This server was built without Terraform's format"));
     };

@@ -15,7 +15,8 @@ const INPUTS: [&str; 2] = ["inputs", "secretInputs"];
 pub(super) fn of(layout: &Layout<'_>) -> Json {
     if let Some(root) = layout.sole_root() {
         let providers = root.report()["provider_config"].as_object().cloned().unwrap_or_default();
-        return json!({ "provider_config": providers, "root_module": root.report()["module"] });
+        let module = root.report()["module"].as_object().cloned().unwrap_or_default();
+        return json!({ "provider_config": providers, "root_module": module });
     }
     let mut builder =
         Builder { layout, providers: Map::new(), keys: BTreeMap::new(), aliases: Names::default() };
@@ -89,7 +90,7 @@ impl Builder<'_> {
     fn call(&mut self, place: &Place<'_>, declaration: &Expression) -> Json {
         let report = place.report();
         let rekeyed = |key: &str| {
-            let own = if report["is_root"] == true { None } else { key.strip_prefix("module.this") };
+            let own = if place.resource.is_root { None } else { key.strip_prefix("module.this") };
             match own {
                 Some(rest) => format!("{}{rest}", place.address),
                 None if key.contains(':') => format!("{}.{key}", place.address),

@@ -1,7 +1,7 @@
 //! Assembles the document. The planned and the prior values follow from the changes, so each secret is withheld in one place.
 
 use super::constants::ShownValues;
-use super::objects::Objects;
+use super::objects::{Objects, outputs};
 use super::values::{WITHHELD, has_mask, known, sensitive_marks, unknown_marks};
 use super::{Layout, configuration};
 use crate::export::writer::TERRAFORM_VERSION;
@@ -22,16 +22,16 @@ const NEVER_WRITTEN: [&str; 7] = [
     "the data sources and outputs of prior_state",
     "the constants and variables whose values no object or output shows",
 ];
-/// Those that only a root has, if it is the whole plan.
+/// Those that only a root has, if it is the whole plan and its program has planned it.
 const ONLY_OF_ROOT: [&str; 2] = ["variables", "output_changes"];
 
 pub(super) fn write(layout: &Layout<'_>) -> Json {
-    let Objects { all: objects, mut notes } = Objects::of(layout);
+    let Objects { all: objects, mut notes, has_deferred } = Objects::of(layout);
     if layout.plan.is_partial {
         notes.push("the resources that the plan does not select are left out".to_owned());
     }
-    let root = layout.sole_root().map(super::Place::report);
-    let outputs = root.and_then(|report| report["output_changes"].as_object()).cloned().unwrap_or_default();
+    let root = layout.sole_root().map(super::Place::report).filter(|report| !report.is_null());
+    let outputs = layout.sole_root().map(outputs).unwrap_or_default();
     let shown = ShownValues::of(&objects, &outputs);
     let mut configuration = configuration::of(layout);
     shown.filter_configuration(&mut configuration);
@@ -61,6 +61,8 @@ pub(super) fn write(layout: &Layout<'_>) -> Json {
     document["prior_state"] =
         json!({ "format_version": "1.0", "terraform_version": version, "values": prior });
     document["configuration"] = configuration;
+    document["applyable"] = layout.plan.is_applyable.into();
+    document["complete"] = (!layout.plan.is_partial && !has_deferred).into();
     document["errored"] = false.into();
     document["formwork"] =
         json!({ "notes": notes, "withheld": withheld(&objects, &outputs), "missing": missing });

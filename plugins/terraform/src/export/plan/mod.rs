@@ -121,7 +121,7 @@ impl<'a> Layout<'a> {
             );
         }
         let is_alone = places.len() == 1;
-        for place in places.values_mut().filter(|place| is_alone && place.report()["is_root"] == true) {
+        for place in places.values_mut().filter(|place| is_alone && place.resource.is_root) {
             place.address.clear();
             place.former_address = None;
         }

@@ -5,7 +5,7 @@ use super::{Layout, Place, ProviderType, full_name};
 use crate::state_file::address_parts;
 use formwork_forma_model::plan_export::{PlannedAction, PlannedResource};
 use formwork_model::{Json, mask};
-use serde_json::json;
+use serde_json::{Map, json};
 
 const NO_OP: &str = "no-op";
 
@@ -14,6 +14,8 @@ const NO_OP: &str = "no-op";
 pub(super) struct Objects {
     pub(super) all: Vec<Json>,
     pub(super) notes: Vec<String>,
+    /// Whether a group can be planned only during the apply.
+    pub(super) has_deferred: bool,
 }
 
 impl Objects {
@@ -108,6 +110,7 @@ impl Objects {
         let is_planned = reported.is_some()
             || matches!(resource.actions[..], [] | [PlannedAction::Delete | PlannedAction::Forget]);
         if !is_planned {
+            self.has_deferred = true;
             self.notes.push(format!(
                 "the changes inside `{}` are left out: it can be planned only during the apply",
                 name_of(resource)
@@ -121,8 +124,7 @@ impl Objects {
         if resource.actions.is_empty() {
             objects.retain(|object| !object["change"]["before"].is_null());
             for object in &mut objects {
-                let before = object["change"]["before"].take();
-                object["change"] = json!({ "actions": [NO_OP], "before": before, "after": before });
+                object["change"] = removed(None, &object["change"]["before"]);
             }
         }
         for (address, member) in &resource.members {
@@ -147,6 +149,18 @@ impl Objects {
         }
         self.all.extend(objects);
     }
+}
+
+/// The member `output_changes` of a root. Its outputs stay as they are if the plan has no change of it.
+pub(super) fn outputs(root: &Place<'_>) -> Map<String, Json> {
+    let mut outputs = root.report()["output_changes"].as_object().cloned().unwrap_or_default();
+    if root.resource.actions.is_empty() {
+        outputs.retain(|_, change| change["actions"][0] != "create");
+        for change in outputs.values_mut() {
+            *change = removed(None, &change["before"]);
+        }
+    }
+    outputs
 }
 
 fn name_of(resource: &PlannedResource) -> String {

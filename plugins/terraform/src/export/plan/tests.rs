@@ -45,8 +45,9 @@ fn resource(label: &str, type_name: &str, actions: &[PlannedAction]) -> PlannedR
     }
 }
 
-fn group(label: &str, report: Json) -> PlannedResource {
+fn root(label: &str, report: Json) -> PlannedResource {
     PlannedResource {
+        is_root: true,
         reports: vec![Secret::new(report)],
         declaration: Some(json!({ "source": "git::https://token@git.example/m?ref=v1&sshkey=abc" }).into()),
         ..resource(label, MODULE_TYPE, &[PlannedAction::Update])
@@ -100,11 +101,12 @@ fn resources_in_pkl_have_changes_values_and_references() {
 
 #[test]
 fn a_root_keeps_its_addresses_unless_the_plan_has_more() {
-    let report = json!({ "is_root": true, "resource_changes": [created_disk(&json!({}))], "module": {} });
-    let alone = written(vec![group("root", report.clone())]);
+    let report = json!({ "resource_changes": [created_disk(&json!({}))], "module": {} });
+    let alone = written(vec![root("root", report.clone())]);
+    assert_eq!(alone["complete"], true);
     assert_eq!(alone["planned_values"]["root_module"]["resources"][0]["address"], "cloud_disk.a");
 
-    let both = written(vec![group("net", report.clone()), group("web", report)]);
+    let both = written(vec![root("net", report.clone()), root("web", report)]);
     assert_eq!(both["resource_changes"][1]["address"], "module.web.cloud_disk.a");
     assert_eq!(both["planned_values"]["root_module"]["child_modules"][1]["address"], "module.web");
     assert_eq!(
@@ -114,12 +116,37 @@ fn a_root_keeps_its_addresses_unless_the_plan_has_more() {
 }
 
 #[test]
+fn a_deleted_root_keeps_its_addresses() {
+    let member = ExistingObject { stored: json!({ "id": "d-1" }), removal: Some(PlannedAction::Delete) };
+    let deleted = PlannedResource {
+        is_root: true,
+        members: [("cloud_disk.a".to_owned(), member)].into(),
+        ..resource("root", MODULE_TYPE, &[PlannedAction::Delete])
+    };
+    assert_eq!(written(vec![deleted])["resource_changes"][0]["address"], "cloud_disk.a");
+}
+
+#[test]
+fn the_outputs_of_a_dropped_change_stay_as_they_are() {
+    let outputs = json!({
+        "edited": { "actions": ["update"], "before": "old", "after": "new" },
+        "added": { "actions": ["create"], "before": null, "after": "new" },
+    });
+    let report = json!({ "resource_changes": [], "output_changes": outputs });
+    let document = written(vec![PlannedResource { actions: Vec::new(), ..root("root", report) }]);
+    assert_eq!(document["output_changes"]["edited"]["actions"], json!(["no-op"]));
+    assert_eq!(
+        document["planned_values"]["outputs"],
+        json!({ "edited": { "sensitive": false, "value": "old" } })
+    );
+}
+
+#[test]
 fn only_constants_and_variables_that_the_objects_show_are_written() {
     let constant = |value: &str| json!({ "constant_value": value });
     let arguments =
         json!({ "zone": constant("admin"), "password": constant("admin"), "key_wo": constant("s3cret-1") });
     let report = json!({
-        "is_root": true,
         "resource_changes": [created_disk(&json!({ "zone": "admin", "password": mask(), "id": "app-prod" }))],
         "variables": { "stage": { "value": "prod" }, "login": { "value": "s3cret-2" }, "pin": { "value": "app" } },
         "provider_config": { "cloud": { "expressions": { "region": constant("north"), "dsn": constant("s3cret-3") } } },
@@ -137,7 +164,7 @@ fn only_constants_and_variables_that_the_objects_show_are_written() {
             } },
         },
     });
-    let document = written(vec![group("root", report)]);
+    let document = written(vec![root("root", report)]);
     assert!(!document.to_string().contains("s3cret"), "{document:#}");
     let values = ["stage", "pin"].map(|name| &document["variables"][name]["value"]);
     assert_eq!(values, ["prod", WITHHELD]);
@@ -155,6 +182,7 @@ fn a_deleted_call_lists_its_objects_and_an_unplanned_one_is_named() {
         ..resource("old", MODULE_TYPE, &[PlannedAction::Delete])
     };
     let document = written(vec![deleted, resource("new", MODULE_TYPE, &[PlannedAction::Create])]);
+    assert_eq!(document["complete"], false);
     let object = &document["resource_changes"][0];
     assert_eq!(
         json!([

@@ -90,6 +90,12 @@ fn resources_and_a_call_are_written_with_references_and_without_secrets() {
     // Neither the hash nor the machine output depends on the flag.
     let printed = |line: &str| life.0.command(line).output().expect("it runs").stdout;
     assert_eq!(printed("plan --json"), printed("plan --json --terraform-json plan.json"));
+
+    // A plan that fails leaves no file to check, and a forma is never taken for one.
+    printed("plan --terraform-json plan.json missing.pkl");
+    assert!(life.read("plan.json").is_none());
+    printed("plan --terraform-json main.pkl");
+    assert!(life.read("main.pkl").is_some_and(|text| text.contains("Free")));
 }
 
 #[test]
@@ -128,6 +134,7 @@ fn a_root_has_the_programs_document_apart_from_its_secrets() {
 
     life.run(0, "apply root/main.pkl --yes");
     let unchanged = planned(&life, " root/main.pkl");
+    assert_eq!([&ours["applyable"], &unchanged["applyable"], &unchanged["complete"]], [true, false, true]);
     assert_eq!(change(&unchanged, "terraform_data.login")["actions"], json!(["no-op"]));
     assert_eq!(
         change(&unchanged, "terraform_data.login")["after"]["output"],

@@ -4,7 +4,7 @@
 //! has beyond those: secrets that were pasted into live values, and checksums of secrets.
 
 use crate::forma::{ApplyForma, Formae};
-use formwork_core_model::group::{RESOURCES, destroyed_objects, inner_addresses};
+use formwork_core_model::group::{CallView, RESOURCES, destroyed_objects, inner_addresses, is_module_call};
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Expr, ExprLeaf, Json, Mode, OMITTED_SECRETS, ObjectAction,
     Observation, Path, Plan, Planned, PlannedLeaf, Ref, RefPath, RefTarget, ResourceKind, Row, RowId, RowRef,
@@ -108,10 +108,16 @@ impl<'a> SnapshotBuilder<'a> {
         let actions = actions(plan, steps);
         let sent = steps.iter().rev().find_map(|step| step.after.as_ref());
         let references = steps.iter().flat_map(|step| &step.references);
+        let current = row.and_then(|row| row.current.as_ref());
+        let has_workspace = match sent {
+            Some(sent) => CallView::of(sent).is_root(),
+            None => current.is_some_and(|object| CallView::of(&object.sent).is_root()),
+        };
         let mut resource = PlannedResource {
             stack: stack.map(|stack| stack.key.name.to_string()).unwrap_or_default(),
             label: main.label.to_string(),
             type_name: main.type_name.to_string(),
+            is_root: is_module_call(&main.type_name) && has_workspace,
             target: main.target.name.to_string(),
             sent: sent.map(with_placeholders).unwrap_or_default(),
             references: references.filter_map(|row| self.steps.get_index_of(row)).collect(),
@@ -139,8 +145,7 @@ impl<'a> SnapshotBuilder<'a> {
             if plan.is_group(&main.type_name) {
                 resource.members = self.members(response, &actions);
             } else {
-                let sent = row.and_then(|row| row.current.as_ref()).map(|object| &object.sent);
-                resource.stored = self.shown(main, response, sent);
+                resource.stored = self.shown(main, response, current.map(|object| &object.sent));
             }
         }
         PlannedResource { actions, ..resource }
