@@ -4,6 +4,7 @@ use super::{AnswerBody, ApiError, Client, ClientError, TransportError, encode};
 use crate::{ErrorBody, LargeAnswer, PROGRESS_HEADER, PROJECT_RULES, RequestProgress, WARNING, json};
 use bytes::{Bytes, BytesMut};
 use formwork_model::Json;
+use formwork_secret::Secret;
 use http_body_util::{BodyExt, Full};
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, HeaderName, USER_AGENT};
 use hyper::{Method, Request, Response};
@@ -226,7 +227,11 @@ impl Call<'_> {
     /// Sends the request, and returns the response with its body still unread.
     pub(super) async fn send(self) -> Result<Response<AnswerBody>, ClientError> {
         let client = self.client;
-        let request = self.into_request().map_err(|source| TransportError::Unsendable { source })?;
+        let ephemeral = match &client.ephemeral {
+            Some(supply) if may_run_root(self.method, &self.path) => supply()?,
+            _ => None,
+        };
+        let request = self.into_request(ephemeral.as_ref()).map_err(|source| TransportError::Unsendable { source })?;
         match &client.renewing {
             Some(bearer) => super::bearer::send(&client.transport, &**bearer, request).await,
             None => Ok(client.transport.clone().oneshot(request).await?),
@@ -279,7 +284,7 @@ impl Call<'_> {
     }
 
     /// Builds the HTTP request, with the query parameters and headers for the client's settings.
-    fn into_request(mut self) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
+    fn into_request(mut self, ephemeral: Option<&Secret<String>>) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
         self.add_project_rules();
         self.add_parallelism();
         self.add_emergency_and_project();
@@ -304,7 +309,7 @@ impl Call<'_> {
         if let Some(versions) = &self.client.provider_versions {
             request = request.header(crate::PROVIDERS_HEADER, versions);
         }
-        if let Some(values) = self.client.ephemeral.as_ref().and_then(|supply| supply()) {
+        if let Some(values) = ephemeral {
             let mut header = hyper::header::HeaderValue::from_str(values.expose())?;
             header.set_sensitive(true);
             request = request.header(crate::EPHEMERAL_HEADER, header);
@@ -327,6 +332,19 @@ impl Call<'_> {
             None => Bytes::new(),
         };
         request.body(Full::new(body))
+    }
+}
+
+/// Whether a route plans, applies or reads the resources of stacks, and so may run a Terraform root module.
+fn may_run_root(method: HttpMethod, path: &str) -> bool {
+    match path.split('/').skip(1).collect::<Vec<_>>().as_slice() {
+        ["drift"] | ["stacks", _, "drift" | "changes-since-last-reconcile"] => true,
+        ["commands" | "reviews" | "rollback" | "rotate"]
+        | ["reviews", _, "apply"]
+        | ["state", "move" | "remove"]
+        | ["stacks", _, "reconcile"]
+        | ["admin", "synchronize" | "check-ttl"] => method == HttpMethod::Post,
+        _ => false,
     }
 }
 

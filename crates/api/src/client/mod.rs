@@ -44,7 +44,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// The most bytes of an answer.
 const MAX_ANSWER: usize = 256 << 20;
 
-type EphemeralSupply = dyn Fn() -> Option<Secret<String>> + Send + Sync;
+type EphemeralSupply = dyn Fn() -> Result<Option<Secret<String>>, ClientError> + Send + Sync;
 
 /// A client of the server's API.
 ///
@@ -176,11 +176,12 @@ impl Client {
         self
     }
 
-    /// The same client, which asks `supply` for the [`EPHEMERAL_HEADER`](crate::EPHEMERAL_HEADER) of each request.
+    /// The same client, which asks `supply` for the [`EPHEMERAL_HEADER`](crate::EPHEMERAL_HEADER) of each request
+    /// that can run a root module. If that fails, the request is not sent.
     #[must_use]
     pub fn with_ephemeral_values(
         mut self,
-        supply: impl Fn() -> Option<Secret<String>> + Send + Sync + 'static,
+        supply: impl Fn() -> Result<Option<Secret<String>>, ClientError> + Send + Sync + 'static,
     ) -> Self {
         self.ephemeral = Some(std::sync::Arc::new(supply));
         self

@@ -28,7 +28,7 @@ impl Script {
             let script = script.clone();
             async move {
                 let mut seen = format!("{} {}", request.method(), request.uri());
-                for name in ["authorization", "last-event-id", "content-type"] {
+                for name in ["authorization", "last-event-id", "content-type", crate::EPHEMERAL_HEADER] {
                     if let Some(value) = request.headers().get(name) {
                         let _ = write!(seen, " {name}={}", value.to_str().unwrap_or("?"));
                     }
@@ -183,6 +183,23 @@ async fn only_a_server_on_another_machine_is_reached_through_the_proxy() {
         let url = format!("http://{authority}").parse().expect("a URL");
         Client::remote(&url, proxies.clone()).health().await.expect("answered");
         assert_eq!((direct.connections(), proxied.connections()), expected);
+    }
+}
+
+#[tokio::test]
+async fn ephemeral_values_go_only_with_requests_that_can_run_a_root() {
+    let script = Script::of(&[(204, ""); 6]);
+    let client = script.client().with_ephemeral_values(|| Ok(Some(Secret::new("sesame".to_owned()))));
+    for (method, path, is_sent) in [
+        (HttpMethod::Post, "/commands", true),
+        (HttpMethod::Post, "/reviews/r/apply", true),
+        (HttpMethod::Get, "/stacks/s/drift", true),
+        (HttpMethod::Get, "/commands/c/status", false),
+        (HttpMethod::Get, "/reviews", false),
+        (HttpMethod::Post, "/reviews/r/approve", false),
+    ] {
+        client.request(method, path, &[], None).await.expect("answered");
+        assert_eq!(script.seen().pop().expect("a request").contains("sesame"), is_sent, "{path}");
     }
 }
 

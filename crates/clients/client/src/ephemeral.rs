@@ -1,9 +1,10 @@
 //! Keeps the values of the ephemeral variables of Terraform root modules out of a forma, and sends them beside it.
 
 use crate::roots::RootDescription;
+use formwork_api::{ApiError, ClientError, ErrorDetail};
 use formwork_core_model::group::{CallView, EPHEMERAL_INPUTS, EphemeralValues, is_module_call};
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path, Secret, Tree,
+    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path, Secret, Tree, WireCode,
 };
 use formwork_forma::Forma;
 use indexmap::IndexMap;
@@ -14,6 +15,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// The properties in which a forma sets a root's variables.
 const INPUTS: [&str; 2] = ["inputs", "secretInputs"];
+/// The most bytes of values for a server, which takes 64 KiB for all headers of a request.
+const MAX_HEADER_BYTES: usize = 48 << 10;
 
 /// The values that a context and its clones have for ephemeral variables.
 #[derive(Clone, Default)]
@@ -29,11 +32,12 @@ impl SuppliedValues {
         }
     }
 
-    /// The value of [`EPHEMERAL_HEADER`](formwork_api::EPHEMERAL_HEADER), in ASCII; `None` without values.
-    pub(crate) fn header(&self) -> Option<Secret<String>> {
+    /// The value of [`EPHEMERAL_HEADER`](formwork_api::EPHEMERAL_HEADER), in ASCII; `None` without values. Only a
+    /// server in this process takes any size.
+    pub(crate) fn header(&self, is_embedded: bool) -> Result<Option<Secret<String>>, ClientError> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if all.is_empty() {
-            return None;
+            return Ok(None);
         }
         let mut text = String::new();
         for unit in serde_json::json!(*all).to_string().encode_utf16() {
@@ -42,8 +46,24 @@ impl SuppliedValues {
                 _ => _ = write!(text, "\\u{unit:04x}"),
             }
         }
-        Some(Secret::new(text))
+        if !is_embedded && text.len() > MAX_HEADER_BYTES {
+            return Err(too_large(&all, text.len()));
+        }
+        Ok(Some(Secret::new(text)))
     }
+}
+
+fn too_large(all: &[EphemeralValues], bytes: usize) -> ClientError {
+    let names: BTreeSet<&str> = all.iter().flat_map(EphemeralValues::names).collect();
+    let message = format!(
+        "the ephemeral variables (`{}`) need {} KiB, and a request to a server takes {} KiB. Pass smaller values, or declare \
+         the large one as `sensitive` instead",
+        Vec::from_iter(names).join("`, `"),
+        bytes.div_ceil(1 << 10),
+        MAX_HEADER_BYTES >> 10
+    );
+    let body = ErrorDetail { code: WireCode::ValidationFailed.as_str().to_owned(), message, meta: None };
+    ApiError { status: 431, body }.into()
 }
 
 fn is_for_same_root(left: &EphemeralValues, right: &EphemeralValues) -> bool {
@@ -199,12 +219,21 @@ mod tests {
         };
         supplied.supply(with("old"));
         supplied.supply(with("é\n\u{7f}🔑"));
-        let header = supplied.header().expect("it has values");
+        let header = supplied.header(false).expect("it fits").expect("it has values");
         assert!(header.expose().bytes().all(|byte| byte.is_ascii_graphic()));
         let read: Vec<EphemeralValues> = serde_json::from_str(header.expose()).expect("JSON");
         assert_eq!(read, [with("é\n\u{7f}🔑")]);
 
         supplied.supply(EphemeralValues::default());
-        assert!(supplied.header().is_none());
+        assert!(supplied.header(false).expect("it fits").is_none());
+    }
+
+    #[test]
+    fn a_value_that_is_too_large_for_a_server_is_named() {
+        let supplied = SuppliedValues::default();
+        let environment = [("token".to_owned(), "x".repeat(MAX_HEADER_BYTES))].into();
+        supplied.supply(EphemeralValues { environment, ..EphemeralValues::default() });
+        assert!(supplied.header(true).is_ok());
+        assert!(supplied.header(false).is_err_and(|error| error.to_string().contains("(`token`) need 49 KiB")));
     }
 }

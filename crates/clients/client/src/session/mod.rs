@@ -225,8 +225,9 @@ impl Session {
 
     fn new(context: &Context, client: Client, location: Server) -> Self {
         let ephemeral = context.ephemeral.clone();
+        let is_embedded = location.host().is_some();
         let client = client
-            .with_ephemeral_values(move || ephemeral.header())
+            .with_ephemeral_values(move || ephemeral.header(is_embedded))
             .with_traceparent(telemetry::traceparent())
             .with_provider_versions(&context.provider_versions());
         Self {
