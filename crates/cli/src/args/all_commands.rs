@@ -33,7 +33,7 @@ pub(crate) enum Command {
 pub(crate) enum Static {
     /// Create a project, or restore its schemas
     Init(Init),
-    /// Check a forma or template without contacting any provider
+    /// Check a forma or template without reading live resources
     Validate(Validate),
     /// Find a resource type, and show its import, its properties and an example
     Types(Types),

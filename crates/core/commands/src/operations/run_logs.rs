@@ -45,3 +45,50 @@ pub(super) fn quote_in_failures(record: &mut OperationRecord, events: &mut [Even
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_access::actors::system_principal;
+    use formwork_access::stacks::{APPLY, DESTROY, LIST, PLAN};
+    use formwork_core_model::{EventStatus, EventSubject, StepId};
+    use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
+    use formwork_identity::Role;
+    use formwork_store_core::contract::given;
+    use serde_json::json;
+    use std::sync::Arc;
+
+    /// The notes of a run's log, as a caller gets them who may list stacks and has one more permission.
+    fn notes_for(action: &str) -> Vec<String> {
+        let record = OperationRecord { names: vec!["shop".into()], ..given::operation("op", &["stk_shop"]) };
+        let statement = json!({ "effect": "Allow", "action": [LIST, action], "resource": ["srn:*:stack:*"] });
+        let document = PolicyDocument::parse(&json!({ "statement": [statement] })).expect("a policy");
+        let layer = Layer::Policies(vec![Policy { id: "own".to_owned(), document: Some(Arc::new(document)) }]);
+        let caller = Principal {
+            role: Role::User,
+            subject: Arc::new(Subject::new(layer)),
+            ..system_principal("caller", &record.project)
+        };
+        let subject = EventSubject {
+            row: "row".into(),
+            label: "root".into(),
+            type_name: "TERRAFORM::Module::Call".into(),
+            step: StepId(0),
+        };
+        let mut events = ["began: create a_b.c", "output: a_b.c: printed", "warning: failed"].map(|note| Event {
+            subject: Some(subject.clone()),
+            status: EventStatus::Waiting,
+            ..given::event("op", note)
+        });
+        withhold(&caller, &record, &mut events);
+        events.into_iter().filter_map(|event| event.note).collect()
+    }
+
+    #[test]
+    fn only_a_caller_who_may_plan_or_apply_gets_the_output_of_scripts() {
+        for action in [PLAN, APPLY] {
+            assert_eq!(notes_for(action), ["began: create a_b.c", "output: a_b.c: printed", "warning: failed"]);
+        }
+        assert_eq!(notes_for(DESTROY), ["began: create a_b.c", "output: ", "warning: "]);
+    }
+}
