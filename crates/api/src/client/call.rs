@@ -231,7 +231,8 @@ impl Call<'_> {
             Some(supply) if may_run_root(self.method, &self.path) => supply()?,
             _ => None,
         };
-        let request = self.into_request(ephemeral.as_ref()).map_err(|source| TransportError::Unsendable { source })?;
+        let request =
+            self.into_request(ephemeral.as_ref()).map_err(|source| TransportError::Unsendable { source })?;
         match &client.renewing {
             Some(bearer) => super::bearer::send(&client.transport, &**bearer, request).await,
             None => Ok(client.transport.clone().oneshot(request).await?),
@@ -284,7 +285,10 @@ impl Call<'_> {
     }
 
     /// Builds the HTTP request, with the query parameters and headers for the client's settings.
-    fn into_request(mut self, ephemeral: Option<&Secret<String>>) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
+    fn into_request(
+        mut self,
+        ephemeral: Option<&Secret<String>>,
+    ) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
         self.add_project_rules();
         self.add_parallelism();
         self.add_emergency_and_project();

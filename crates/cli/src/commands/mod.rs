@@ -169,6 +169,8 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
                 session.send_rules(&rules);
                 #[cfg(feature = "terraform")]
                 root::ephemeral::supply(&session, &command);
+                #[cfg(feature = "terraform")]
+                root::note_saving(&session, &command);
                 history::report_source(&mut session, &global, &command);
                 if let Err(error) = Box::pin(environment_stacks::limit(&mut session, &mut command)).await {
                     session.leave().await;

@@ -234,6 +234,8 @@ mod tests {
         let environment = [("token".to_owned(), "x".repeat(MAX_HEADER_BYTES))].into();
         supplied.supply(EphemeralValues { environment, ..EphemeralValues::default() });
         assert!(supplied.header(true).is_ok());
-        assert!(supplied.header(false).is_err_and(|error| error.to_string().contains("(`token`) need 49 KiB")));
+        assert!(
+            supplied.header(false).is_err_and(|error| error.to_string().contains("(`token`) need 49 KiB"))
+        );
     }
 }

@@ -8,6 +8,7 @@ use crate::rivals::{ExistingReview, ExistingReviews, has_newer};
 use crate::{Review, Reviews, sees, view, with_pull_request};
 use formwork_access::authorise::Permit;
 use formwork_access::stacks::{PLAN, stack_request};
+use formwork_commands::forma::destroy::saved_destroy::declared_roots;
 use formwork_commands::forma::{ApplyForma, PlannedForma};
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, ErrorCode, Json, Path, PlanHash, ProjectId, Sealed, TARGET_STACK, WireCode,
@@ -128,7 +129,13 @@ impl Reviews {
                 .for_each(formwork_commands::forma::stacks::settings::SettingChange::hide_users);
             let marks = serde_json::json!(planned.object_marks);
             let steps = std::sync::Arc::clone(&planned.plan);
-            let plan = render(planned);
+            let mut plan = render(planned);
+            if let Proposal::Destroy(destroy) = &proposal {
+                let roots = declared_roots(destroy, &steps);
+                if !roots.is_empty() {
+                    plan["roots"] = roots.into();
+                }
+            }
             // A saved plan is encrypted anew each time. Its hash covers its secrets by their digests.
             let inputs = match &request {
                 Request::PlanFile(_) | Request::SavedPlan { .. } => saved_inputs,

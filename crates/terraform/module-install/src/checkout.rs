@@ -15,6 +15,8 @@ use std::path::{Path, PathBuf};
 const OWN: &str = "main/";
 /// The endings of files that count as code even if git does not track them.
 const SCRIPTS: [&str; 8] = ["bash", "js", "pl", "ps1", "py", "rb", "sh", "sql"];
+/// The words with which code finds files without naming them.
+const LISTING: [&str; 3] = ["fileexists", "fileset", "source_dir"];
 
 impl Bundle {
     /// A file in which the code of the root in a directory differs from this one, by its path from there. Code is the
@@ -26,8 +28,6 @@ impl Bundle {
         let outputs = self.outputs_in(&root);
         let is_code = |path: &Path, file: &File| {
             let name = name_of(path);
-            let is_script = file.content.starts_with(b"#!")
-                || path.extension().is_some_and(|ending| SCRIPTS.iter().any(|known| ending == *known));
             // Without git, a file counts if the code names it.
             let is_source = if tracked.is_empty() {
                 path.exists() && self.lines_with(name).next().is_some()
@@ -35,7 +35,7 @@ impl Bundle {
                 tracked.contains(path)
             };
             Configuration::is_file(name)
-                || (is_script || is_source) && !outputs.iter().any(|output| output.is(path))
+                || (is_script(path, file) || is_source) && !outputs.iter().any(|output| output.is(path))
         };
         let edited = self.own_files(top).find(|(path, file)| {
             !fs::read(path).is_ok_and(|there| there == file.content) && is_code(path, file)
@@ -44,8 +44,35 @@ impl Bundle {
         Some(relative(&root, &path).trim_start_matches("./").to_owned())
     }
 
+    /// Drops the files that git does not track and that another clone has no reason to have, such as logs. Configuration,
+    /// scripts and the files that the code names and does not write stay. So does all if the code lists files.
+    pub fn drop_untracked(&mut self, root: &Path) {
+        let top = self.top_of(root);
+        let tracked = tracked_by_git(top);
+        if tracked.is_empty() || LISTING.iter().any(|word| self.lines_with(word).next().is_some()) {
+            return;
+        }
+        let outputs = self.outputs_in(root);
+        let is_needed = |path: &Path, file: &File| {
+            let name = name_of(path);
+            let is_read = || is_script(path, file) || self.lines_with(name).next().is_some();
+            tracked.contains(path)
+                || Configuration::is_file(name)
+                || is_read() && !outputs.iter().any(|output| output.is(path))
+        };
+        let dropped: BTreeSet<PathBuf> =
+            self.own_files(top).filter(|(path, file)| !is_needed(path, file)).map(|(path, _)| path).collect();
+        self.files
+            .files
+            .retain(|path, _| path.strip_prefix(OWN).is_none_or(|own| !dropped.contains(&top.join(own))));
+    }
+
     /// This package of the root in a directory, if it has a checksum with or without the files that git does not track.
     pub fn narrowed_to(mut self, checksum: &str, root: &Path) -> Option<Self> {
+        if self.checksum() == checksum {
+            return Some(self);
+        }
+        self.drop_untracked(root);
         if self.checksum() == checksum {
             return Some(self);
         }
@@ -133,6 +160,11 @@ impl Output {
             self.path == path
         }
     }
+}
+
+fn is_script(path: &Path, file: &File) -> bool {
+    file.content.starts_with(b"#!")
+        || path.extension().is_some_and(|ending| SCRIPTS.iter().any(|known| ending == *known))
 }
 
 fn name_of(path: &Path) -> &str {

@@ -8,7 +8,7 @@ mod variables;
 
 pub(super) use backend::{Backend, check_backends, check_workspaces, is_managed, property};
 pub(super) use providers::{missing_providers, prepare};
-pub(super) use saved_plan::{check_checkout, check_checkout_of_review};
+pub(super) use saved_plan::{check_checkout, check_checkout_of_review, note_saving};
 pub(super) use variables::automatic_files;
 
 use super::{module, provider};
@@ -32,6 +32,9 @@ const TERRAGRUNT_CACHE: &str = ".terragrunt-cache";
 /// The limits of such a root.
 const TERRAGRUNT_LIMITS: &str = "Formwork does not run Terragrunt. The name of its generated directory depends on the \
     checkout's path, so this project works in no other clone, and a plan sees an edit only after `terragrunt init`";
+/// The limit of a root in a project that was written by hand, or by an early release.
+const WITHOUT_ID: &str = "the project has no id, so its state and saved plans have the path of this checkout. To work in other \
+    clones too, write `{\"id\": \"NAME\"}` to `formwork.json` beside `PklProject`";
 
 /// A root module of a project.
 pub(crate) struct Root {
@@ -142,9 +145,11 @@ fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandErro
     let is_preview = confinement.is_some_and(|confinement| confinement.is_preview);
     let variables = if is_preview { Variables::new(&root)? } else { Variables::of_request(&root, request)? };
     let (bundle, left_out) = root.bundle_blocking(root.options(&variables, confinement.is_none())?)?;
+    let bundle = saved_plan::as_planned(bundle, &root.directory);
     let checksum = bundle.checksum();
     let store = Store::new(modules::store()?, modules::CLASS_FILE);
     let source = &root.source;
+    let working_directory = checkouts::working_directory(request.project, source);
     if confinement.is_none() {
         store.install_unaccepted(&bundle).map_err(ModuleError::from)?;
         let installed = modules::store()?;
@@ -153,6 +158,10 @@ fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandErro
         if root.directory.iter().any(|name| name == TERRAGRUNT_CACHE) {
             static WARNING: Once = Once::new();
             WARNING.call_once(|| notice::warn(TERRAGRUNT_LIMITS));
+        }
+        if Path::new(&working_directory).is_absolute() {
+            static WARNING: Once = Once::new();
+            WARNING.call_once(|| notice::warn(WITHOUT_ID));
         }
         // A command chooses its providers before it evaluates the forma.
         if root.record()? && !providers::are_locked(&root, &bundle)? {
@@ -174,7 +183,7 @@ fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandErro
         )));
     }
     Ok(RootDescription {
-        working_directory: checkouts::working_directory(request.project, source),
+        working_directory,
         source: source.clone(),
         checksum,
         protected_in_module: bundle.manifest.protected,

@@ -2,6 +2,7 @@
 
 use super::Root;
 use super::variables::Variables;
+use crate::args::{Command, Static};
 use crate::context::context;
 use crate::error::{CommandError, ModuleError};
 use crate::session::Session;
@@ -17,11 +18,37 @@ use formwork_plugin_terraform::module::checkouts;
 use serde::Deserialize;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The part of a plan file that is needed here. The server authenticates the file.
 #[derive(Deserialize)]
 struct PlanFile {
     plan: Plan,
+    /// The versions of the roots that a destroy deletes.
+    #[serde(default)]
+    roots: Value,
+}
+
+/// Whether this command saves a plan or a review that may be applied on another machine, without a server to keep its code.
+static IS_PORTABLE: AtomicBool = AtomicBool::new(false);
+
+/// Notes whether a command saves such a plan.
+pub(crate) fn note_saving(session: &Session, command: &Command) {
+    let saves = match command {
+        Command::Static(Static::Apply(arguments)) => arguments.plan_out.is_some() || arguments.submit,
+        Command::Static(Static::Destroy(arguments)) => arguments.plan_out.is_some() || arguments.submit,
+        _ => false,
+    };
+    IS_PORTABLE.store(saves && session.is_embedded(), Ordering::Relaxed);
+}
+
+/// The package of the root in a directory, as this command plans it. The job that applies a saved plan must be able to
+/// rebuild it, and lacks the logs of this one.
+pub(super) fn as_planned(mut bundle: Bundle, root: &Path) -> Bundle {
+    if IS_PORTABLE.load(Ordering::Relaxed) {
+        bundle.drop_untracked(root);
+    }
+    bundle
 }
 
 /// Refuses a plan that would run a root with other files than those that were planned, and installs the planned version
@@ -30,23 +57,23 @@ pub(crate) async fn check_checkout(session: &Session, plan_file: &str) -> Result
     if !runs_here(session) {
         return Ok(());
     }
-    let Ok(PlanFile { plan }) = read_stored(plan_file) else { return Ok(()) };
+    let Ok(PlanFile { plan, roots }) = read_stored(plan_file) else { return Ok(()) };
     for step in plan.steps.iter().filter(|step| is_module_call(&step.type_name) && step.action.has_effect()) {
         let Some(after) = step.after.as_ref().filter(|after| CallView::of(after).is_root()) else { continue };
         let properties = after.masked();
         if let (Some(source), Some(checksum)) =
             (properties["source"].as_str(), CallView::of(after).checksum())
         {
-            check_root(source, checksum).await?;
+            check_root(source, checksum, "plan").await?;
         }
     }
-    Ok(())
+    check_destroyed(&roots).await
 }
 
-/// The same for the review of an apply.
+/// The same for the review of an apply or a destroy.
 pub(crate) async fn check_checkout_of_review(session: &Session, review: &Review) -> Result<(), CommandError> {
-    let Some(answer) = review.answer.as_ref().filter(|_| review.command == "apply" && runs_here(session))
-    else {
+    let has_source = matches!(review.command.as_str(), "apply" | "destroy");
+    let Some(answer) = review.answer.as_ref().filter(|_| has_source && runs_here(session)) else {
         return Ok(());
     };
     for change in answer["plan"]["changes"].as_array().into_iter().flatten() {
@@ -57,7 +84,17 @@ pub(crate) async fn check_checkout_of_review(session: &Session, review: &Review)
             && let (Some(source), Some(checksum)) =
                 (declared["source"].as_str(), declared["checksum"].as_str())
         {
-            check_root(source, checksum).await?;
+            check_root(source, checksum, "plan").await?;
+        }
+    }
+    check_destroyed(&answer["roots"]).await
+}
+
+/// The same for the roots of a destroy, whose scripts also run in the checkout.
+async fn check_destroyed(roots: &Value) -> Result<(), CommandError> {
+    for root in roots.as_array().into_iter().flatten() {
+        if let (Some(source), Some(checksum)) = (root["source"].as_str(), root["checksum"].as_str()) {
+            check_root(source, checksum, "destroy").await?;
         }
     }
     Ok(())
@@ -68,7 +105,8 @@ fn runs_here(session: &Session) -> bool {
     session.is_embedded() || session.address().is_none()
 }
 
-async fn check_root(source: &str, checksum: &str) -> Result<(), CommandError> {
+/// Checks one root. `verb` is the command that has made the plan.
+async fn check_root(source: &str, checksum: &str, verb: &str) -> Result<(), CommandError> {
     let directory = modules::store()?;
     let store = Store::new(directory.clone(), modules::CLASS_FILE);
     let installed = store.intact(checksum);
@@ -84,7 +122,7 @@ async fn check_root(source: &str, checksum: &str) -> Result<(), CommandError> {
     let own = context().pkl_project().filter(is_clone);
     let mut projects = own.into_iter().chain(planned_in);
     let Some(project) = projects.find(|project| project.join(source).is_dir()) else { return Ok(()) };
-    let again = format!("Check out the commit that was planned, or run `{} plan` again", hint::program());
+    let again = format!("Check out the commit that was planned, or run `{} {verb}` again", hint::program());
     if let Some(planned) = installed {
         if let Some(file) = planned.difference_from(&project.join(source)) {
             return Err(CommandError::Unavailable(format!(

@@ -5,7 +5,7 @@
 //! by another instance is rejected.
 
 use super::Formae;
-use super::destroy::saved_destroy::SavedDestroy;
+use super::destroy::saved_destroy::{SavedDestroy, declared_roots};
 use super::lookups::SavedRead;
 use super::plan::shared_targets::shared_targets;
 use super::stacks::NamedStack;
@@ -75,6 +75,9 @@ struct PublicPart {
     plan: Plan,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     lookups: Vec<formwork_forma_model::Lookup>,
+    /// Of a destroy: its [`declared_roots`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    roots: Vec<Json>,
 }
 
 /// The encrypted inputs that only the plan of a forma has.
@@ -167,6 +170,7 @@ impl Formae {
             let public = PublicPart {
                 formwork_plan: if concealed.is_some() { FORMAT_WITH_SEALED_PLAN } else { format_of(request) },
                 lookups: request.forma.lookups.clone(),
+                roots: Vec::new(),
                 instance: self.key.id(),
                 project_id: project,
                 created_at: self.clock.now(),
@@ -213,6 +217,7 @@ impl Formae {
             let public = PublicPart {
                 formwork_plan: FORMAT_OF_DESTROY,
                 lookups: Vec::new(),
+                roots: declared_roots(&request, &planned.plan),
                 instance: self.key.id(),
                 project_id: planned.plan.project.clone(),
                 created_at: self.clock.now(),

@@ -63,7 +63,8 @@ mod tests {
         let record = OperationRecord { names: vec!["shop".into()], ..given::operation("op", &["stk_shop"]) };
         let statement = json!({ "effect": "Allow", "action": [LIST, action], "resource": ["srn:*:stack:*"] });
         let document = PolicyDocument::parse(&json!({ "statement": [statement] })).expect("a policy");
-        let layer = Layer::Policies(vec![Policy { id: "own".to_owned(), document: Some(Arc::new(document)) }]);
+        let layer =
+            Layer::Policies(vec![Policy { id: "own".to_owned(), document: Some(Arc::new(document)) }]);
         let caller = Principal {
             role: Role::User,
             subject: Arc::new(Subject::new(layer)),
@@ -75,10 +76,8 @@ mod tests {
             type_name: "TERRAFORM::Module::Call".into(),
             step: StepId(0),
         };
-        let mut events = ["began: create a_b.c", "output: a_b.c: printed", "warning: failed"].map(|note| Event {
-            subject: Some(subject.clone()),
-            status: EventStatus::Waiting,
-            ..given::event("op", note)
+        let mut events = ["began: create a_b.c", "output: a_b.c: printed", "warning: failed"].map(|note| {
+            Event { subject: Some(subject.clone()), status: EventStatus::Waiting, ..given::event("op", note) }
         });
         withhold(&caller, &record, &mut events);
         events.into_iter().filter_map(|event| event.note).collect()
@@ -87,7 +86,10 @@ mod tests {
     #[test]
     fn only_a_caller_who_may_plan_or_apply_gets_the_output_of_scripts() {
         for action in [PLAN, APPLY] {
-            assert_eq!(notes_for(action), ["began: create a_b.c", "output: a_b.c: printed", "warning: failed"]);
+            assert_eq!(
+                notes_for(action),
+                ["began: create a_b.c", "output: a_b.c: printed", "warning: failed"]
+            );
         }
         assert_eq!(notes_for(DESTROY), ["began: create a_b.c", "output: ", "warning: "]);
     }

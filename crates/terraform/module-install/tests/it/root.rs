@@ -195,6 +195,24 @@ async fn a_planned_package_is_rebuilt_without_the_files_of_a_later_job() {
 }
 
 #[tokio::test]
+async fn a_saved_package_is_rebuilt_without_the_files_of_the_job_that_planned() {
+    let committed = [("main.tf", SCRIPTED), ("Makefile", "all:"), (".gitignore", "build\n")];
+    let [first, next] = [directory(&committed), directory(&committed)];
+    for clone in [&first, &next] {
+        git(clone.path(), "init");
+        git(clone.path(), "add .");
+        write(clone.path(), &[("generated.sh", "true")]);
+    }
+    write(first.path(), &[("plan.txt", "planning"), ("build/app", "")]);
+    write(next.path(), &[("apply.txt", "applying")]);
+    let mut planned = bundle(first.path()).await.expect("a bundle");
+    planned.drop_untracked(first.path());
+    assert!(planned.files.files.contains_key("main/generated.sh"));
+    let rebuilt = bundle(next.path()).await.expect("a bundle");
+    assert!(rebuilt.narrowed_to(&planned.checksum(), next.path()).is_some());
+}
+
+#[tokio::test]
 async fn a_fresh_clone_at_the_same_path_gets_the_present_remote_module() {
     let remote = directory(&[]);
     git(remote.path(), "init -b main");

@@ -245,14 +245,16 @@ impl DeclaredVariables {
         for (name, is_required) in &self.ephemeral {
             let is_needed = *is_required || listed_ephemeral(call).any(|listed| listed == name);
             if is_needed && all.names().all(|own| own != name) && !names_set_by(call).contains(name) {
-                let mut message = format!(
-                    "its ephemeral variable `{name}` has no value, and none is ever stored. {}",
-                    EphemeralValues::how_to_supply(name)
-                );
-                if crate::confinement::policy().is_some() {
-                    message = format!("{message}. {}", how_to_grant(name, sent));
-                }
-                return Err(Failure::rejected(message));
+                let how = if crate::confinement::policy().is_some() {
+                    let grant = how_to_grant(name, sent);
+                    format!("in the root's project; `drift` also needs the stack's name. {grant}")
+                } else {
+                    "again".to_owned()
+                };
+                return Err(Failure::rejected(format!(
+                    "its ephemeral variable `{name}` has no value, and none is ever stored. Set `TF_VAR_{name}`, and run the \
+                     command {how}"
+                )));
             }
         }
         Ok(all)

@@ -154,7 +154,12 @@ fn an_ephemeral_variable_is_taken_anew_by_each_command() {
     root.edit("~/valid", "~/accepted");
     fs::rename(root.0.0.home().join("valid"), root.0.0.home().join("accepted")).expect("renamed");
     root.run(0, "drift --file main.pkl", Some("sesame four"));
-    root.run(0, "destroy --yes", Some("sesame four"));
+    root.run(0, "destroy --plan-out last", Some("sesame four"));
+    assert!(root.run(1, "apply --plan last --yes", None).contains("TF_VAR_token"));
+    root.edit("second", "unplanned");
+    assert!(root.run(1, "apply --plan last --yes", Some("sesame four")).contains("`main.tf`"));
+    root.edit("unplanned", "second");
+    root.run(0, "apply --plan last --yes", Some("sesame four"));
     assert_eq!(root.0.read("infra/a.txt"), None);
 }
 

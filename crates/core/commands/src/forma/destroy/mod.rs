@@ -387,12 +387,13 @@ impl Formae {
                 DestroySelector::Found(_) | DestroySelector::Stack(_) => SecretSlots::new(),
             };
             if let Some(forma) = request.what.forma() {
-                warnings.extend(
-                    Box::pin(
-                        self.planner.destroy_roots_as_declared(clearance, &project, forma, &all, &to_delete),
-                    )
-                    .await?,
-                );
+                let is_saved = matches!(intent, Intent::Save | Intent::Review)
+                    || request.options.saved_at.is_some()
+                    || request.options.review_id.is_some();
+                let declaring = self
+                    .planner
+                    .destroy_roots_as_declared(clearance, &project, forma, &all, &to_delete, is_saved);
+                warnings.extend(Box::pin(declaring).await?);
             }
             let mut prepared = PreparedPlan {
                 records,

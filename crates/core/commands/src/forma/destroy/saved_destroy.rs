@@ -4,9 +4,11 @@
 
 use crate::forma::stacks::origin::Origin;
 use crate::forma::{DestroyForma, DestroySelector};
-use formwork_core_model::{Json, ProjectId};
+use formwork_core_model::group::{CallView, is_module_call};
+use formwork_core_model::{Action, Json, Plan, ProjectId, Step};
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_engine::versions::SavedVersions;
+use formwork_forma_model::stack_id;
 use formwork_forma_model::wire::{self, Places};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -41,6 +43,27 @@ impl SavedDestroy {
             options: RequestOptions { cascade: self.cascade, ..self.origin.restored(options) },
         })
     }
+}
+
+/// The `source` and the `checksum` of each root module that a destroy deletes with the code of its forma. Its plan has neither,
+/// and the client that applies it compares them with its checkout.
+pub fn declared_roots(request: &DestroyForma, plan: &Plan) -> Vec<Json> {
+    let Some(forma) = request.what.forma() else { return Vec::new() };
+    let mut roots = Vec::new();
+    for resource in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
+        let call = CallView::of(&resource.properties);
+        let stack = stack_id(&plan.project, &resource.stack);
+        let deletes_it = |step: &Step| {
+            matches!(step.action, Action::Delete { .. })
+                && step.stack == stack
+                && step.type_name == resource.type_name
+                && step.label == resource.label
+        };
+        if call.is_root() && plan.steps.iter().any(deletes_it) {
+            roots.push(serde_json::json!({ "source": call.source(), "checksum": call.checksum() }));
+        }
+    }
+    roots
 }
 
 /// A [`DestroySelector`] in its stored form. A forma may hold secrets, so it must be encrypted.

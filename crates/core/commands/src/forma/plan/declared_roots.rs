@@ -41,7 +41,7 @@ impl FormaPlanner {
     }
 
     /// Does that for the rows that a destroy deletes. A caller who may not run the forma's code gets the applied one, and a
-    /// warning.
+    /// warning, unless the destroy `is_saved`: its planner and its applier would then run different code.
     pub(in crate::forma) async fn destroy_roots_as_declared(
         &self,
         clearance: &Clearance,
@@ -49,10 +49,17 @@ impl FormaPlanner {
         forma: &Forma,
         all: &[(String, Vec<Row>)],
         to_delete: &BTreeSet<RowId>,
+        is_saved: bool,
     ) -> Result<Option<Diagnostic>, ControlError> {
         let stored: Vec<&Row> = all.iter().flat_map(|(_, rows)| rows).collect();
         let going: Vec<&Row> = stored.iter().copied().filter(|row| to_delete.contains(&row.id)).collect();
         match self.declare_roots(clearance, project, forma, &going, &stored).await {
+            Err(mut error) if error.code == WireCode::Forbidden && is_saved => {
+                error
+                    .message
+                    .push_str(" To destroy with the last applied code, plan with `destroy --stack NAME`.");
+                Err(error)
+            }
             Err(error) if error.code == WireCode::Forbidden => {
                 let message = "Root modules are destroyed with their last applied code, since you may not run this version";
                 Ok(Some(Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message)))

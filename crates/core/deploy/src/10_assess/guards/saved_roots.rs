@@ -4,7 +4,7 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::sent_code::CodeUse;
 use formwork_core_model::group::{CallView, EphemeralValues, is_module_call};
-use formwork_core_model::{Row, Step};
+use formwork_core_model::{Action, Row, Step};
 use formwork_engine::{DeclaredRoot, Requester};
 use formwork_services::error::ControlError;
 
@@ -15,17 +15,26 @@ pub(super) async fn check(
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
     let GuardContext { plan, prepared, clearance, options, assessor, .. } = *context;
-    if options.saved_at.is_none() {
-        return Ok(());
-    }
+    let is_review = options.review_id.is_some();
+    // A reviewed destroy is planned again, but runs no root before its operation.
+    let is_checked = |step: &&Step| {
+        is_module_call(&step.type_name)
+            && (options.saved_at.is_some() || is_review && matches!(step.action, Action::Delete { .. }))
+    };
     let requester = Requester::current();
     let mut roots = Vec::new();
-    for step in plan.steps.iter().filter(|step| is_module_call(&step.type_name)) {
+    for step in plan.steps.iter().filter(is_checked) {
         if let Some(name) = lacking(step, &prepared.rows, &requester) {
+            let how = if is_review {
+                format!("In the root's project, run `TF_VAR_{name}=VALUE formwork review apply ID`")
+            } else {
+                format!(
+                    "Set `TF_VAR_{name}` or pass `-p {name}=VALUE`, and apply the plan in the root's project"
+                )
+            };
             let message = format!(
-                "`{}` needs a value for its ephemeral variable `{name}`, which no plan stores. {}.",
-                step.label,
-                EphemeralValues::how_to_supply(name)
+                "`{}` needs a value for its ephemeral variable `{name}`, which no plan stores. {how}.",
+                step.label
             );
             assessment.refuse(RefusalKind::Blocked, ControlError::validation(message).about(step));
         }
