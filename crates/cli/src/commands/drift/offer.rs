@@ -14,6 +14,7 @@ use crate::ui::text::shell_word;
 use formwork_api::FormaMode;
 use formwork_client::context::{Notice, Observer};
 use formwork_core_model::WireCode;
+use formwork_core_model::group::is_module_call;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -69,6 +70,10 @@ async fn offer(session: &Session, apply: &FormaApply) -> Option<String> {
     }
     let source =
         Source::in_context(context().with_observer(Arc::new(Silent)), session, &arguments).ok()??;
+    // The drift of a module is never absorbed, and finding it would run the module again.
+    if source.forma().is_some_and(|forma| forma.resources.iter().all(|own| is_module_call(&own.type_name))) {
+        return None;
+    }
     let found = source.findings(session, &arguments, None).await.ok()?;
     let sharing = source.sharing(session, &arguments).await.ok()?;
     let absorbed = source.absorb(&found.drifted, &arguments, &sharing, false).ok()?;

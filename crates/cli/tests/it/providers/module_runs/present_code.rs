@@ -77,10 +77,10 @@ impl Root {
     }
 
     /// How often a command reads `local_file.a`.
-    fn reads(&self, line: &str) -> usize {
+    fn reads(&self, code: i32, line: &str) -> usize {
         let events = self.0.0.home().join("events");
         fs::write(&events, "").expect("written");
-        self.run(0, line, None);
+        self.run(code, line, None);
         fs::read_to_string(events).expect("the events").matches("local_file.a: Refreshing state").count()
     }
 }
@@ -90,11 +90,13 @@ fn a_plan_and_an_apply_read_each_object_once_and_a_saved_plan_is_checked() {
     let Some(root) = Root::new(Program::OpenTofu, FILES) else { return };
     root.run(0, "apply --yes", None);
     root.edit("first", "second");
-    assert_eq!([root.reads("plan"), root.reads("apply --yes")], [1, 1]);
+    assert_eq!([root.reads(0, "plan"), root.reads(0, "apply --yes")], [1, 1]);
 
     root.edit("second", "third");
     root.run(0, "plan --plan-out saved", None);
     root.write("infra/a.txt", "by hand");
+    // The second read is for the plan that a stopped apply shows.
+    assert_eq!(root.reads(3, "apply --yes"), 2);
     let ran = root.0.0.command("apply --plan saved --yes").output().expect("it runs");
     assert!(!ran.status.success());
     assert_eq!(root.0.read("infra/a.txt").as_deref(), Some("by hand"));
