@@ -216,4 +216,12 @@ fn a_plan_takes_nothing_beside_it() {
     ] {
         home.run(line).exits(2);
     }
+
+    // Only a root module has variables that a saved plan takes anew.
+    plan(&home, &[]).ok();
+    home.write("values.json", "{}");
+    for [flag, value] in [["--var-file", "values.json"], ["--property", "size=1"]] {
+        let refused = home.run(&["apply", "--plan", "the.plan", "--yes", flag, value]).exits(2);
+        assert!(refused.stderr.contains("a saved plan takes"), "{}", refused.stderr);
+    }
 }

@@ -322,7 +322,9 @@ fn a_saved_plan_runs_in_the_next_jobs_checkout_with_its_variables() {
     fs::remove_dir_all(life.0.home().join(".local/share/formwork/modules")).expect("removed");
     let applied = apply();
     assert!(applied.status.success(), "{}", String::from_utf8_lossy(&applied.stderr));
-    assert_eq!(fs::read_to_string(next.join("infra/prod/ran")).expect("it ran"), "staging,,\n");
+    // A confined command passes on none of its variables, like a server.
+    let expected = if std::env::var_os("FORMWORK_TEST_CONFINED").is_some() { ",,\n" } else { "staging,,\n" };
+    assert_eq!(fs::read_to_string(next.join("infra/prod/ran")).expect("it ran"), expected);
     assert_eq!(life.read("infra/prod/ran"), None);
 }
 

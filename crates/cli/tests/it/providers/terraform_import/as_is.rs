@@ -110,15 +110,18 @@ resource "local_file" "page" {
     applied.home.write("input", "x");
     applied.run("apply site/main.pkl --yes").ok();
 
-    // The objects are still read when a data source has lost its own.
+    // A data source that has lost its object fails the read, as in `tofu`. The repaired code reads the objects.
     let remove = |name: &str| std::fs::remove_file(applied.home.path().join(name)).expect("removed");
     remove("input");
-    applied.run("drift").ok();
+    let unread = applied.run("drift").exits(1);
+    assert!(unread.shown().contains("data.tf"), "{}", unread.shown());
+    remove("tf/data.tf");
+    let drift = || applied.run("drift --file site/main.pkl --detailed-exitcode");
+    drift().ok();
     remove("tf/page");
-    applied.run("drift").exits(1);
+    drift().exits(10);
 
     applied.home.write("tf/page", "x");
-    remove("tf/data.tf");
     applied.run("apply site/main.pkl --yes").ok();
     applied.run("plan site/main.pkl --detailed-exitcode").ok();
 }
