@@ -119,6 +119,18 @@ pub struct GraphForma {
     pub places: Option<Json>,
 }
 
+/// A request for the drift of a stack.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct CheckDrift {
+    /// The project; the default one if not given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project_id: Option<String>,
+    /// The evaluated forma whose root modules are run, in JSON. Without it, their last applied code is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub forma: Option<Json>,
+}
+
 /// A resource of a stack, secrets masked.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]

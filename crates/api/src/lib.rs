@@ -78,9 +78,9 @@ pub use drift::{
 pub use error::{ErrorBody, ErrorDetail};
 pub use event::{EventPage, OperationEnd, OperationEvent, WaitingFor};
 pub use forma::{
-    Discover, DiscoverAnswer, ExtractAnswer, ExtractReport, ExtractedFile, ExtractedForma, FormaAnswer,
-    FormaCommand, FormaCommandKind, FormaMode, FormaPolicy, FormaResource, FormaStack, FormaTarget,
-    FoundResource, GraphForma, LeftOut, OnDependents,
+    CheckDrift, Discover, DiscoverAnswer, ExtractAnswer, ExtractReport, ExtractedFile, ExtractedForma,
+    FormaAnswer, FormaCommand, FormaCommandKind, FormaMode, FormaPolicy, FormaResource, FormaStack,
+    FormaTarget, FoundResource, GraphForma, LeftOut, OnDependents,
 };
 pub use formation::{
     DeleteResult, Formation, FormationResource, FormationStatus, OperationAccepted, ResourceStatus,

@@ -42,9 +42,9 @@ pub(crate) fn spawn(command: &mut Command, sandbox: Option<&Sandbox>, files: &[F
     })
 }
 
-/// Adds the likely cause to a program's message about a file that it could not use.
-pub(crate) fn explained(message: String, is_strict: bool) -> String {
-    if policy().is_none() || !is_denied_file(&message) {
+/// Adds the likely cause to a program's message about a file that it, or a script that it ran, could not use.
+pub(crate) fn explained(message: String, script_output: &str, is_strict: bool) -> String {
+    if policy().is_none() || !(is_denied_file(&message) || is_denied_file(script_output)) {
         return message;
     }
     let cause = if is_strict {

@@ -3,8 +3,7 @@
 use crate::error::{LoadError, Overrun, ProjectError, SessionError};
 use crate::locked_providers::versions_near;
 use crate::named_state::NamedState;
-use crate::project::definition::nearest_project;
-use crate::project_file::Project;
+use crate::project_file::{Project, nearest_project};
 use formwork_api::PluginSchema;
 use formwork_config::{DataDir, EvalLimits, LogLevel};
 use formwork_core_model::{Diagnostics, SourceMap};

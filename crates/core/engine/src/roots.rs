@@ -1,5 +1,4 @@
-//! What a request knows about root modules, and the store does not: their present declarations, and the values of their
-//! ephemeral variables.
+//! The present declarations of a request's root modules, and the values of their ephemeral variables. The store has neither.
 //!
 //! Only a root's code can read its objects, and a read is a plan of that code. So a read, a delete and the question of a drift
 //! check carry the declaration that the request has. Without one, the plugin runs the stored code.

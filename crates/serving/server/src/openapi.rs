@@ -293,6 +293,7 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     add::<wire::FormaGenerator>(&mut all);
     add::<wire::FormaPolicy>(&mut all);
     add::<wire::GraphForma>(&mut all);
+    add::<wire::CheckDrift>(&mut all);
     add::<wire::LookupRequest>(&mut all);
     add::<wire::LookupAnswer>(&mut all);
     add::<wire::CommandStatuses>(&mut all);

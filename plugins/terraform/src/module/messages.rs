@@ -106,7 +106,8 @@ fn described(diagnostic: &Json, root: &Root) -> String {
         .module
         .as_ref()
         .and_then(|module| module.location(range["filename"].as_str()?, range["start"]["line"].as_u64()?));
-    let text = confinement::explained(text, root.sent.is_some());
+    let (_, output) = diagnostic["detail"].as_str().and_then(script_failure).unwrap_or_default();
+    let text = confinement::explained(text, output, root.sent.is_some());
     let text = text.trim_end_matches('.');
     let text =
         location.map_or_else(|| text.to_owned(), |location| format!("{text} ({})", printable(&location)));

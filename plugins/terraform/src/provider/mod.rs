@@ -175,7 +175,7 @@ impl Diagnostic {
             (text, "") | ("", text) => text.to_owned(),
             (summary, detail) => format!("{}: {detail}", summary.trim_end_matches(['.', ':'])),
         };
-        confinement::explained(text, false)
+        confinement::explained(text, "", false)
     }
 }
 

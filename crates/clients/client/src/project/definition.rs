@@ -5,17 +5,10 @@
 use super::schemas::DIRECTORY;
 use crate::addresses::{self, FORMAE};
 use formwork_forma::package;
-use pkl_project::PROJECT_FILE;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
 
-pub use crate::project_file::is_project;
-
-/// The nearest directory from here upwards that has a project.
-pub fn nearest_project(directory: &Path) -> Option<PathBuf> {
-    directory.ancestors().find(|at| at.join(PROJECT_FILE).is_file()).map(Path::to_owned)
-}
+pub use crate::project_file::{is_project, nearest_project};
 
 /// The `PklProject` of a new project that imports the copied schemas of these plugins.
 pub fn with_copies<'a>(plugins: impl Iterator<Item = &'a str>) -> String {

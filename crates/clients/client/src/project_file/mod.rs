@@ -19,6 +19,11 @@ pub fn is_project(directory: &Path) -> bool {
     directory.join(pkl_project::PROJECT_FILE).symlink_metadata().is_ok()
 }
 
+/// The nearest directory from here upwards that has a project.
+pub fn nearest_project(directory: &Path) -> Option<PathBuf> {
+    directory.ancestors().find(|at| at.join(pkl_project::PROJECT_FILE).is_file()).map(Path::to_owned)
+}
+
 /// A project's `formwork.json`, with one of its environments or none.
 #[derive(Clone, Debug)]
 pub struct Project {

@@ -41,7 +41,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .tag("formae")
         .permission("stacks:PlanStack")
-        .body(reference("GraphForma"))
+        .body(reference("CheckDrift"))
         .answers(200, reference("StackDrift"))
         .refuses(&[400, 401, 403, 404, 409, 413])
         .patient(),
@@ -102,11 +102,15 @@ async fn show_declared(
     request: Request,
 ) -> RouteResult {
     let reader = BodyReader::in_project(control::Gate::PlanForma, app.options.forma_body);
-    let body: wire::GraphForma = reader.read(&app, &principal, request).await?;
+    let body: wire::CheckDrift = reader.read(&app, &principal, request).await?;
     let named = body.project_id.map(ProjectId::from);
-    let forma = forma(body.forma, body.places, &app.control.projects().named(&principal, named.as_ref())?)?;
-    let drift =
-        app.control.drift_reports().declared_stack(&principal, named.as_ref(), &stack, Some(&*forma)).await?;
+    let project = app.control.projects().named(&principal, named.as_ref())?;
+    let forma = body.forma.map(|source| forma(source, None, &project)).transpose()?;
+    let drift = app
+        .control
+        .drift_reports()
+        .declared_stack(&principal, named.as_ref(), &stack, forma.as_deref())
+        .await?;
     json(StatusCode::OK, &stack_view(drift))
 }
 
