@@ -50,6 +50,8 @@ pub struct Context {
     pub eval_limits: EvalLimits,
     /// The limits on what evaluations may reach, if they must be harmless.
     pub confinement: Option<crate::confinement::Confinement>,
+    /// Whether Terraform modules may get this process's environment variables. An editor withholds them.
+    pub shares_variables: bool,
     /// Lists the plugins that are compiled into the program, with the directories for their files.
     pub built_in: fn(&DataDir) -> BuiltInPlugins,
     /// Creates the expander for the sources of a forma. Without one, a forma with a source is an error.
@@ -92,6 +94,7 @@ impl Context {
             provider_overrides: BTreeMap::new(),
             eval_limits: EvalLimits::default(),
             confinement: None,
+            shares_variables: true,
             built_in: |_| BuiltInPlugins::default(),
             sources: None,
             console: None,

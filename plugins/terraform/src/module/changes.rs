@@ -10,6 +10,7 @@ use super::stored::{Output, is_blank, with_deposed};
 use crate::failure::Failure;
 use crate::schema::Block;
 use crate::secrets::Secrets;
+use formwork_core_model::group::EPHEMERAL_INPUTS;
 use formwork_model::module_call::{
     ACTION, Approved, FORCED_BY, InnerAction, MOVED_FROM, OUTPUTS, RESOURCES, inner_path, is_action,
 };
@@ -398,8 +399,10 @@ fn partly_known(path: Path, values: Values<'_>, found: &mut Vec<Change>) {
 
 /// The changes of the declaration itself.
 pub(super) fn of_declaration(old: &Call, new: &Call) -> Vec<Change> {
-    let mut paths =
-        Vec::from(["source", "version", "checksum", "nullInputs", "workspace"].map(|name| Path::of([name])));
+    let mut paths = Vec::from(
+        ["source", "version", "checksum", "nullInputs", "workspace", EPHEMERAL_INPUTS]
+            .map(|name| Path::of([name])),
+    );
     for group in INPUTS.into_iter().chain(ROOT_INPUTS) {
         let names = keys([&old.properties[group], &new.properties[group]]);
         paths.extend(names.into_iter().map(|name| Path::of([group, name])));

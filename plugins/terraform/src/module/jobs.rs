@@ -9,6 +9,7 @@
 
 use super::LONGEST_RUN;
 use super::call::Call;
+use super::caller;
 use super::changes;
 use super::journal::{Journal, Lock, Record};
 use super::left_files::LeftFiles;
@@ -510,6 +511,7 @@ impl Runner {
                     self.0.jobs.stop(&record.stored.run, is_graceful);
                 }
                 if catch_up(record, workspace, creates, set_aside) || is_behind {
+                    record.stored.note_caller_secrets(caller::secrets(root));
                     record.stored.saves += 1;
                     is_behind =
                         journal.write(id, record).inspect_err(|failure| tracing::warn!("{failure}")).is_err();
@@ -523,6 +525,7 @@ impl Runner {
             lock(creates).note_orderly_end();
         }
         catch_up(record, workspace, creates, set_aside);
+        record.stored.note_caller_secrets(caller::secrets(root));
         root.secrets.extend(&record.stored.secrets(&self.0.providers));
         record.stored.public_texts = root.secrets.public_with_secrets();
         end_log(&mut lock(&log), &report, root, &record.stored);

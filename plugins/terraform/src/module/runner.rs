@@ -3,6 +3,7 @@
 
 use super::as_is::declared::Declared;
 use super::call::{Call, text};
+use super::caller;
 use super::changes::{self, Change};
 use super::checkouts::CheckoutSearch;
 use super::filesets;
@@ -701,6 +702,9 @@ impl Runner {
             .iter()
             .flat_map(|as_is| as_is.variables.secrets.texts())
             .for_each(|secret| sent.add(secret));
+        for secret in caller::secrets(&root) {
+            sent.add(&secret);
+        }
         sent.share_public(&root.secrets);
         let value = |name: &str| plan["output_changes"][name]["after"].clone();
         let mut outputs = stored.outputs_from(&manifest, &self.0.providers, sent, value);

@@ -87,6 +87,9 @@ pub(super) struct CallState {
     /// The values of a root's sensitive variables in the files of its last run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) variable_secrets: Vec<String>,
+    /// The credentials from a caller's environment that a script or a data source has copied into the state.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    caller_secrets: BTreeSet<String>,
     /// The texts that its last run's source has in the clear, and that contain a secret.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) public_texts: Vec<String>,
@@ -130,6 +133,7 @@ impl CallState {
             read_arguments: BTreeMap::new(),
             has_attempted_sent_code: false,
             variable_secrets: Vec::new(),
+            caller_secrets: BTreeSet::new(),
             public_texts: Vec::new(),
             code: None,
             partial_run: None,
@@ -232,10 +236,22 @@ impl CallState {
         resources.filter_map(provider_of).filter(|config| !config.is_built_in()).collect()
     }
 
+    /// Keeps those credentials of this caller and of earlier ones that the state has, so that they stay masked.
+    pub(super) fn note_caller_secrets(&mut self, secrets: Vec<String>) {
+        self.caller_secrets.extend(secrets);
+        self.caller_secrets.retain(|secret| {
+            let quoted = Json::from(secret.as_str()).to_string();
+            // The program escapes these three characters too.
+            let escaped = quoted.replace('&', "\\u0026").replace('<', "\\u003c").replace('>', "\\u003e");
+            [quoted, escaped].iter().any(|text| self.state.contains(&text[1..text.len() - 1]))
+        });
+    }
+
     /// The secrets among the inputs that were sent.
     pub(super) fn sent_secrets(&self) -> Secrets {
         let mut secrets = Secrets::default();
-        for secret in self.attempted_secrets.iter().chain(&self.variable_secrets) {
+        for secret in self.attempted_secrets.iter().chain(&self.variable_secrets).chain(&self.caller_secrets)
+        {
             secrets.add(secret);
         }
         if let Some(call) = &self.call {
@@ -593,6 +609,18 @@ pub(super) fn is_blank(value: &Json) -> bool {
 mod tests {
     use super::*;
     use crate::module::manifest;
+
+    #[test]
+    fn a_callers_credential_is_kept_only_while_the_state_has_it() {
+        let state = r#"{"input": "db://u:old\u0026\"pin@h"}"#.to_owned();
+        let mut stored = CallState { state, ..CallState::new() };
+        stored.note_caller_secrets(vec!["old&\"pin".to_owned(), "unused-token".to_owned()]);
+        stored.note_caller_secrets(vec!["next-token".to_owned()]);
+        assert_eq!(stored.sent_secrets().texts().collect::<Vec<_>>(), ["old&\"pin"]);
+        stored.state.clear();
+        stored.note_caller_secrets(Vec::new());
+        assert_eq!(stored.sent_secrets().texts().count(), 0);
+    }
 
     #[test]
     fn an_output_that_repeats_a_secret_input_of_an_object_is_secret() {

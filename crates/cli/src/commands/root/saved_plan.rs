@@ -79,7 +79,7 @@ pub(crate) async fn check_checkout_of_review(session: &Session, review: &Review)
     for change in answer["plan"]["changes"].as_array().into_iter().flatten() {
         let declared = &change["diff"]["desired"];
         if change["resource_type"] == MODULE_TYPE
-            && change["action"] != "no-op"
+            && (change["action"] != "no-op" || change["shown_action"] == "record")
             && declared["workspace"].is_string()
             && let (Some(source), Some(checksum)) =
                 (declared["source"].as_str(), declared["checksum"].as_str())

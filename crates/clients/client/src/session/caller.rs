@@ -22,7 +22,7 @@ pub(super) fn describe(
     if let Some(project) = context.pkl_project().and_then(|path| path.into_os_string().into_string().ok()) {
         environment.insert(CHECKOUT.to_owned(), Secret::new(project));
     }
-    if is_confined || context.confinement.is_some() {
+    if is_confined || context.confinement.is_some() || !context.shares_variables {
         return;
     }
     let database = match &settings.database {

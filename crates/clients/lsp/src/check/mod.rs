@@ -99,6 +99,7 @@ impl Job {
             let project = project_of(entry, self.settings.environment.as_deref());
             unconfined.project = project.map(|found| found.map(Arc::new));
             unconfined.subject = Some(root.clone());
+            unconfined.shares_variables = false;
             let mut confinement = Confinement::new(self.settings.allowed_variables.clone(), TIME);
             confinement.buffers = Arc::clone(&self.buffers);
             confinement.is_preview = true;

@@ -4,8 +4,9 @@
 //! A *receipt* is a plugin's local record of a call, from which the call's outcome is recovered after a crash.
 
 use crate::Registry;
+use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
-    ClientToken, Entry, IntentKind, JournalEntry, OpenIntent, Outcome, Plan, Row, RowId, StepId, TargetRev,
+    ClientToken, Entry, IntentKind, JournalEntry, OpenIntent, Outcome, Row, RowId, StepId, TargetRev,
     TypeName,
 };
 use std::collections::{BTreeMap, HashMap};
@@ -72,11 +73,11 @@ impl Receipts {
         given_up
     }
 
-    /// The running calls that a cancel interrupts: those of groups, which would go on to change other objects. Undos are a part
+    /// The running calls that a cancel interrupts: those of module calls, which would go on to change other objects. Undos are a part
     /// of the cancel, and go on.
-    pub(crate) fn interruptible(&self, plan: &Plan) -> Vec<OpenCall> {
+    pub(crate) fn interruptible(&self) -> Vec<OpenCall> {
         let goes_on =
-            |call: &&OpenCall| plan.is_group(&call.type_name) && call.request_id.is_some() && !call.is_undo;
+            |call: &&OpenCall| is_module_call(&call.type_name) && call.request_id.is_some() && !call.is_undo;
         self.open.values().filter(goes_on).cloned().collect()
     }
 

@@ -374,7 +374,7 @@ impl Driver {
         }
         // A request can be lost, so each turn repeats it. The plugin interrupts a run only once.
         if self.operation.is_canceled() {
-            for call in self.receipts.interruptible(&self.plan) {
+            for call in self.receipts.interruptible() {
                 self.stop_call(call, StopMode::Graceful);
             }
         }

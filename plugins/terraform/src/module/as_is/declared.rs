@@ -1,7 +1,7 @@
 //! The declaration of a root that comes with a read, a destroy or the question of a drift check.
 
 use super::reading::moves;
-use super::variables::{DeclaredVariables, assigned_in, listed_ephemeral, names_set_by, public_values};
+use super::variables::{DeclaredVariables, assigned_in, listed_ephemeral, names_set_by, values_of};
 use crate::failure::Failure;
 use crate::local_files;
 use crate::module::call::{Call, INPUTS, ROOT_INPUTS};
@@ -70,7 +70,7 @@ impl Runner {
         self.without_ephemeral(resolved, call).map(Some)
     }
 
-    /// Fails if a destroy has another value for a variable than the last apply, and then misses an object. It may be looking
+    /// Fails if a destroy has other code or variables than the last apply, and then misses an object. It may be looking
     /// in another region or account, and would forget the objects. The plan of a destroy reads none, and so does not show that.
     pub(in crate::module) async fn check_same_objects(
         &self,
@@ -78,15 +78,23 @@ impl Runner {
         call: &Call,
     ) -> Result<(), Failure> {
         let Some(applied) = resolved.stored.root_call() else { return Ok(()) };
-        let secret = DeclaredVariables::secret_ones(&self.module(resolved, call)?)?.sensitive;
-        let (old, new) = (public_values(applied), public_values(call));
-        let differs = |name: &&String| !secret.contains(*name) && old.get(*name) != new.get(*name);
-        let Some(variable) = new.keys().find(differs) else { return Ok(()) };
+        let (old, new) = (values_of(applied), values_of(call));
+        let difference = match new.keys().find(|name| old.get(*name) != new.get(*name)) {
+            Some(variable) => format!("the variable `{variable}`"),
+            None if applied.checksum()? != call.checksum()? => "the code".to_owned(),
+            None => return Ok(()),
+        };
+        let remedy =
+            "Run it with that apply's commit and variables, or use `destroy --stack` for the stored ones";
         let mut read = resolved.stored.clone();
         match self.plan_root(resolved, call).await {
             Ok(planned) => read.state.clone_from(&planned.state),
-            // A destroy evaluates less of the code, and reports its own errors.
-            Err(Failure::Rejected(_)) => return Ok(()),
+            Err(failure @ Failure::Rejected(_)) => {
+                return Err(Failure::rejected(format!(
+                    "{}. Nothing was touched, and {difference} is not as in the last apply. {remedy}",
+                    failure.to_string().trim_end_matches('.')
+                )));
+            }
             Err(failure) => return Err(failure),
         }
         let found = read.attributes();
@@ -95,8 +103,8 @@ impl Runner {
                 !is_state_only(&address) && local_files::path_of(type_in(&address), &attributes).is_none();
             if is_remote && found.get(&address).is_none_or(|now| now["arn"] != attributes["arn"]) {
                 return Err(Failure::rejected(format!(
-                    "`{address}` was not found, and the variable `{variable}` is not as in the last apply, so nothing was \
-                     touched. Pass that apply's `--var-file` or `-p`, or use `destroy --stack`"
+                    "`{address}` was not found, and {difference} is not as in the last apply, so nothing was touched. \
+                     {remedy}. If the object is gone, `state rm` forgets it"
                 )));
             }
         }

@@ -161,12 +161,13 @@ pub(super) fn assigned_in(call: &Call) -> Map<String, Json> {
     values
 }
 
-/// The values that a call gives its variables outside its secret groups. Those of the environment stay encoded.
-pub(super) fn public_values(call: &Call) -> Map<String, Json> {
+/// The values that a call gives its variables. Those of the environment stay encoded.
+pub(super) fn values_of(call: &Call) -> Map<String, Json> {
     let group = |name: &str| call.properties[name].as_object().cloned().unwrap_or_default();
     let mut values = group(ROOT_INPUTS[0]);
+    values.extend(group(ROOT_INPUTS[1]));
     values.extend(assigned_in(call));
-    values.extend(group(INPUTS[0]));
+    values.extend(INPUTS.into_iter().flat_map(group));
     values
 }
 

@@ -97,8 +97,7 @@ fn a_plan_and_an_apply_read_each_object_once_and_a_saved_plan_is_checked() {
     root.write("infra/a.txt", "by hand");
     // The second read is for the plan that a stopped apply shows.
     assert_eq!(root.reads(3, "apply --yes"), 2);
-    let ran = root.0.0.command("apply --plan saved --yes").output().expect("it runs");
-    assert!(!ran.status.success());
+    assert!(root.run(1, "apply --plan saved --yes", None).contains("local_file.a"));
     assert_eq!(root.0.read("infra/a.txt").as_deref(), Some("by hand"));
 }
 
@@ -110,11 +109,12 @@ fn drift_is_forced_and_kept_by_address() {
     root.write("infra/a.txt", "by hand");
     root.write("infra/b.txt", "by hand");
     root.edit("first", "second");
+    root.write("infra/outputs.tf", "output \"b\" { value = local_file.b.filename }\n");
     let said = root.run(3, "apply --yes --force=root/local_file.a", None);
     assert!(said.contains("`--force=root/local_file.b` overwrites"), "{said}");
 
     let said = root.run(0, "apply --yes --force=root/local_file.a --on-drift keep", None);
-    assert!(said.contains("terraform_data.edited"), "{said}");
+    assert!(said.contains("terraform_data.edited") && said.contains("the output `b`"), "{said}");
     assert_eq!(files(), ["a", "by hand"]);
 
     // An edit of the drifted object stops the apply.

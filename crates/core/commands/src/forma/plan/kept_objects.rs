@@ -7,11 +7,11 @@ use super::FormaPlanInput;
 use super::forced::by_names;
 use crate::forma::FormaPlanner;
 use formwork_core_model::group::{
-    GroupChanges, InnerAction, ObjectChange, RESOURCES, inner_path, is_module_call,
+    GroupChanges, InnerAction, OUTPUTS, ObjectChange, RESOURCES, inner_path, is_module_call,
 };
 use formwork_core_model::{
-    Action, Desired, Diagnostic, DiagnosticCode, Json, Path, Plan, Planned, PlannedLeaf, ResourceDesired,
-    Step, same,
+    Action, Desired, Diagnostic, DiagnosticCode, Json, Patch, PatchOp, Path, Plan, Planned, PlannedLeaf,
+    ResourceDesired, Segment, Step, same,
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::observe::drift::DriftChange;
@@ -86,7 +86,14 @@ impl FormaPlanner {
         if input.consultation.postpone(&row) {
             input.observed.remove(&row.id);
         }
-        let rest = self.consulted_plan(clearance, input).await.ok().map(|rest| addresses(&rest.plan, step));
+        let rest = self.consulted_plan(clearance, input).await.ok();
+        let mut outputs = changed_outputs(step);
+        for other in
+            rest.iter().flat_map(|rest| &rest.plan.steps).filter(|other| key_of(other) == key_of(step))
+        {
+            outputs = &outputs - &changed_outputs(other);
+        }
+        let rest = rest.map(|rest| addresses(&rest.plan, step));
         let left_out: Option<Vec<&ObjectChange<'_>>> =
             rest.map(|rest| objects.iter().filter(|object| !rest.contains(object.address)).collect());
         let Some(left_out) = left_out.filter(|all| !all.iter().copied().any(is_edited)) else {
@@ -109,8 +116,27 @@ impl FormaPlanner {
             let warning = Diagnostic::warning(DiagnosticCode::Drifted, path.clone(), message);
             warning.at(place.clone()).hint("`formwork drift` shows the change")
         };
-        Some(left_out.into_iter().map(warning).collect())
+        let of_output = |name: &String| {
+            let message = format!(
+                "the output `{name}` of `{}` depends on a drifted object, so `--on-drift keep` leaves it as it is",
+                step.label.as_str()
+            );
+            Diagnostic::warning(DiagnosticCode::Drifted, path.clone(), message).at(place.clone())
+        };
+        // Without an edit, an output would at most return to the value that it has.
+        let of_outputs = outputs.iter().filter(|_| has_edit).map(of_output);
+        Some(left_out.into_iter().map(warning).chain(of_outputs).collect())
     }
+}
+
+/// The names of the outputs that the step of a call changes.
+fn changed_outputs(step: &Step) -> BTreeSet<String> {
+    let name = |change: &PatchOp| match change.path.segments() {
+        [Segment::Key(group), Segment::Key(name), ..] if &**group == OUTPUTS => Some(name.to_string()),
+        _ => None,
+    };
+    let Patch::Final(changes) = &step.patch else { return BTreeSet::new() };
+    changes.iter().filter_map(name).collect()
 }
 
 fn declaration<'d>(desired: &'d mut Desired, step: &Step) -> Option<&'d mut ResourceDesired> {
@@ -169,7 +195,6 @@ fn without_blanks(value: &Json) -> Json {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_core_model::Segment;
     use formwork_core_model::group::AttributeChange;
     use serde_json::json;
 

@@ -3,14 +3,21 @@
 //! Its run stores the new code and variables, which a drift check and a destroy use. To Terraform it is no change.
 
 use super::ChangeDetails;
-use formwork_core_model::group::{CallView, InnerAction, inner_path, is_module_call};
+use formwork_core_model::group::{CallView, EPHEMERAL_INPUTS, InnerAction, inner_path, is_module_call};
 use formwork_core_model::{Condition, Patch, PatchOp, Segment, Step};
 
 /// The property that names a call's code.
 const CHECKSUM: &str = "checksum";
 /// The properties with the values of a root's variables.
-const VARIABLES: [&str; 6] =
-    ["inputs", "secretInputs", "nullInputs", "variableFiles", "environmentInputs", "secretEnvironmentInputs"];
+const VARIABLES: [&str; 7] = [
+    "inputs",
+    "secretInputs",
+    "nullInputs",
+    "variableFiles",
+    "environmentInputs",
+    "secretEnvironmentInputs",
+    EPHEMERAL_INPUTS,
+];
 
 /// Whether an update changes nothing but a call's code, or a root's variables.
 pub(super) fn is_only_change(step: &Step, details: &ChangeDetails) -> bool {
