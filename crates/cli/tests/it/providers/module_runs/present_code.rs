@@ -1,7 +1,7 @@
 //! A root is read with its present code and variables: the number of reads, ephemeral variables, and drift by address.
 
 use super::Life;
-use formwork_rig::{Program, Project, Terraform, or_skip};
+use formwork_rig::{Program, Project, Terraform, Vault, or_skip};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -38,7 +38,10 @@ struct Root(Life);
 impl Root {
     fn new(program: Program, code: &str) -> Option<Self> {
         let terraform = or_skip(Terraform::preferring(program))?;
-        let provider = if code.contains("hashicorp/time") { "time" } else { "local" };
+        let provider = ["time", "vault"]
+            .into_iter()
+            .find(|name| code.contains(&format!("hashicorp/{name}")))
+            .unwrap_or("local");
         let binary = Path::new(env!("CARGO_BIN_EXE_formwork"));
         let root = Self(Life(or_skip(Project::new(binary, &[provider], &[]))?));
         let _ = fs::remove_file(root.0.0.directory().join("main.pkl"));
@@ -163,6 +166,37 @@ fn an_ephemeral_variable_is_taken_anew_by_each_command() {
     root.edit("unplanned", "second");
     root.run(0, "apply --plan last --yes", Some("sesame four"));
     assert_eq!(root.0.read("infra/a.txt"), None);
+}
+
+#[test]
+fn a_destroy_whose_code_leads_to_another_server_forgets_nothing() {
+    let (Some(prod), Some(dev)) = (or_skip(Vault::start()), or_skip(Vault::start())) else { return };
+    let [(_, address), (_, token)] = prod.variables();
+    let code = format!(
+        r##"terraform {{
+  required_providers {{
+    vault = {{ source = "registry.terraform.io/hashicorp/vault" }}
+  }}
+}}
+provider "vault" {{
+  address = "{address}"
+  token   = "{token}"
+}}
+resource "vault_policy" "audit" {{
+  name   = "audit"
+  policy = "# nothing"
+}}
+"##
+    );
+    let Some(root) = Root::new(Program::OpenTofu, &code) else { return };
+    let has_policy = || prod.list("sys/policies/acl").expect("listed").contains(&"audit".to_owned());
+    root.run(0, "apply --yes", None);
+    root.edit(&prod.url(), &dev.url());
+    let said = root.run(1, "destroy --yes", None);
+    assert!(said.contains("`vault_policy.audit` was not found, and the code is not as"), "{said}");
+    assert!(has_policy());
+    root.run(0, "destroy --stack s --yes", None);
+    assert!(!has_policy());
 }
 
 #[test]
