@@ -374,3 +374,28 @@ pub(super) fn installed_module(directory: &Path, key: &str, member: &str) -> Opt
     let installed = list["Modules"].as_array()?.iter().find(|module| module["Key"] == key)?;
     installed[member].as_str().map(str::to_owned)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::fs;
+
+    #[test]
+    fn a_module_needs_the_source_directory_if_it_reads_a_file_or_runs_a_script_there() {
+        let source = tempfile::tempdir().expect("a directory");
+        let module = source.path().join("module");
+        for directory in [&module, &source.path().join("policies")] {
+            fs::create_dir(directory).expect("created");
+        }
+        for (code, expected) in [
+            (r#"locals { text = file("policies/${var.name}") }"#, true),
+            (r#"data "external" "a" { program = ["true"] }"#, true),
+            (r#"locals { text = file("${path.module}/policy.json") }"#, false),
+            (r#"locals { kind = "text/plain" }"#, false),
+        ] {
+            fs::write(module.join("main.tf"), code).expect("written");
+            let parsed = Configuration::read_as(&module, dialect_of(&module)).expect("it parses");
+            assert_eq!(uses_paths(&parsed, source.path()), expected, "{code}");
+        }
+    }
+}
