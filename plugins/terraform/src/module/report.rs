@@ -260,10 +260,14 @@ fn mask_marked(value: &mut Json, marks: &Json) {
     match value {
         _ if *marks == true => *value = mask(),
         Json::Array(items) => {
-            items.iter_mut().enumerate().for_each(|(at, item)| mask_marked(item, &marks[at]))
+            for (at, item) in items.iter_mut().enumerate() {
+                mask_marked(item, &marks[at]);
+            }
         }
         Json::Object(members) => {
-            members.iter_mut().for_each(|(key, member)| mask_marked(member, &marks[key]))
+            for (key, member) in members {
+                mask_marked(member, &marks[key]);
+            }
         }
         _ => {}
     }
