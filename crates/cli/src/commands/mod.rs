@@ -305,9 +305,9 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
             }
             outcome
         }
-        Static::Destroy(arguments) => forma::destroy(session, &arguments).await,
+        Static::Destroy(arguments) => Box::pin(forma::destroy(session, &arguments)).await,
         Static::Output(arguments) => output::output(session, &arguments).await,
-        Static::State(command) => forma::state(session, &command).await,
+        Static::State(command) => Box::pin(forma::state(session, &command)).await,
         Static::Inventory(command) => forma::inventory(session, &command).await,
         Static::Sync(arguments) => forma::sync(session, &arguments).await,
         Static::Discover(arguments) => forma::discover(session, &arguments).await,

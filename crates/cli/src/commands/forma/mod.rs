@@ -158,7 +158,7 @@ pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
         (None, Some(file)) if Language::of(file, arguments.template.name.is_some()) == Language::Template => {
             template::apply(session, arguments, file).await?
         }
-        (None, Some(file)) => apply_forma(session, arguments, file).await?,
+        (None, Some(file)) => Box::pin(apply_forma(session, arguments, file)).await?,
         (None, None) => return Err(CommandError::Argument("pass a forma or `--plan`".to_owned())),
     };
     Ok(if exit == Exit::Changes && !arguments.detailed_exitcode { Exit::Done } else { exit })
@@ -275,7 +275,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         ));
     }
     if let Some(saved) = template_plan::SavedPlan::parse(&text, file)? {
-        return template::apply_saved(session, arguments, saved).await;
+        return Box::pin(template::apply_saved(session, arguments, saved)).await;
     }
     #[cfg(feature = "terraform")]
     if !arguments.simulate || arguments.detailed_exitcode {
