@@ -40,7 +40,7 @@ impl SuppliedValues {
             return Ok(None);
         }
         let mut text = String::new();
-        for unit in serde_json::json!(*all).to_string().encode_utf16() {
+        for unit in serde_json::json!(without_repeats(&all)).to_string().encode_utf16() {
             match u8::try_from(unit) {
                 Ok(byte @ b' '..=b'~') => text.push(byte.into()),
                 _ => _ = write!(text, "\\u{unit:04x}"),
@@ -51,6 +51,25 @@ impl SuppliedValues {
         }
         Ok(Some(Secret::new(text)))
     }
+}
+
+/// Leaves out the texts that a root has already from an entry for more roots. A command supplies both from its environment.
+fn without_repeats(all: &[EphemeralValues]) -> Vec<EphemeralValues> {
+    let mut kept: Vec<EphemeralValues> = Vec::new();
+    for mut values in all.iter().cloned() {
+        values.environment.retain(|name, text| {
+            let last = kept.iter().rfind(|earlier| earlier.names().any(|own| own == name.as_str()));
+            !last.is_some_and(|earlier| {
+                earlier.target.is_none()
+                    && earlier.workspace.is_none()
+                    && (earlier.source.is_none() || earlier.source == values.source)
+                    && earlier.environment.get(name) == Some(&*text)
+                    && !earlier.values.contains_key(name)
+            })
+        });
+        kept.push(values);
+    }
+    kept
 }
 
 fn too_large(all: &[EphemeralValues], bytes: usize) -> ClientError {
@@ -229,10 +248,12 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_is_too_large_for_a_server_is_named() {
+    fn a_value_that_is_too_large_for_a_server_is_named_and_counted_once() {
         let supplied = SuppliedValues::default();
         let environment = [("token".to_owned(), "x".repeat(MAX_HEADER_BYTES))].into();
-        supplied.supply(EphemeralValues { environment, ..EphemeralValues::default() });
+        let values = EphemeralValues { environment, ..EphemeralValues::default() };
+        supplied.supply(values.clone());
+        supplied.supply(EphemeralValues { source: Some("./infra".to_owned()), ..values });
         assert!(supplied.header(true).is_ok());
         assert!(
             supplied.header(false).is_err_and(|error| error.to_string().contains("(`token`) need 49 KiB"))
