@@ -119,6 +119,8 @@ fn drift_is_forced_and_kept_by_address() {
     let said = root.run(0, "apply --yes --force=root/local_file.a --on-drift keep", None);
     assert!(said.contains("terraform_data.edited") && said.contains("the output `b`"), "{said}");
     assert_eq!(files(), ["a", "by hand"]);
+    let said = root.run(0, "plan --on-drift keep", None);
+    assert!(said.contains("applies no edit to it"), "{said}");
 
     // An edit of the drifted object stops the apply.
     root.edit("= \"b\"", "= \"edited\"");

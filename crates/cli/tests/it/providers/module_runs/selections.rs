@@ -64,7 +64,7 @@ fn a_destroy_of_objects_neither_strands_a_dependent_nor_edits_a_target() {
     let line = "destroy --yes --only web/local_file.page";
     fails(&life, line, "2 resource(s) depend on `web`");
     life.run(0, "destroy --yes --only link --only key");
-    life.edit("new tflocal.Config {}", r#"new tflocal.Config { workingDirectory = "." }"#);
+    life.edit(r#"label = "disk""#, r#"label = "disk"; discoverable = false"#);
     fails(&life, line, "would also change `disk`");
     assert!(life.read("public/index.txt").is_some());
 }

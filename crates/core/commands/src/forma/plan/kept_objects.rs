@@ -62,6 +62,8 @@ impl FormaPlanner {
         let applied = row.current.as_ref()?.echo.masked();
         let sent = row.current.as_ref()?.sent.comparable();
         let has_edit = step.after.as_ref().and_then(Planned::comparable).is_none_or(|now| !same(&now, &sent));
+        // A partial apply stores the edits that it leaves out.
+        let may_lack_edit = has_edit || CallView::of(&row.current.as_ref()?.echo).is_partly_applied();
         let drift = self.pipeline.overwrites.in_group(step, &row, &seen);
         let unforced = drift.iter().filter(|change| !consent.forces_object(&key_of(step), &change.path));
         let drifted: BTreeSet<&str> =
@@ -108,7 +110,7 @@ impl FormaPlanner {
             let message = if kept.iter().any(|address| address == object.address) {
                 let verb = if object.action == InnerAction::Create { "deleted" } else { "changed" };
                 // An edit whose value is not known yet cannot be told from a computed attribute.
-                let more = if has_edit { ", and applies no edit to it" } else { "" };
+                let more = if may_lack_edit { ", and applies no edit to it" } else { "" };
                 format!("`{name}` was {verb} since it was last applied; `--on-drift keep` leaves it so{more}")
             } else {
                 format!("`{name}` depends on a drifted object, so `--on-drift keep` leaves it out too")
