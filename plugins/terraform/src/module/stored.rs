@@ -350,7 +350,7 @@ impl CallState {
     ) -> BTreeMap<String, Output> {
         let providers = &providers.in_versions(&self.providers);
         let document = self.document();
-        let mut copied = Vec::new();
+        let copied = passed_on(&document);
         for object in objects(&document) {
             let block = object.block(providers);
             for (name, value) in object.attributes() {
@@ -361,9 +361,6 @@ impl CallState {
                 }
                 for marked in object.marked(name, value) {
                     for_each_text(marked, &mut |text| secrets.add(text));
-                    if object.resource["type"] == "terraform_data" && name == "input" {
-                        copied.push(marked);
-                    }
                 }
             }
         }
@@ -372,8 +369,7 @@ impl CallState {
             let is_secret = output.sensitive
                 || root(&format!("{IS_SECRET}{}", output.name)) == true
                 || contains_secret(&secrets, &value)
-                // These may be numbers, or too short to be searched for.
-                || copied.iter().any(|secret| contains(&value, &|scalar| !scalar.is_boolean() && contains(secret, &|part| part == scalar)));
+                || contains(&value, &|scalar| !scalar.is_boolean() && is_among(&copied, scalar));
             (output.name.clone(), Output { value, is_secret })
         });
         all.collect()
@@ -404,6 +400,8 @@ impl CallState {
         let providers = &providers.in_versions(&self.providers);
         let document = self.document();
         let secrets = self.secrets(providers);
+        let copied = passed_on(&document);
+        let is_copy = |scalar: &Json| scalar.is_number() && is_among(&copied, scalar);
         let mut resources = Map::new();
         let mut stand_ins = Json::Null;
         for object in objects(&document) {
@@ -411,7 +409,7 @@ impl CallState {
             object.for_each_secret(providers, &mut |name, _| _ = hidden.insert(name.to_owned()));
             let mut shown = Map::new();
             for (name, value) in object.attributes().filter(|(_, value)| !is_blank(value)) {
-                if hidden.contains(name) || contains_secret(&secrets, value) {
+                if hidden.contains(name) || contains_secret(&secrets, value) || contains(value, &is_copy) {
                     stand_ins[&object.address][name] = sha256_hex(&canonical_bytes(value)).into();
                 } else {
                     shown.insert(name.to_owned(), value.clone());
@@ -437,6 +435,21 @@ impl CallState {
         }
         (properties, stand_ins)
     }
+}
+
+/// The secrets that a `terraform_data` passes on without their marks. They may be numbers, or too short to be searched for.
+fn passed_on(document: &Json) -> Vec<&Json> {
+    let mut found = Vec::new();
+    for object in objects(document).iter().filter(|object| object.resource["type"] == "terraform_data") {
+        for (name, value) in object.attributes().filter(|(name, _)| *name == "input") {
+            found.extend(object.marked(name, value));
+        }
+    }
+    found
+}
+
+fn is_among(secrets: &[&Json], scalar: &Json) -> bool {
+    secrets.iter().any(|secret| contains(secret, &|part| part == scalar))
 }
 
 /// Whether a value has a scalar that is not blank and passes a test.
@@ -629,7 +642,8 @@ mod tests {
                 "sensitive_attributes": [[{ "type": "get_attr", "value": "input" }]] });
             json!({ "mode": "managed", "type": "terraform_data", "name": name, "instances": [instance] })
         };
-        let resources = [object("long", "HUNTER22".into()), object("pin", 4711.into())];
+        let copy = json!({ "mode": "managed", "type": "a_b", "name": "c", "instances": [{ "attributes": { "pin": 4711 } }] });
+        let resources = [object("long", "HUNTER22".into()), object("pin", 4711.into()), copy];
         let stored = CallState { state: json!({ "resources": resources }).to_string(), ..CallState::new() };
         let outputs = vec![manifest::Output { name: "o".to_owned(), sensitive: false }];
         let manifest = Manifest { outputs, ..Manifest::default() };
