@@ -7,7 +7,7 @@ use super::FormaPlanInput;
 use super::forced::by_names;
 use crate::forma::FormaPlanner;
 use formwork_core_model::group::{
-    GroupChanges, InnerAction, OUTPUTS, ObjectChange, RESOURCES, inner_path, is_module_call,
+    CallView, GroupChanges, InnerAction, OUTPUTS, ObjectChange, RESOURCES, inner_path, is_module_call,
 };
 use formwork_core_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Json, Patch, PatchOp, Path, Plan, Planned, PlannedLeaf,
