@@ -58,13 +58,6 @@ impl EphemeralValues {
         self.environment.extend(later.environment);
         self.values.extend(later.values);
     }
-
-    /// Says how to supply the variable with this name.
-    pub fn how_to_supply(name: &str) -> String {
-        format!(
-            "Set `TF_VAR_{name}` and name the stack, or pass `-p {name}=VALUE` with the source or the saved plan"
-        )
-    }
 }
 
 /// The values are secret, so none is shown.
