@@ -2,7 +2,7 @@
 //!
 //! A root's directory also has states, variable files and plans, and may be a whole repository, so it is not copied whole.
 
-use crate::archived::Archives;
+use crate::archived::{Archives, written_path};
 use crate::local::{NeededDirectories, needed_directories, real, relative};
 use crate::{ModuleError, RootOptions};
 use formwork_hcl::{
@@ -81,12 +81,14 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
             .map(ignored_by_git)
             .unwrap_or_default(),
         withheld: BTreeSet::new(),
+        written_secrets: written_secrets(&root, &modules),
     };
     let mut left_out = BTreeSet::new();
     let spelled_out = named.iter().filter(|(_, path)| !path.is_partial);
     for path in spelled_out.flat_map(|(start, path)| matches(start, path)) {
         chosen.ignored.remove(&real(&path)?);
         chosen.ignored.remove(&path);
+        chosen.written_secrets.remove(&path);
     }
     // Terragrunt's cache has a copy of all that its root may read.
     let cache = root.ancestors().take_while(|above| !is_leftover(name_of(above))).last().unwrap_or(&root);
@@ -139,6 +141,22 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
     Ok(RootFiles { package, directory: within(&root), left_out: Vec::from_iter(left_out) })
 }
 
+/// The existing files that the modules' `local_sensitive_file` resources name in full.
+fn written_secrets(root: &Path, modules: &[(PathBuf, Configuration)]) -> BTreeSet<PathBuf> {
+    let mut written = BTreeSet::new();
+    for (module, configuration) in modules {
+        for declared in &configuration.blocks {
+            if (declared.kind(), declared.label(0)) == ("resource", Some("local_sensitive_file"))
+                && let Some(path) = declared.attribute("filename").and_then(written_path)
+                && !path.is_partial
+            {
+                written.extend(matches(if path.is_in_module { module } else { root }, &path));
+            }
+        }
+    }
+    written
+}
+
 /// The git repository of a root. Without one, it is the nearest directory that has the project and all local modules.
 fn repository_of(root: &Path, project: &Path, modules: &[(PathBuf, Configuration)]) -> PathBuf {
     let has_all = |above: &&Path| {
@@ -160,6 +178,8 @@ struct Chosen {
     ignored: BTreeSet<PathBuf>,
     /// The paths that were skipped for that reason, or as private.
     withheld: BTreeSet<PathBuf>,
+    /// The secret files that the root writes and does not read by name. A fresh clone lacks them too.
+    written_secrets: BTreeSet<PathBuf>,
 }
 
 impl Chosen {
@@ -196,6 +216,7 @@ impl Chosen {
                 || is_never_packaged(name_of(&path))
                 || is_never_packaged(name_of(&target))
                 || self.files.contains(&path)
+                || self.written_secrets.contains(&path)
             {
                 continue;
             }

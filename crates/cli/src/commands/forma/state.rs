@@ -11,11 +11,12 @@ use crate::commands::{formation_name, stacks};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use crate::ui::{json, literal, plan, table, value_diff};
+use crate::ui::{json, literal, plan, say, table, value_diff};
 use formwork_api::view::decode;
 use formwork_api::{FormaCommandKind, HttpMethod, StateCommand, StateEntry, StateMove};
 use formwork_client::forma::request;
 use formwork_client::project::id::Source;
+use formwork_core_model::group::is_module_call;
 use formwork_diagnostics::clean;
 use formwork_rules::ObjectAddress;
 use serde_json::Value;
@@ -46,6 +47,7 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
                 stacks::note_unknown(session, stack, project).await;
             }
             let (entries, response): (Vec<_>, Vec<_>) = entries.into_iter().unzip();
+            warn_of_unfinished_runs(&entries);
             print_output(&scope.output, &Value::Array(response), || {
                 json::print_text(&format_table(entries))
             })?;
@@ -238,6 +240,18 @@ async fn edit_state(
     };
     let exit = work.run(session, request(FormaCommandKind::Destroy, None), Arc::default()).await?;
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })
+}
+
+/// A call's objects are listed from its last response, which a run that fails or is cancelled does not give.
+fn warn_of_unfinished_runs(entries: &[StateEntry]) {
+    let is_call = |entry: &&StateEntry| is_module_call(&entry.type_name.as_str().into());
+    for call in entries.iter().filter(is_call).filter(|call| call.status == "failed") {
+        say(format_args!(
+            "warning: the last run of `{}` did not finish. Its state is saved, but its objects are listed as they were before \
+             that run. `formwork plan` shows what remains to be done",
+            clean(&call.label)
+        ));
+    }
 }
 
 /// An entry, followed by one for each of its objects. Their labels are the names that other commands take.

@@ -60,6 +60,16 @@ async fn a_whole_directory_comes_without_states_variable_files_and_the_project()
 }
 
 #[tokio::test]
+async fn a_secret_file_that_the_root_writes_is_packaged_only_if_it_reads_that() {
+    let code = r#"
+        resource "local_sensitive_file" "a" { filename = "${path.module}/written" }
+        resource "local_sensitive_file" "b" { filename = "read" }
+        locals { all = [fileset(path.module, "*"), file("read")] }"#;
+    let top = directory(&[("main.tf", code), ("written", ""), ("read", ""), ("other", "")]);
+    assert_eq!(files(top.path()).await, ["main/main.tf", "main/other", "main/read"]);
+}
+
+#[tokio::test]
 async fn a_file_outside_the_repository_is_not_packaged() {
     let top = directory(&[
         ("repo/.git/HEAD", ""),

@@ -105,6 +105,23 @@ fn a_plan_and_an_apply_read_each_object_once_and_a_saved_plan_is_checked() {
 }
 
 #[test]
+fn an_output_that_copies_a_secret_is_secret_and_a_failed_run_outdates_the_list_of_objects() {
+    let code = r#"resource "terraform_data" "copy" { input = sensitive(upper("hidden-word")) }
+output "copy" { value = terraform_data.copy.output }
+"#;
+    let Some(root) = Root::new(Program::OpenTofu, code) else { return };
+    let said = root.run(0, "apply --yes", None);
+    assert!(!said.contains("has no value") && !said.contains("HIDDEN-WORD"), "{said}");
+    assert!(root.run(0, "output copy --reveal", None).contains("HIDDEN-WORD"));
+
+    let failing =
+        "resource \"terraform_data\" \"f\" {\n  provisioner \"local-exec\" { command = \"false\" }\n}\n";
+    root.write("infra/failing.tf", failing);
+    root.run(1, "apply --yes", None);
+    assert!(root.run(0, "state list", None).contains("the last run of `root` did not finish"));
+}
+
+#[test]
 fn drift_is_forced_and_kept_by_address() {
     let Some(root) = Root::new(Program::OpenTofu, FILES) else { return };
     let files = || ["infra/a.txt", "infra/b.txt"].map(|file| root.0.read(file).expect("it exists"));

@@ -9,6 +9,7 @@ use crate::forma::state::address::Address;
 use crate::forma::{FormaStacks, State};
 use formwork_access::authorise;
 use formwork_access::stacks::{LIST, stack_request};
+use formwork_core_model::group::secret_marks_property;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, Expr, ExprLeaf, Formula, Json, Operand, Part,
     Path, ProjectId, Ref, RefPath, RefTarget, Row, Tree, Visibility,
@@ -148,9 +149,22 @@ pub(in crate::forma) fn shown(rows: &StackRows, reference: &Ref) -> Operand {
     let Some(row) = row_of(rows, reference) else { return Operand::Pending };
     match shown_by(row, reference) {
         Some(value) => Operand::Known(value),
-        None if referred_operand(row, reference) == Operand::Missing => Operand::Missing,
+        None if held_by(row, reference) == Operand::Missing => Operand::Missing,
         None => Operand::Pending,
     }
+}
+
+/// The value of a reference in a row; pending if it is secret. A call's response has only a mark for a secret output.
+fn held_by(row: &Row, reference: &Ref) -> Operand {
+    if let RefPath::Property(path) = &reference.path
+        && let Some(object) = &row.current
+        && let [_, output, ..] = path.segments()
+        && let Some(marks) = object.echo.at(&Path::of([secret_marks_property(&object.type_name)]))
+        && marks.child(output).is_some()
+    {
+        return Operand::Pending;
+    }
+    referred_operand(row, reference)
 }
 
 /// Whether a value refers to a property that the state holds as a secret. The reference need not be marked as opaque: a
@@ -159,7 +173,7 @@ pub(in crate::forma) fn refers_to_secret(rows: &StackRows, value: &Expr) -> bool
     references(value).iter().any(|reference| {
         matches!(reference.path, RefPath::Property(_))
             && shown(rows, reference) == Operand::Pending
-            && row_of(rows, reference).is_some_and(|row| referred_operand(row, reference) == Operand::Pending)
+            && row_of(rows, reference).is_some_and(|row| held_by(row, reference) == Operand::Pending)
     })
 }
 
