@@ -11,6 +11,7 @@ use super::plan::shared_targets::shared_targets;
 use super::stacks::NamedStack;
 use super::stacks::origin::{Origin, Owners};
 use super::start::{labels_of, show_or_start};
+use crate::forma::export::plan::plan_snapshot;
 use crate::forma::{AppliedForma, ApplyForma, DestroyForma, PlannedForma};
 use formwork_access::stacks::{APPLY, DESTROY};
 use formwork_core_model::{
@@ -159,7 +160,7 @@ impl Formae {
             let loaded_stacks =
                 of_rows.chain(preview.shown.plan.stacks.iter().map(|stack| stack.id.clone())).collect();
             let concealed = preview.prepared.stack_secrets.concealed_plan(&preview.shown.plan, &self.key);
-            let snapshot = self.plan_snapshot(request, &preview.prepared).await?;
+            let snapshot = plan_snapshot(&self.pipeline, &self.catalog, request, &preview.prepared).await?;
             let (shown, inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
             let planned = PlannedForma { lookups: request.forma.lookups.clone(), snapshot, ..shown.into() };
             if planned.is_rejected {

@@ -4,7 +4,7 @@
 //! secrets of a target need the right to send them elsewhere; without that they are left out.
 
 mod declarations;
-mod plan;
+pub(super) mod plan;
 
 use super::State;
 use super::secrets::secret_outputs::is_sealed;

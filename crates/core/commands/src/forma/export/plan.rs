@@ -3,7 +3,7 @@
 //! The plugins and the engine have masked the secrets that they know in the reports. This adds the masks that the shown plan
 //! has beyond those: secrets that were pasted into live values, and checksums of secrets.
 
-use crate::forma::{ApplyForma, Formae};
+use crate::forma::ApplyForma;
 use formwork_core_model::group::{CallView, RESOURCES, destroyed_objects, inner_addresses, is_module_call};
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Expr, ExprLeaf, Json, Mode, OMITTED_SECRETS, ObjectAction,
@@ -11,6 +11,7 @@ use formwork_core_model::{
     Secret, Step, Stored, Tree, mask, report,
 };
 use formwork_deploy::authorise::each_ref;
+use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::secrets::attributes::{mask_checksums, shown_inner_attributes};
 use formwork_forma_model::Forma;
@@ -24,26 +25,25 @@ use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
 use std::sync::Arc;
 
-impl Formae {
-    /// The snapshot of a plan; `None` unless its request asks for reports.
-    pub(in crate::forma) async fn plan_snapshot(
-        &self,
-        request: &ApplyForma,
-        prepared: &PreparedPlan,
-    ) -> Result<Option<Arc<PlanSnapshot>>, ControlError> {
-        if !request.options.wants_reports {
-            return Ok(None);
-        }
-        let mut snapshot = SnapshotBuilder::new(prepared, &self.catalog).build(&request.forma);
-        let selection = &request.forma.selection;
-        snapshot.is_partial =
-            request.mode == Mode::Patch || !selection.only.is_empty() || !selection.exclude.is_empty();
-        for stack in &prepared.plan.stacks {
-            let rows: Vec<Row> = prepared.rows.iter().filter(|row| row.stack == stack.id).cloned().collect();
-            snapshot.provider_versions.extend(self.pipeline.versions.used_by(&stack.id, &rows).await?);
-        }
-        Ok(Some(Arc::new(snapshot)))
+/// The snapshot of a plan; `None` unless its request asks for reports.
+pub(in crate::forma) async fn plan_snapshot(
+    pipeline: &Pipeline,
+    catalog: &TypeCatalog,
+    request: &ApplyForma,
+    prepared: &PreparedPlan,
+) -> Result<Option<Arc<PlanSnapshot>>, ControlError> {
+    if !request.options.wants_reports {
+        return Ok(None);
     }
+    let mut snapshot = SnapshotBuilder::new(prepared, catalog).build(&request.forma);
+    let selection = &request.forma.selection;
+    snapshot.is_partial =
+        request.mode == Mode::Patch || !selection.only.is_empty() || !selection.exclude.is_empty();
+    for stack in &prepared.plan.stacks {
+        let rows: Vec<Row> = prepared.rows.iter().filter(|row| row.stack == stack.id).cloned().collect();
+        snapshot.provider_versions.extend(pipeline.versions.used_by(&stack.id, &rows).await?);
+    }
+    Ok(Some(Arc::new(snapshot)))
 }
 
 struct SnapshotBuilder<'a> {

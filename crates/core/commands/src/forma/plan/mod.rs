@@ -48,6 +48,7 @@ use super::generators::Rotations;
 use super::stacks::settings::SettingChange;
 use super::{FormaPlanner, Formae};
 use crate::forma::ApplyForma;
+use crate::forma::export::plan::plan_snapshot;
 use crate::planning::request_from_rows;
 use cascade::Cascade;
 use exclusion::Exclusion;
@@ -247,7 +248,7 @@ impl Formae {
             let clearance =
                 &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
             let preview = self.assess_forma(clearance, &project, request, Intent::Preview).await?.preview();
-            let snapshot = self.plan_snapshot(request, &preview.prepared).await?;
+            let snapshot = plan_snapshot(&self.pipeline, &self.catalog, request, &preview.prepared).await?;
             Ok(PlannedForma { lookups: request.forma.lookups.clone(), snapshot, ..preview.shown.into() })
         })
     }
