@@ -192,7 +192,7 @@ fn a_destroy_whose_code_leads_to_another_server_forgets_nothing() {
     let (Some(prod), Some(dev)) = (or_skip(Vault::start()), or_skip(Vault::start())) else { return };
     let [(_, address), (_, token)] = prod.variables();
     let code = format!(
-        r##"terraform {{
+        r#"terraform {{
   required_providers {{
     vault = {{ source = "registry.terraform.io/hashicorp/vault" }}
   }}
@@ -201,21 +201,21 @@ provider "vault" {{
   address = "{address}"
   token   = "{token}"
 }}
-resource "vault_policy" "audit" {{
-  name   = "audit"
-  policy = "# nothing"
+resource "vault_mount" "notes" {{
+  path = "notes"
+  type = "kv"
 }}
-"##
+"#
     );
     let Some(root) = Root::new(Program::OpenTofu, &code) else { return };
-    let has_policy = || prod.list("sys/policies/acl").expect("listed").contains(&"audit".to_owned());
+    let has_mount = || prod.read("sys/mounts").expect("read").get("notes/").is_some();
     root.run(0, "apply --yes", None);
     root.edit(&prod.url(), &dev.url());
     let said = root.run(1, "destroy --yes", None);
-    assert!(said.contains("`vault_policy.audit` was not found, and the code is not as"), "{said}");
-    assert!(has_policy());
+    assert!(said.contains("`vault_mount.notes` was not found, and the code is not as"), "{said}");
+    assert!(has_mount());
     root.run(0, "destroy --stack s --yes", None);
-    assert!(!has_policy());
+    assert!(!has_mount());
 }
 
 #[test]
