@@ -128,6 +128,8 @@ impl Site {
         let service = start_service()?;
         let mut variables = service.variables().to_vec();
         variables.push(("FORMWORK_TERRAFORM", Terraform::locate()?.program().display().to_string()));
+        // The import plans the root, so it needs a value too.
+        variables.push(("TF_VAR_revision", "r0".to_owned()));
         let project = Project::new(binary, &["aws"], &variables)?;
         let _ = std::fs::remove_file(project.directory().join("main.pkl"));
         let path = project.directory().join("main.tf");
