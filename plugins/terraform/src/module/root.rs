@@ -377,8 +377,9 @@ impl Root {
         if let Some(directory) = as_is.copied_directory(module) {
             self.directory = directory;
         }
-        self.secrets.extend(&as_is.variables.secrets);
-        self.secrets.extend(&as_is.variables.ephemeral_secrets);
+        for secret in as_is.variables.secrets.texts().chain(as_is.variables.ephemeral_secrets.texts()) {
+            self.secrets.add(secret);
+        }
         self.as_is = Some(as_is);
         for required in &module.manifest.providers {
             for source in std::iter::once(&required.source).chain(&required.other_sources) {

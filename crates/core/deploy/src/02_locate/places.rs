@@ -160,8 +160,7 @@ impl Locator {
         let _stage = Stage::for_desired("locate", desired);
         let key = &self.key;
         let conventions = self.conventions;
-        let endpoints =
-            Endpoints { desired, rows, moves: &state.moves, key, conventions, confined: &state.confined };
+        let endpoints = Endpoints { desired, rows, moves: &state.moves, key, conventions };
         let mut checks = Vec::new();
         let mut reconfigured = BTreeMap::new();
         for (name, (stack, is_used)) in named_targets(desired, rows, state) {

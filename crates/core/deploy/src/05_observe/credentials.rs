@@ -30,14 +30,8 @@ impl Observer {
         going: &[&Row],
         places: &mut Places,
     ) -> Result<SecretSlots, ControlError> {
-        let endpoints = Endpoints {
-            desired,
-            rows,
-            moves: &[],
-            key: &self.key,
-            conventions: self.conventions,
-            confined: &[],
-        };
+        let endpoints =
+            Endpoints { desired, rows, moves: &[], key: &self.key, conventions: self.conventions };
         let mut renewed = Vec::new();
         let mut unchanged = Vec::new();
         let Some(stack) = desired.stacks.first() else { return Ok(SecretSlots::new()) };

@@ -101,7 +101,6 @@ impl<'a> UndeclaredChanges<'a> {
             pending_dependencies: false,
             dependencies: row.references.clone(),
             requested: None,
-            is_confined: false,
         }
     }
 

@@ -58,10 +58,7 @@ impl TargetComparer {
         Ok(Some(forma))
     }
 
-    pub(super) async fn targets_of_guarded_stacks(
-        &self,
-        project: &ProjectId,
-    ) -> Result<BTreeSet<String>, ControlError> {
+    async fn targets_of_guarded_stacks(&self, project: &ProjectId) -> Result<BTreeSet<String>, ControlError> {
         let required = Requirements::load(&*self.reader, project).await?;
         let mut labels = BTreeSet::new();
         for name in required.stacks.keys() {
