@@ -51,6 +51,14 @@ pub(crate) fn programs(given: Option<&Path>, profile: &str, programs: &[&str]) -
         .map_err(|source| TaskError::File { path: directory.display().to_string(), source })
 }
 
+/// The value of `--bin`, and the other arguments.
+pub(crate) fn split_bin<'a>(arguments: &[&'a str]) -> (Option<&'a str>, Vec<&'a str>) {
+    let mut others = arguments.to_vec();
+    let flag = others.windows(2).position(|pair| pair[0] == "--bin");
+    let directory = flag.and_then(|at| others.drain(at..at + 2).next_back());
+    (directory, others)
+}
+
 /// The `formwork` binary in the directory that the user gave, or else that of a build with `profile`.
 pub(crate) fn formwork(given: Option<&str>, profile: &str) -> Result<PathBuf, TaskError> {
     let path = programs(given.map(Path::new), profile, &["formwork"])?.join("formwork");

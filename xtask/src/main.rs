@@ -29,6 +29,7 @@ mod other_features;
 mod pg_sweep;
 mod process;
 mod procfs;
+mod project_sweep;
 mod quick;
 mod review_sweep;
 mod rig;
@@ -175,6 +176,7 @@ fn main() -> ExitCode {
         ["sweep", "versus-helm", rest @ ..] => versus_helm::run(rest),
         ["sweep", "tenants", rest @ ..] => tenants::run(rest),
         ["sweep", "reviews", rest @ ..] => review_sweep::run(rest),
+        ["sweep", "projects", rest @ ..] => project_sweep::run(rest),
         ["sweep", "fleet", rest @ ..] => blackbox::fleet(rest),
         ["sweep", "rotation", rest @ ..] => rotation_sweep::run(rest),
         ["sweep", "work", rest @ ..] => work_sweep::run(rest),

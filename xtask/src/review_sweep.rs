@@ -8,9 +8,7 @@ use std::process::Command;
 
 /// Runs the campaign in a closed environment. Its script gets the options other than `--bin`.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let mut options = arguments.to_vec();
-    let flag = options.windows(2).position(|pair| pair[0] == "--bin");
-    let directory = flag.and_then(|at| options.drain(at..at + 2).next_back());
+    let (directory, options) = cargo::split_bin(arguments);
     let formwork = cargo::formwork(directory, cargo::FAST)?;
     let home = tempfile::tempdir().map_err(TaskError::file("temporary directory"))?;
     let terraform = Terraform::locate()?;

@@ -19,6 +19,7 @@ const TERRAFORM_PACKAGES: [&str; 7] = [
     "terraform-provider-tls=4.3.0",
 ];
 const HASHICORP_TERRAFORM: &str = "terraform=1.15.5";
+const TERRAGRUNT: &str = "terragrunt=1.0.6";
 const VAULT_PACKAGES: [&str; 3] =
     ["vault=2.0.1", "terraform-provider-vault=5.9.0", "terraform-provider-time=0.14.0"];
 const DNS_PROVIDER: &str = "terraform-provider-dns=3.5.0";
@@ -49,6 +50,8 @@ pub enum Part {
     Terraform,
     /// HashiCorp's Terraform, which uses the providers beside OpenTofu.
     HashicorpTerraform,
+    /// Terragrunt, for a benchmark.
+    Terragrunt,
     /// Vault, its provider, and the time provider for slow steps.
     Vault,
     /// The dns provider.
@@ -93,7 +96,7 @@ impl Part {
     pub fn all() -> impl Iterator<Item = Self> {
         [Self::Terraform, Self::HashicorpTerraform, Self::Moto, Self::SignOn, Self::Console, Self::Mcp]
             .into_iter()
-            .chain([Self::Vault, Self::Dns, Self::Cross])
+            .chain([Self::Vault, Self::Dns, Self::Cross, Self::Terragrunt])
             .chain([7, 8].map(Self::Archive))
             .chain([3, 4].map(Self::Helm))
             .chain(KUBERNETES_MINORS.map(Self::Kubernetes))
@@ -153,6 +156,7 @@ impl Part {
         match self {
             Self::Terraform => TERRAFORM_PACKAGES.map(str::to_owned).to_vec(),
             Self::HashicorpTerraform => vec![HASHICORP_TERRAFORM.to_owned()],
+            Self::Terragrunt => vec![TERRAGRUNT.to_owned()],
             Self::Helm(major) => vec![if major == 3 { HELM_3 } else { HELM_4 }.to_owned()],
             Self::Cross => CROSS_PACKAGES.map(str::to_owned).to_vec(),
             Self::Vault => VAULT_PACKAGES.map(str::to_owned).to_vec(),
@@ -193,6 +197,7 @@ impl fmt::Display for Part {
         match self {
             Self::Terraform => formatter.write_str("terraform"),
             Self::HashicorpTerraform => formatter.write_str("hashicorp-terraform"),
+            Self::Terragrunt => formatter.write_str("terragrunt"),
             Self::Vault => formatter.write_str("vault"),
             Self::Dns => formatter.write_str("dns"),
             Self::Moto => formatter.write_str("moto"),

@@ -108,6 +108,19 @@ impl Terraform {
         self.closed_command(&self.prefix.join("bin/tofu"), directory)
     }
 
+    /// The same for Terragrunt, which runs `tofu`, asks nothing and exports no telemetry. By default its units share a
+    /// provider cache in the home.
+    pub fn terragrunt(&self, directory: &Path) -> Result<Command, RigError> {
+        let mut command =
+            self.closed_command(&Part::Terragrunt.locate()?.join("bin/terragrunt"), directory)?;
+        command.env("TG_TF_PATH", self.prefix.join("bin/tofu")).envs([
+            ("TG_NON_INTERACTIVE", "true"),
+            ("TG_TELEMETRY_TRACE_EXPORTER", "none"),
+            ("TG_TELEMETRY_METRIC_EXPORTER", "none"),
+        ]);
+        Ok(command)
+    }
+
     fn closed_command(&self, program: &Path, directory: &Path) -> Result<Command, RigError> {
         let settings = directory.join("rig.tfrc");
         let mirror = self.mirror();

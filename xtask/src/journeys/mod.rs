@@ -21,7 +21,7 @@ struct Journey {
 
 const OF_ROOTS: &[Part] = &[Part::Vault, Part::Archive(7), Part::Archive(8)];
 
-const JOURNEYS: [Journey; 5] = [
+const JOURNEYS: [Journey; 6] = [
     Journey { name: "adopt", postgres_servers: 2, emulators: 2, vault_servers: 0, providers: &[] },
     Journey { name: "terraform", postgres_servers: 0, emulators: 0, vault_servers: 4, providers: OF_ROOTS },
     Journey {
@@ -39,6 +39,13 @@ const JOURNEYS: [Journey; 5] = [
         vault_servers: 0,
         providers: &[Part::Archive(8)],
     },
+    Journey {
+        name: "estate",
+        postgres_servers: 2,
+        emulators: 0,
+        vault_servers: 2,
+        providers: &[Part::Vault],
+    },
 ];
 
 /// The names of all journeys.
@@ -49,9 +56,7 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 /// Runs a journey in a closed environment. Its script gets the options other than `--bin`.
 pub(crate) fn run(name: &str, arguments: &[&str]) -> Result<(), TaskError> {
     let journey = JOURNEYS.iter().find(|journey| journey.name == name).ok_or(TaskError::Usage)?;
-    let mut options = arguments.to_vec();
-    let flag = options.windows(2).position(|pair| pair[0] == "--bin");
-    let directory = flag.and_then(|at| options.drain(at..at + 2).next_back());
+    let (directory, options) = cargo::split_bin(arguments);
     let is_quick = options.contains(&"--quick");
     let formwork = cargo::formwork(directory, if is_quick { "dev" } else { cargo::FAST })?;
     let home = tempfile::tempdir().map_err(TaskError::file("temporary directory"))?;

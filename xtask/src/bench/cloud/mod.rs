@@ -10,6 +10,7 @@ mod memory;
 mod root;
 mod service;
 mod site;
+mod stacks;
 
 use super::Options;
 use crate::TaskError;
@@ -19,8 +20,18 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
-const PARTS: [&str; 9] =
-    ["defaults", "parallelism", "steady", "chains", "refresh", "large", "limited", "memory", "root"];
+const PARTS: [&str; 10] = [
+    "defaults",
+    "parallelism",
+    "steady",
+    "chains",
+    "refresh",
+    "large",
+    "limited",
+    "memory",
+    "root",
+    "stacks",
+];
 const LIFE_CYCLE: [Work; 4] = [Work::Create, Work::Plan, Work::Change, Work::Destroy];
 /// OpenTofu's `-parallelism` in the part of that name.
 const PARALLELISM: usize = 128;
@@ -43,9 +54,10 @@ struct Bench<'a> {
     speed: Speed,
 }
 
-/// Runs the chosen parts: `[--part NAME]… [--resources N] [--latency MILLISECONDS] [--rate REQUESTS_PER_SECOND]`.
+/// Runs the chosen parts: `[--part NAME]… [--resources N] [--latency MILLISECONDS] [--rate REQUESTS_PER_SECOND]
+/// [--stacks N]`.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let options = Options::parse(arguments, &["--part", "--resources", "--latency", "--rate"])?;
+    let options = Options::parse(arguments, &["--part", "--resources", "--latency", "--rate", "--stacks"])?;
     let mut parts = options.values("--part");
     if parts.is_empty() {
         parts = PARTS.to_vec();
@@ -53,7 +65,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let count = options.number("--resources", 1000)?;
     let latency = Duration::from_millis(options.number("--latency", 100)?);
     let rate = options.number("--rate", 50)?;
-    if count == 0 || rate == 0 || parts.iter().any(|part| !PARTS.contains(part)) {
+    let stack_count = options.number("--stacks", 20)?;
+    if count == 0 || rate == 0 || stack_count == 0 || parts.iter().any(|part| !PARTS.contains(part)) {
         return Err(TaskError::Usage);
     }
     let binary = options.formwork()?;
@@ -77,6 +90,9 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     }
     if bench.has("root") {
         options.publish("root", &root::measure(&binary, speed)?)?;
+    }
+    if bench.has("stacks") {
+        options.publish("stacks", &stacks::measure(&binary, stack_count, speed)?)?;
     }
     Ok(())
 }
