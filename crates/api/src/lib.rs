@@ -105,7 +105,10 @@ pub use page::Page;
 pub use plan::{
     CauseLink, Graph, GraphEdge, GraphNode, PlanChange, PlanDiff, PlanResult, UnauthorizedAction,
 };
-pub use plan_details::{ChangeDetails, InnerChange, PlanDetails, PlannedHook, PropertyChange, SettingChange};
+pub use plan_details::{
+    AwaitedOutput, ChangeDetails, InnerChange, PlanDetails, PlanPart, PlannedHook, PropertyChange,
+    SettingChange, WaitingForma,
+};
 pub use plan_effect::{CauseDetails, CauseKind, ChangeEffect, ShownAction};
 pub use plan_refresh::{KnownDrift, PlanRefresh};
 pub use progress::{CallProgress, PROGRESS_HEADER, RequestProgress, TargetProgress};

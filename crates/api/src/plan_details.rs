@@ -35,6 +35,45 @@ pub struct PlanDetails {
     /// How many rules have checked how many changes. Absent if there are no rules.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rule_checks: Option<crate::RuleChecks>,
+    /// Of a plan of several formae: their files, upstream first, whether they change or not.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<PlanPart>,
+    /// The formae that the plan leaves out. They need another plan once it is applied.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<WaitingForma>,
+}
+
+/// One of the formae that are planned together.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct PlanPart {
+    /// Its file.
+    pub source: String,
+    /// The labels of its stacks.
+    pub stacks: Vec<String>,
+}
+
+/// A forma that cannot be evaluated until an output exists.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct WaitingForma {
+    /// Its file.
+    pub source: String,
+    /// Its stacks, as far as they are known.
+    pub stacks: Vec<String>,
+    /// The outputs that it needs.
+    pub waits_for: Vec<AwaitedOutput>,
+}
+
+/// An output that a forma waits for.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct AwaitedOutput {
+    /// The stack, or the file of a waiting forma whose stacks are not known.
+    pub stack: String,
+    /// The output's name. Absent if it waits for the whole stack.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub output: Option<String>,
 }
 
 /// A job that a change runs.

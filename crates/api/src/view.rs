@@ -53,6 +53,12 @@ pub struct Plan {
     pub hooks: Vec<crate::PlannedHook>,
     /// How many rules have checked how many changes, if there are rules.
     pub rule_checks: Option<crate::RuleChecks>,
+    /// Of a plan of several formae: their files, upstream first, whether they change or not.
+    #[serde(default)]
+    pub parts: Vec<crate::PlanPart>,
+    /// The formae that it leaves out. They need another plan once it is applied.
+    #[serde(default)]
+    pub waiting: Vec<crate::WaitingForma>,
     /// The hash that approves this plan.
     pub plan_hash: Option<String>,
     /// The changes that the caller may not make.

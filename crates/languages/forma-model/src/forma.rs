@@ -60,6 +60,11 @@ pub struct Forma {
     pub package_versions: BTreeMap<String, Vec<String>>,
     /// The variables of its root modules for which a server may use the stored values.
     pub sensitive_variables: Vec<SensitiveVariable>,
+    /// The files that it was [merged](Self::merge) from, upstream first. Empty for a single forma. The parts have the
+    /// `properties`, `inputs` and top-level `outputs` then.
+    pub parts: Vec<crate::Part>,
+    /// The files that are left out of a merged forma.
+    pub waiting: Vec<crate::Waiting>,
     /// The source location of each declaration.
     pub source_map: Arc<SourceMap>,
 }
@@ -203,14 +208,15 @@ impl Forma {
         let own =
             self.stacks.iter().map(|stack| (Some(&*stack.label), stack.path.key("Outputs"), &stack.outputs));
         let top_level = (self.output_stack(), Path::of(["Outputs"]), &self.outputs);
-        own.chain([top_level]).flat_map(|(stack, base, outputs)| {
+        let declared = own.chain([top_level]).flat_map(|(stack, base, outputs)| {
             outputs.iter().map(move |(name, value)| Output {
                 stack,
                 name,
                 value,
                 path: base.key(name.clone()),
             })
-        })
+        });
+        declared.chain(self.parts.iter().flat_map(crate::Part::top_level_outputs))
     }
 
     /// Returns the source location of a resource, or of one of its properties.

@@ -14,6 +14,7 @@
 //! # Terms
 //!
 //! - A *forma* (plural *formae*) is a Pkl file that declares stacks, targets and resources.
+//! - A *merged* forma holds the formae of several files, its *parts*, so that they are planned as one.
 //! - A *formula* is a computation on references, which is evaluated once their values are known.
 
 mod annotations;
@@ -30,6 +31,8 @@ mod inputs;
 pub mod kubernetes;
 mod literals;
 mod lookup;
+mod merge;
+mod parts;
 pub mod plan_export;
 pub mod platform;
 pub mod references;
@@ -51,6 +54,8 @@ pub use forma::{
 pub use implied::secret;
 pub use inputs::SourceInputs;
 pub use lookup::{Lookup, LookupKind};
+pub use merge::MergeError;
+pub use parts::{Awaited, Composition, Part, PartStacks, Waiting};
 pub use safeguards::Safeguards;
 pub use schemas::Schemas;
 pub use secret_holders::SecretHolders;

@@ -5,7 +5,7 @@ use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{Action, CauseKind, Failure, Hook, Json, Plan, Step, Undo};
-use formwork_forma_model::Lookup;
+use formwork_forma_model::{Lookup, PartStacks, Waiting};
 use serde::Serialize;
 
 /// The plan of a formation.
@@ -75,6 +75,8 @@ pub(crate) fn forma(
     further.lookups = planned.lookups.iter().map(lookup_view).collect();
     further.refresh = planned.refresh.as_ref().map(refresh);
     further.rule_checks = planned.rule_checks.map(rule_checks);
+    further.parts = planned.composition.parts.iter().map(part).collect();
+    further.waiting = planned.composition.waiting.iter().map(waiting).collect();
     further.hooks = hooks(&planned.plan);
     further.restores = planned.plan.restore == Some(RestoreRole::Apply);
     further.rolls_back =
@@ -93,6 +95,27 @@ pub(crate) fn forma(
     add_details(&mut answer["plan"], details);
     merge(&mut answer["plan"], &further);
     answer
+}
+
+fn part(part: &PartStacks) -> wire::PlanPart {
+    let mut view = wire::PlanPart::default();
+    view.source.clone_from(&part.source);
+    view.stacks.clone_from(&part.stacks);
+    view
+}
+
+/// Converts a forma that a plan leaves out.
+pub(crate) fn waiting(waiting: &Waiting) -> wire::WaitingForma {
+    let mut view = wire::WaitingForma::default();
+    view.source.clone_from(&waiting.source);
+    view.stacks.clone_from(&waiting.stacks);
+    for awaited in &waiting.waits_for {
+        let mut output = wire::AwaitedOutput::default();
+        output.stack.clone_from(&awaited.stack);
+        output.output.clone_from(&awaited.output);
+        view.waits_for.push(output);
+    }
+    view
 }
 
 /// The hooks that a plan runs, followed by those that would run if it failed.

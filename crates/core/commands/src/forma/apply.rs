@@ -77,6 +77,7 @@ impl Formae {
         // that.
         self.restorer.attend_started(&applied);
         applied.planned.lookups.clone_from(&request.forma.lookups);
+        applied.planned.composition = request.forma.composition();
         Ok(applied)
     }
 }

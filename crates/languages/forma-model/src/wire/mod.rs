@@ -5,20 +5,20 @@ mod places;
 mod write;
 
 pub use places::{Malformed, Places};
-pub(crate) use write::MASK;
+pub(crate) use write::{MASK, write_target};
 pub use write::{add_defaults, masked, write, write_value};
 
 use crate::extract::{FieldHint, Schema};
 use crate::forma::{Description, Forma, Named, Policy, Resource, Stack, Target, TypeSchema};
 use crate::implied::changed_at;
 use crate::references::{self, Envelope};
-use crate::{ClassDefaults, Safeguards, Selection, secret};
+use crate::{ClassDefaults, Lookup, Part, Safeguards, Selection, secret};
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Lifecycle, Path, PathPattern, ProjectId, Ref, ReplaceOrder, TypeName,
 };
 use indexmap::IndexMap;
 use serde::Deserialize;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 /// The error for generators as the tool formae writes them. In Formwork they are ordinary resources and references.
@@ -81,13 +81,36 @@ struct Document {
     selection: Selection,
     source_inputs: Option<crate::SourceInputs>,
     #[serde(default)]
-    lookups: Vec<crate::Lookup>,
+    lookups: Vec<Lookup>,
     #[serde(default)]
     lookup_questions: Vec<Json>,
     #[serde(default)]
     package_versions: BTreeMap<String, Vec<String>>,
     #[serde(default)]
     sensitive_variables: Vec<crate::SensitiveVariable>,
+    #[serde(default)]
+    parts: Vec<DeclaredPart>,
+    #[serde(default)]
+    waiting: Vec<crate::Waiting>,
+}
+
+/// A [`Part`] as the JSON has it.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct DeclaredPart {
+    source: String,
+    stacks: Vec<Arc<str>>,
+    after: Vec<Arc<str>>,
+    targets: Vec<String>,
+    policies: Vec<Arc<str>>,
+    known_stacks: Vec<Arc<str>>,
+    source_inputs: Option<crate::SourceInputs>,
+    properties: IndexMap<Arc<str>, Json>,
+    /// Positions in the document's `Lookups`.
+    lookups: Vec<usize>,
+    outputs: IndexMap<Arc<str>, Json>,
+    output_stack: Option<Arc<str>>,
+    has_ignored_outputs: bool,
 }
 
 #[derive(Default, Deserialize)]
@@ -95,6 +118,9 @@ struct SharedSchemas {
     /// A text in the place of a schema. It makes an older server refuse a forma whose options it would not see.
     #[serde(rename = "$requires")]
     _requires: Option<String>,
+    /// The same for a merged forma, whose stacks an older server would take for those of one file.
+    #[serde(rename = "$merged")]
+    _merged: Option<String>,
     #[serde(flatten)]
     by_type: HashMap<String, Schema>,
 }
@@ -223,7 +249,11 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
     let targets = document.targets.into_iter().enumerate();
     let policies = document.policies.into_iter().enumerate();
     let stacks = document.stacks.into_iter().enumerate();
-    Ok(Forma {
+    let parts = document.parts.into_iter().enumerate();
+    let parts = parts.map(|(index, part)| reader.part(index, part, &document.lookups));
+    let forma = Forma {
+        parts: parts.collect::<Result<_, _>>()?,
+        waiting: document.waiting,
         outputs: reader.outputs(document.outputs, &Path::root())?,
         has_ignored_outputs: document.has_ignored_outputs,
         selection: document.selection,
@@ -248,7 +278,30 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
         known_stacks,
         known_targets,
         source_map: Arc::default(),
-    })
+    };
+    check_parts(&forma)?;
+    Ok(forma)
+}
+
+/// Checks that each stack of a merged forma belongs to exactly one part.
+fn check_parts(forma: &Forma) -> Result<(), WireError> {
+    if !forma.is_merged() {
+        return Ok(());
+    }
+    let mut counts: HashMap<&str, usize> = HashMap::new();
+    for label in forma.parts.iter().flat_map(|part| &part.stacks) {
+        *counts.entry(&**label).or_default() += 1;
+    }
+    let declared = forma.stacks.iter().map(|stack| &*stack.label);
+    let filled = forma.resources.iter().map(|resource| &*resource.stack);
+    let mut used = declared.chain(filled).chain(forma.all_outputs().filter_map(|output| output.stack));
+    match used.find(|label| counts.get(label) != Some(&1)) {
+        Some(label) => Err(WireError::Value {
+            path: "Parts".to_owned(),
+            message: format!("the stack `{label}` must belong to exactly one part"),
+        }),
+        None => Ok(()),
+    }
 }
 
 /// Converts declarations from their JSON form.
@@ -274,7 +327,32 @@ impl Reader<'_> {
         })
     }
 
-    /// The outputs of the stack at a path, or of the forma.
+    fn part(&self, index: usize, part: DeclaredPart, lookups: &[Lookup]) -> Result<Part, WireError> {
+        let path = Path::of(["Parts"]).index(index);
+        let wrong = |message| WireError::Value { path: path.key("Lookups").to_string(), message };
+        let mut own = Vec::new();
+        let mut seen = HashSet::new();
+        for at in part.lookups.into_iter().filter(|at| seen.insert(*at)) {
+            own.push(lookups.get(at).cloned().ok_or_else(|| wrong(format!("there is no lookup {at}")))?);
+        }
+        Ok(Part {
+            source: part.source,
+            stacks: part.stacks,
+            after: part.after,
+            targets: part.targets.into_iter().map(Into::into).collect(),
+            policies: part.policies,
+            known_stacks: part.known_stacks,
+            inputs: part.source_inputs,
+            properties: part.properties,
+            lookups: own,
+            outputs: self.outputs(part.outputs, &path)?,
+            output_stack: part.output_stack,
+            has_ignored_outputs: part.has_ignored_outputs,
+            path,
+        })
+    }
+
+    /// The outputs of the stack or part at a path, or of the forma.
     fn outputs(
         &self,
         outputs: IndexMap<Arc<str>, Json>,

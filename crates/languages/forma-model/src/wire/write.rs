@@ -2,7 +2,7 @@
 //!
 //! The output of [`write()`] contains secrets in the clear. Send it only to the server that applies it.
 
-use crate::forma::{Forma, Resource, Target};
+use crate::forma::{Forma, Resource, Target, TypeSchema};
 use crate::{frames, references};
 use formwork_core_model::{Expr, ExprLeaf, Json, Part, Ref, Visibility};
 use indexmap::IndexMap;
@@ -58,17 +58,14 @@ fn write_forma(forma: &Forma, secrets: Secrets) -> Json {
             ("Outputs", outputs(&stack.outputs, secrets)),
         ])
     });
-    let mut schemas = Map::new();
-    for resource in &forma.resources {
-        let name = resource.type_name.as_str();
-        if !schemas.contains_key(name) {
-            schemas.insert(name.to_owned(), json!(resource.schema.schema));
-        }
-    }
+    let (mut schemas, resources) = schemas_and_resources(forma, secrets);
     // An older server would ignore these options. A string in place of a schema makes it refuse the forma.
     if secrets == Secrets::Clear && forma.resources.iter().any(|declared| !declared.lifecycle.is_empty()) {
         schemas
             .insert("$requires".to_owned(), json!("a newer Formwork, for `dependsOn` and `ignoreChanges`"));
+    }
+    if secrets == Secrets::Clear && forma.is_merged() {
+        schemas.insert("$merged".to_owned(), json!("`--all` needs a newer Formwork on the server"));
     }
     let variables = match secrets {
         Secrets::Clear => json!(forma.properties),
@@ -94,7 +91,7 @@ fn write_forma(forma: &Forma, secrets: Secrets) -> Json {
         ("Targets", forma.targets.iter().map(|declared| target(declared, secrets)).collect()),
         ("Policies", forma.policies.iter().map(|policy| policy.config.clone()).collect()),
         ("Schemas", Json::Object(schemas)),
-        ("Resources", forma.resources.iter().map(|declared| resource(declared, secrets)).collect()),
+        ("Resources", Json::Array(resources)),
         ("KnownStacks", json!(known(&forma.known_stacks))),
         ("KnownTargets", json!(known(&forma.known_targets))),
         ("Outputs", outputs(&forma.outputs, secrets)),
@@ -113,7 +110,56 @@ fn write_forma(forma: &Forma, secrets: Secrets) -> Json {
         ("Lookups", json!(Some(&forma.lookups).filter(|all| !all.is_empty()))),
         ("LookupQuestions", questions),
         ("Selection", json!((forma.selection != crate::Selection::default()).then_some(&forma.selection))),
+        ("Parts", listed(forma.parts.iter().map(|own| part(forma, own, secrets)))),
+        ("Waiting", listed(forma.waiting.iter().map(|waiting| json!(waiting)))),
     ])
+}
+
+/// Writes the first schema of each type, and the resources. In a merged forma, a resource with another schema has its own.
+fn schemas_and_resources(forma: &Forma, secrets: Secrets) -> (Map<String, Json>, Vec<Json>) {
+    let mut shared: IndexMap<&str, &Arc<TypeSchema>> = IndexMap::new();
+    let mut resources = Vec::new();
+    for declared in &forma.resources {
+        let first = *shared.entry(declared.type_name.as_str()).or_insert(&declared.schema);
+        let mut written = resource(declared, secrets);
+        if forma.is_merged()
+            && !Arc::ptr_eq(first, &declared.schema)
+            && first.schema != declared.schema.schema
+        {
+            written["Schema"] = json!(declared.schema.schema);
+        }
+        resources.push(written);
+    }
+    let schemas = shared.into_iter().map(|(name, first)| (name.to_owned(), json!(first.schema)));
+    (schemas.collect(), resources)
+}
+
+/// Writes a part. Its lookups are positions among those of the forma.
+fn part(forma: &Forma, part: &crate::Part, secrets: Secrets) -> Json {
+    let position = |lookup: &crate::Lookup| forma.lookups.iter().position(|own| own == lookup);
+    let (inputs, properties) = match secrets {
+        Secrets::Clear => (json!(part.inputs), json!(part.properties)),
+        Secrets::Masked => (Json::Null, Json::Null),
+    };
+    object_without_nulls([
+        ("Source", json!(part.source)),
+        ("Stacks", json!(part.stacks)),
+        ("After", json!(part.after)),
+        ("Targets", part.targets.iter().map(|label| json!(label.as_str())).collect()),
+        ("Policies", json!(part.policies)),
+        ("KnownStacks", json!(part.known_stacks)),
+        ("SourceInputs", inputs),
+        ("Properties", properties),
+        ("Lookups", part.lookups.iter().filter_map(position).collect()),
+        ("Outputs", outputs(&part.outputs, secrets)),
+        ("OutputStack", json!(part.output_stack)),
+        ("HasIgnoredOutputs", json!(part.has_ignored_outputs.then_some(true))),
+    ])
+}
+
+/// One target in JSON, with its secrets in the clear.
+pub(crate) fn write_target(declared: &Target) -> Json {
+    target(declared, Secrets::Clear)
 }
 
 /// Writes outputs as an object, or null if there are none.

@@ -106,6 +106,8 @@ pub struct PlannedForma {
     pub object_marks: formwork_deploy::assess::guards::reviewed_objects::ObjectMarks,
     /// The lookups that its forma was evaluated with.
     pub lookups: Vec<formwork_forma_model::Lookup>,
+    /// The files of a merged forma, and those that it leaves out.
+    pub composition: formwork_forma_model::Composition,
     /// The resources that it has not read, unless it was to read all.
     pub refresh: Option<RefreshReport>,
     /// How many rules have checked how many changes, if there are rules.
@@ -161,6 +163,7 @@ impl PlannedForma {
             stacks: AffectedStacks::default(),
             object_marks: formwork_deploy::assess::guards::reviewed_objects::ObjectMarks::default(),
             lookups: Vec::new(),
+            composition: formwork_forma_model::Composition::default(),
             refresh: None,
             rule_checks: None,
             snapshot: None,
@@ -251,7 +254,12 @@ impl Formae {
                 &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
             let preview = self.assess_forma(clearance, &project, request, Intent::Preview).await?.preview();
             let snapshot = plan_snapshot(&self.pipeline, &self.catalog, request, &preview.prepared).await?;
-            Ok(PlannedForma { lookups: request.forma.lookups.clone(), snapshot, ..preview.shown.into() })
+            Ok(PlannedForma {
+                lookups: request.forma.lookups.clone(),
+                composition: request.forma.composition(),
+                snapshot,
+                ..preview.shown.into()
+            })
         })
     }
 
