@@ -14,6 +14,7 @@ use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
+use std::time::SystemTime;
 
 /// The most bytes that are read for one checksum.
 const MAX_BYTES: u64 = 1 << 30;
@@ -43,6 +44,16 @@ impl Checksums {
         known.entry(root.to_owned()).or_insert_with(|| self.read::<Sha256>(root)).clone()
     }
 
+    /// A value that differs if the content does. A file that is too large to read is known by its length and the time of its
+    /// last write. Such a directory never equals an earlier one. `None` if the path is missing or private.
+    pub(super) fn fingerprint(&self, root: &Path) -> Option<Vec<u8>> {
+        self.sha256(root).or_else(|| {
+            let metadata = self.metadata(root)?;
+            let written = metadata.modified().ok().filter(|_| metadata.is_file());
+            Some(format!("{}:{:?}", metadata.len(), written.unwrap_or_else(SystemTime::now)).into_bytes())
+        })
+    }
+
     /// Whether a text is the SHA-256 or the MD5 of a file, in hexadecimal or Base64.
     pub(super) fn is_of(&self, text: &str, file: &Path) -> bool {
         let spells = |sum: Vec<u8>| {
@@ -55,13 +66,16 @@ impl Checksums {
         self.sha256(file).is_some_and(spells) || self.read::<Md5>(file).is_some_and(spells)
     }
 
-    fn read<D: Digest>(&self, root: &Path) -> Option<Vec<u8>> {
+    /// The metadata of a file or a directory that a plugin may send.
+    fn metadata(&self, root: &Path) -> Option<fs::Metadata> {
         let metadata = fs::metadata(root).ok()?;
         // A value such as `/` or `/var` is a path on another machine.
         let is_own_directory = metadata.is_dir() && (root.is_relative() || root.components().count() > 2);
-        if !(metadata.is_file() || is_own_directory) || !self.may_read(root) {
-            return None;
-        }
+        ((metadata.is_file() || is_own_directory) && self.may_read(root)).then_some(metadata)
+    }
+
+    fn read<D: Digest>(&self, root: &Path) -> Option<Vec<u8>> {
+        self.metadata(root)?;
         let mut hasher = D::new();
         for (path, length) in self.files_in(root)? {
             if path != root {
@@ -139,6 +153,22 @@ mod tests {
         let before = sum(&at("code")).expect("it is read");
         fs::write(at("data/key"), "another").expect("written");
         assert_eq!(sum(&at("code")), Some(before));
+    }
+
+    #[test]
+    fn a_change_is_noticed_beyond_the_limits() {
+        let file = tempfile::NamedTempFile::new().expect("made");
+        let fingerprint = || {
+            let checksums =
+                Checksums { bytes_left: AtomicU64::new(1), ..Checksums::new(HostPaths::default()) };
+            checksums.fingerprint(file.path()).expect("it exists")
+        };
+        fs::write(file.path(), "good").expect("written");
+        file.as_file().set_modified(SystemTime::UNIX_EPOCH).expect("dated");
+        let before = fingerprint();
+        assert_eq!(fingerprint(), before);
+        fs::write(file.path(), "evil").expect("written");
+        assert_ne!(fingerprint(), before);
     }
 
     #[test]

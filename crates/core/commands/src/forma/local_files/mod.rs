@@ -252,7 +252,7 @@ impl<'a> LocalFiles<'a> {
     /// It covers the name too, so that nobody can test a guess of one file with another.
     fn digest(&self, file: &NamedFile) -> Option<String> {
         let mut bytes = format!("file:{}:", file.name).into_bytes();
-        bytes.extend(self.checksums.sha256(&file.location)?);
+        bytes.extend(self.checksums.fingerprint(&file.location)?);
         Some(self.key.digest(&bytes).short())
     }
 }
