@@ -28,6 +28,7 @@ struct StackPlan<'a> {
     steps: Vec<&'a Step>,
     /// The rows that have an object which can be read.
     rows: HashMap<&'a RowId, &'a Row>,
+    data_sources: HashSet<&'a RowId>,
     beginning: Option<Beginning<'a>>,
 }
 
@@ -47,7 +48,9 @@ impl<'a> StackPlan<'a> {
             let steps: Vec<&Step> = plan.steps.iter().filter(is_own_step).collect();
             if !steps.is_empty() {
                 let rows = prepared.rows.iter().filter(is_own_row).map(|row| (&row.id, row)).collect();
-                all.push(Self { starter, prepared, stack, steps, rows, beginning });
+                let is_data_source = |row: &&Row| row.stack == *stack && starter.locator.is_data_source(row);
+                let data_sources = prepared.rows.iter().filter(is_data_source).map(|row| &row.id).collect();
+                all.push(Self { starter, prepared, stack, steps, rows, data_sources, beginning });
             }
         }
         all
@@ -170,21 +173,27 @@ impl<'a> StackPlan<'a> {
         stored_config(target_of(&targets, self.stack, name))
     }
 
-    /// Records the rows that the operation changes although their declarations are as last applied.
+    /// Records the rows that the operation changes or reads again although their declarations are as last applied.
     fn add_unfinished(&self, log: &mut ReadLog) {
         let mut changing = BTreeSet::new();
         for step in &self.steps {
-            let Some(row) = step.row.existing().and_then(|row| self.rows.get(row)) else { continue };
+            let Some(id) = step.row.existing() else { continue };
             for rows in log.unfinished.values_mut() {
-                rows.remove(&row.id);
+                rows.remove(id);
             }
-            if matches!(step.action, Action::Create | Action::Update | Action::Replace)
-                && !is_edited(step, row)
-            {
-                changing.insert(row.id.clone());
+            let is_unnoticed = match step.action {
+                Action::Create | Action::Update | Action::Replace => {
+                    self.rows.get(id).is_some_and(|row| !is_edited(step, row))
+                }
+                Action::Read => self.data_sources.contains(id),
+                _ => false,
+            };
+            if is_unnoticed {
+                changing.insert(id.clone());
             }
         }
-        log.unfinished.retain(|_, rows| rows.iter().any(|row| self.rows.contains_key(row)));
+        let exists = |row: &RowId| self.rows.contains_key(row) || self.data_sources.contains(row);
+        log.unfinished.retain(|_, rows| rows.iter().any(exists));
         if let Some(beginning) = self.beginning
             && !changing.is_empty()
         {

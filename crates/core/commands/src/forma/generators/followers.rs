@@ -2,7 +2,7 @@
 //!
 //! They are the generator's *followers*. One is *behind* if it has an older value.
 
-use super::readers::{readers_of, waiting_groups};
+use super::readers::{has_earlier_value, readers_of, waiting_groups};
 use super::{RotationFinder, key_of_resource, key_of_row, referent};
 use crate::forma::FormaPlanner;
 use crate::forma::plan::FormaPlanInput;
@@ -102,10 +102,11 @@ impl RotationFinder {
         // A row is behind if a secret that is bound to the generator is planned with another value than was
         // sent.
         let mut behind = BTreeSet::new();
-        // A data source whose read has failed still has the values of the read before.
-        let is_unread =
-            |row: &&Row| row.failure.is_some() && catalog.abilities_of(&row.type_name).data_source;
-        behind.extend(users.values().filter(is_unread).map(|row| row.id.clone()));
+        for row in users.values().filter(|row| catalog.abilities_of(&row.type_name).data_source) {
+            if has_earlier_value(&self.planner, row, &generator.id).await? {
+                behind.insert(row.id.clone());
+            }
+        }
         for stack in &input.desired.stacks {
             for resource in &stack.resources {
                 let Some(row) = rows.get(&key_of_resource(&stack.id, resource)) else { continue };

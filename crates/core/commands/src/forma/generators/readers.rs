@@ -12,6 +12,7 @@ use formwork_core_model::{
     ResourceKind, Row, RowId, RowRef, Secret, Step, StoredLeaf,
 };
 use formwork_deploy::authorise::{Clearance, HIDDEN_RESOURCE};
+use formwork_deploy::consult::refresh::read_log::may_be_unread;
 use formwork_deploy::shared::secrets::users::with_users;
 use formwork_secret::for_each_text;
 use formwork_services::error::ControlError;
@@ -38,12 +39,8 @@ pub(super) async fn readers_of(
     generator: &RowId,
     label: &Label,
 ) -> Result<Vec<SecretReader>, ControlError> {
-    // A generator's private bytes are a pair of its public properties and its values.
     let private = opened_slots(planner, generator).await?;
-    let mut values = Vec::new();
-    for state in &private {
-        for_each_text(&state.expose()[1], &mut |value| values.push(value));
-    }
+    let values = values_in(&private);
     let users = with_users(&*planner.reader, &planner.catalog, project, [generator.clone()].into()).await?;
     let users: BTreeSet<RowId> = users.into_keys().collect();
     let mut readers = Vec::new();
@@ -72,6 +69,29 @@ pub(super) async fn readers_of(
         }
     }
     Ok(readers)
+}
+
+/// Whether a data source among a generator's users lacks its present value, since its last read has failed or never ran.
+pub(super) async fn has_earlier_value(
+    planner: &FormaPlanner,
+    data_source: &Row,
+    generator: &RowId,
+) -> Result<bool, ControlError> {
+    if data_source.failure.is_none() && !may_be_unread(&*planner.reader, data_source).await? {
+        return Ok(false);
+    }
+    let private = opened_slots(planner, generator).await?;
+    let values = values_in(&private);
+    Ok(!opened_slots(planner, &data_source.id).await?.iter().any(|slot| contains(slot.expose(), &values)))
+}
+
+/// The values in a generator's private bytes, which are a pair of its public properties and its values.
+fn values_in(private: &[Secret<Json>]) -> Vec<&str> {
+    let mut values = Vec::new();
+    for state in private {
+        for_each_text(&state.expose()[1], &mut |value| values.push(value));
+    }
+    values
 }
 
 /// Rejects a plan that draws a value, and leaves the earlier one with a reader or with a resource that got it from there.

@@ -226,6 +226,27 @@ async fn a_server_finishes_a_rotation_whose_data_source_could_not_be_read() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_server_finishes_a_rotation_that_was_cancelled_before_its_data_source_was_read() {
+    let mut resources = read_back(&to("holder", "name"), &to("data", "token"));
+    let scene = Scene::with_generator(&resources).await;
+    resources["slow"] = json!({ "name": "slow", "value": "slow" });
+    resources["data"]["value"] = to("slow", "id");
+    let forma = wire::from_json(with_generator(&resources, 40), &scene.project).unwrap();
+    let applied = scene.control.formae().apply(&scene.admin, World::reconciling(forma)).await.unwrap();
+    let operation = applied.operation.unwrap();
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    scene.control.operations().cancel(&scene.admin, &operation, true).await.unwrap();
+    scene.control.operations().wait(&operation).await.unwrap();
+    let drawn = scene.object("stored")["key"].clone();
+    assert_ne!(scene.object("role")["key"], drawn);
+
+    let scheduled =
+        formwork_control::Rotate { generator: "s/password".to_owned(), is_scheduled: true, ..rotation() };
+    scene.finish(scene.control.formae().rotate(&scene.admin, &scheduled).await.unwrap()).await;
+    assert_eq!(scene.object("role")["key"], drawn);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_holder_that_awaits_a_cleanup_gets_the_next_value() {
     let mut resources = read_back(&to("holder", "name"), &to("data", "token"));
     resources["holder"]["name"] = "version".into();

@@ -1,7 +1,7 @@
 //! The record of what the applies of a stack have read, and with which providers they have planned.
 //!
-//! A row is not written while it is unchanged, so it cannot hold these facts. The record is only an optimisation:
-//! without it, a provider is asked about each of its objects, and the time of the last read is unknown.
+//! A row is not written while it is unchanged, so it cannot hold these facts. Apart from the unfinished reads of data sources, it
+//! is only an optimisation: without it, a provider is asked about each of its objects, and the time of the last read is unknown.
 
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
@@ -24,8 +24,8 @@ pub(crate) struct ReadLog {
     pub(crate) rows: BTreeMap<RowId, Option<Timestamp>>,
     /// For each type and target, the [`PlanningBasis`] on which all of its rows were last planned.
     pub(crate) bases: BTreeMap<String, String>,
-    /// The rows that an operation was to change although their declarations were as applied. If it has not succeeded,
-    /// only a read shows whether it got to them.
+    /// The rows that an operation was to change or read again although their declarations were as applied. If it has not
+    /// succeeded, only a read shows whether it got to them.
     pub(crate) unfinished: BTreeMap<OperationId, BTreeSet<RowId>>,
     /// The last operation, if it deletes an object of a provider. If it has not succeeded, that may have damaged
     /// others.
@@ -84,6 +84,15 @@ pub(crate) fn record_id(stack: &StackId) -> String {
 /// The write that deletes a stack's record, with the stack.
 pub fn deletion(stack: &StackId) -> ObjectWrite {
     ObjectWrite::Delete { id: record_id(stack) }
+}
+
+/// Whether an operation that has not succeeded was to read a data source again.
+///
+/// # Errors
+/// The store fails.
+pub async fn may_be_unread(reader: &dyn Reader, data_source: &Row) -> Result<bool, ControlError> {
+    let (log, _) = ReadLog::of(reader, &data_source.stack).await?;
+    Ok(log.unfinished.values().any(|rows| rows.contains(&data_source.id)))
 }
 
 async fn has_succeeded(reader: &dyn Reader, operation: &OperationId) -> bool {
