@@ -236,8 +236,8 @@ impl Call {
                 kind.update(&session, id, &current, change).await.map_err(Failure::of_update)?;
                 let mut replaced = prior.get(REPLACED).cloned();
                 if let Some(owner_change) = owner_change {
-                    let record = &self.undo.as_ref().unwrap_or(prior)[REPLACED];
-                    replaced = owner_change.finish(&session, record, self.undo.is_some()).await?;
+                    let response = self.undo.as_ref().unwrap_or(prior);
+                    replaced = owner_change.finish(&session, response, self.undo.is_some()).await?;
                 }
                 let shown = read_as_declared(kind, &session, id, &[change.desired]).await?;
                 Ok((id.native(), with_replaced(shown.ok_or_else(deleted_meanwhile)?, replaced)))

@@ -242,9 +242,9 @@ impl Kind for Grant {
 
     async fn replaced_by(&self, session: &Session, change: &Change<'_>) -> Result<Option<Json>, Failure> {
         let declared: Properties = read(change.desired)?;
-        let Ok(found) = declared.key()?.find(session).await? else { return Ok(None) };
+        let Ok(found) = declared.key()?.find(session).await? else { return Ok(Some(false.into())) };
         let held = found.held(session).await?;
-        Ok((!held.is_empty() && !found.is_of_owner()).then(|| held.record()))
+        Ok(Some(if held.is_empty() || found.is_of_owner() { false.into() } else { held.record() }))
     }
 
     async fn put_back(&self, session: &Session, id: &Id, response: &Json) -> Result<(), Failure> {

@@ -266,7 +266,9 @@ impl Kind for GrantOnAll {
     /// Lists the objects on which the role has privileges, grouped by those.
     async fn replaced_by(&self, session: &Session, change: &Change<'_>) -> Result<Option<Json>, Failure> {
         let declared: Properties = read(change.desired)?;
-        let Ok(found) = ResolvedSchemaGrant::find(session, &declared.id()).await? else { return Ok(None) };
+        let Ok(found) = ResolvedSchemaGrant::find(session, &declared.id()).await? else {
+            return Ok(Some(false.into()));
+        };
         let objects = found.objects(session).await?;
         let wanted = declared.privilege_set()?.expanded(session, found.kind.letter()).await?;
         // These privileges may be the work of an earlier attempt, whose record is lost.
@@ -279,7 +281,7 @@ impl Kind for GrantOnAll {
         }
         let by_default = "SELECT FROM pg_default_acl, aclexplode(defaclacl) WHERE grantee = $1";
         if alike.is_empty() && !session.any(by_default, &[&found.grantee]).await? {
-            return Ok(None);
+            return Ok(Some(false.into()));
         }
         let groups: Vec<Json> = alike
             .iter()

@@ -81,7 +81,8 @@ pub(crate) trait Kind: Send + Sync {
     /// is there.
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure>;
 
-    /// The [record](formwork_plugin::REPLACED) of the privileges that a create is about to replace, if there are any.
+    /// The [record](formwork_plugin::REPLACED) of the privileges that a create is about to replace, or `false` if there
+    /// are none. `None` for a type whose create fails on an existing object.
     async fn replaced_by(&self, _session: &Session, _change: &Change<'_>) -> Result<Option<Json>, Failure> {
         Ok(None)
     }

@@ -10,6 +10,7 @@ use crate::failure::Failure;
 use crate::session::Session;
 use crate::sql::Name;
 use formwork_model::Json;
+use formwork_plugin::{REPLACED, UNDO};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,18 +54,18 @@ impl OwnerChange {
         Ok(Some(Self { from, to, granted }))
     }
 
-    /// Adds the update to an object's earlier record, and returns the new one. An undo first puts back what the changes that it
-    /// undoes have merged.
+    /// Adds the update to the record in an object's last response, and returns the new record. An undo first puts back what the
+    /// changes that it undoes have merged.
     pub(crate) async fn finish(
         &self,
         session: &Session,
-        record: &Json,
+        response: &Json,
         is_undo: bool,
     ) -> Result<Option<Json>, Failure> {
-        let mut changes = record["owners"].as_array().cloned().unwrap_or_default();
+        let mut changes = response[REPLACED]["owners"].as_array().cloned().unwrap_or_default();
         // Somebody may have changed the owner by hand since.
         if is_undo && changes.last().is_some_and(|last| last["to"] == self.from.as_str()) {
-            let first = changes.iter().rposition(|change| change["from"] == self.to.as_str()).unwrap_or(0);
+            let first = self.first_undone(&changes, response.get(UNDO));
             let mut roles = BTreeSet::new();
             for change in changes.split_off(first) {
                 // A role that became the owner twice gets what it had before the first time.
@@ -74,10 +75,20 @@ impl OwnerChange {
             }
         }
         let merged = self.merged(session).await?;
-        if !changes.is_empty() || !merged.is_empty() {
+        let is_as_recorded = changes.last().is_none_or(|last| last["to"] == self.to.as_str());
+        if !is_as_recorded || !merged.is_empty() {
             changes.push(json!({ "from": self.from.as_str(), "to": self.to.as_str(), "merged": merged }));
         }
         Ok((!changes.is_empty()).then(|| json!({ "owners": changes })))
+    }
+
+    /// The position of the first change to undo: the one after those of the `earlier` record, or else the last that left the owner.
+    fn first_undone(&self, changes: &[Json], earlier: Option<&Json>) -> usize {
+        let kept = earlier.map(|record| record["owners"].as_array().map_or(&[][..], Vec::as_slice));
+        match kept {
+            Some(kept) if changes.starts_with(kept) => kept.len(),
+            _ => changes.iter().rposition(|change| change["from"] == self.to.as_str()).unwrap_or(0),
+        }
     }
 
     /// The privileges that the update has merged. A table's sequences follow it.

@@ -2,7 +2,7 @@
 
 use crate::support::{DEFAULTS, Fixture, GRANT, GRANT_ON_ALL, SCHEMA, succeeded, with};
 use formwork_model::{Json, NativeId};
-use formwork_plugin::UNDO;
+use formwork_plugin::{REPLACED, UNDO};
 use serde_json::json;
 
 /// Deletes an object as an undo does. `response` is its last one.
@@ -117,5 +117,29 @@ async fn an_undo_gives_each_owner_since_then_its_grant_back() {
         fixture.target[UNDO] = last.clone();
         last = succeeded(fixture.update(SCHEMA, &id, &last, declared).await);
         assert_eq!(fixture.ask(users).await, expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_goes_back_to_its_own_turn_of_an_owner_that_had_two() {
+    let Some(mut fixture) = Fixture::new().await else { return };
+    fixture.sql("CREATE ROLE turn_a; CREATE ROLE turn_b; CREATE ROLE turn_c").await;
+    for (name, turn, expected) in [("first", 0, "true"), ("second", 2, "false")] {
+        let declared = ["turn_a", "turn_b", "turn_a", "turn_c"]
+            .map(|owner| json!({ "database": fixture.database, "name": name, "owner": owner }));
+        let (id, made) = fixture.made(SCHEMA, declared[0].clone()).await;
+        fixture.sql(&format!("GRANT USAGE ON SCHEMA {name} TO turn_b")).await;
+        let mut responses = vec![made];
+        for (at, properties) in declared[1..].iter().enumerate() {
+            let response = succeeded(fixture.update(SCHEMA, &id, &responses[at], properties).await);
+            responses.push(response);
+        }
+        fixture.target[UNDO] = responses[3].clone();
+        fixture.target[UNDO][UNDO] = responses[turn][REPLACED].clone();
+        let undone = succeeded(fixture.update(SCHEMA, &id, &responses[3], &declared[0]).await);
+        fixture.target.as_object_mut().unwrap().remove(UNDO);
+        assert_eq!(undone[REPLACED], responses[turn][REPLACED]);
+        let may_use = format!("SELECT has_schema_privilege('turn_b', '{name}', 'USAGE')::text");
+        assert_eq!(fixture.ask(&may_use).await, expected);
     }
 }

@@ -53,6 +53,7 @@ pub struct PluginHints {
     secret_holders: BTreeMap<String, Option<ReplaceOrder>>,
     secret_stores: BTreeSet<TypeName>,
     fully_described: BTreeSet<TypeName>,
+    replacing_creates: BTreeSet<TypeName>,
 }
 
 impl PluginHints {
@@ -233,6 +234,16 @@ impl PluginHints {
         self.secret_stores.contains(type_name)
             || self.holds_only_secret(type_name.as_str())
             || self.contents(type_name).iter().any(|content| content.secret_property.is_some())
+    }
+
+    /// Records that a type's create succeeds on an existing object, and always [reports](crate::reserved::REPLACED) whether it did.
+    pub fn add_replacing_create(&mut self, type_name: TypeName) {
+        self.replacing_creates.insert(type_name);
+    }
+
+    /// Whether a type has a [replacing create](Self::add_replacing_create). Its object may be older if it lacks that report.
+    pub fn has_replacing_create(&self, type_name: &TypeName) -> bool {
+        self.replacing_creates.contains(type_name)
     }
 
     /// Records that a type's objects have nothing but their properties, so that one which is created again has lost nothing.

@@ -58,7 +58,10 @@ impl<'a> Takeover<'a> {
     pub fn of(row: &'a Row, catalog: &TypeCatalog) -> Option<Self> {
         let object = row.current.as_ref()?;
         let is_lost = |replaced: &Json| !replaced.is_object();
-        let existed = output(object, EXISTED).or_else(|| output(object, REPLACED).filter(is_lost))?;
+        // An earlier release has made the object, or its create's response was lost.
+        let unreported = || catalog.hints().has_replacing_create(&object.type_name).then_some(Json::Null);
+        let replaced = || output(object, REPLACED).or_else(unreported).filter(is_lost);
+        let existed = output(object, EXISTED).or_else(replaced)?;
         (existed != false).then(|| Self::new(row, object, existed == true, catalog))
     }
 

@@ -5,6 +5,7 @@ use super::secrets::{missing_values, opened};
 use crate::forma::FormaPlanner;
 use crate::forma::local_files::{LocalFiles, NamedFile, Resend};
 use crate::forma::state::from_rows::by_id;
+use crate::forma::undo::created::{can_put_back, record_of};
 use crate::forma::undo::shared_secrets::{may_take_secret, shared_sources};
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, FindingCode, InstanceKey, Path, Row, RowId,
@@ -253,6 +254,15 @@ impl InputChecker<'_> {
                 && let Some(file) = files.overwritten(then, row, step)
             {
                 left.add_overwritten(row, &file);
+            }
+            if let Some(Undone { then: Some(then), now: Some(row), .. }) = undone_by(step)
+                && matches!(step.action, Action::NoOp | Action::Record)
+                && let (Some(before), Some(object)) = (&then.current, &row.current)
+                && can_put_back(object)
+                && record_of(object) != record_of(before)
+            {
+                let label = &row.label;
+                left.add(row, format!("`{label}` has its earlier properties, but a change in between has replaced something, such as privileges. That is not put back"));
             }
             if matches!(step.action, Action::Create | Action::Update | Action::Replace)
                 && let Some(earlier) = undone_by(step).and_then(|resource| resource.then.as_ref()).or(now)

@@ -22,7 +22,7 @@ use super::stacks::{NamedStack, StackDoc};
 use super::start::show_or_start;
 use super::state::address::{Address, find};
 use super::state::from_rows::by_id;
-use super::undo::created::{can_put_back, forget_or_delete};
+use super::undo::created::{add_earlier_records, can_put_back, forget_or_delete};
 use super::undo::{Adjustment, Adjustments, Pinning, pin_references, record_unadjusted, source_row};
 use super::{Formae, Origin};
 use crate::forma::AppliedForma;
@@ -190,6 +190,9 @@ impl Formae {
             warnings.push(source_differs(request));
         }
         let (mut prepared, checks) = self.planner.prepare(clearance, planned, warnings).await?;
+        add_earlier_records(&mut prepared, &|row| {
+            undone.iter().find(|resource| resource.row().id == *row)?.then.as_ref()?.current.as_ref()
+        });
         prepared.records = records;
         prepared.notes.rollback_to = Some(request.to.clone());
         Ok((prepared, checks))

@@ -6,7 +6,7 @@
 use crate::forma::stacks::StackDoc;
 use crate::forma::state::address::Address;
 use crate::forma::state::from_rows::by_id;
-use formwork_core_model::reserved::REPLACED;
+use formwork_core_model::reserved::{REPLACED, UNDO};
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, ErrorCode, Generation, Json, Object, Observation, Path, Plan, Row,
     RowId, Step,
@@ -19,13 +19,34 @@ use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{Reader, Record as _};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The marked rows of a stack. A mark holds until the row's next write, which changes its generation.
 pub(in crate::forma) type UndoMarks = BTreeMap<RowId, Generation>;
 
 /// Whether an object's plugin can put back what its writes have replaced.
 pub(in crate::forma) fn can_put_back(object: &Object) -> bool {
-    object.echo.at(&Path::of([REPLACED])).is_some_and(|record| record.masked().is_object())
+    !record_of(object).is_null()
+}
+
+/// The plugin's record of what an object's writes have replaced, or null.
+pub(in crate::forma) fn record_of(object: &Object) -> Json {
+    let record = object.echo.at(&Path::of([REPLACED])).map(|record| record.masked());
+    record.filter(Json::is_object).unwrap_or_default()
+}
+
+/// Tells the updates that put something back how far to go, since an object may have been in its earlier state more than once.
+pub(in crate::forma) fn add_earlier_records<'a>(
+    prepared: &mut PreparedPlan,
+    earlier: &dyn Fn(&RowId) -> Option<&'a Object>,
+) {
+    let plan = Arc::make_mut(&mut prepared.plan);
+    for step in plan.steps.iter_mut().filter(|step| step.action == Action::Update) {
+        if let (Some(response), Some(object)) = (&mut step.puts_back, step.row.existing().and_then(earlier)) {
+            response[UNDO] = record_of(object);
+        }
+    }
+    prepared.hash = plan.hash();
 }
 
 /// The rows that an earlier undo has marked, and that nothing has written since.

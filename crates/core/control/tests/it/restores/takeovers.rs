@@ -4,8 +4,8 @@ use super::{Bench, THING, Thing, resource, things};
 use crate::generators::rollback_to;
 use formwork_control::{DestroyForma, DestroySelector, OutsideTypes, PluginTypes, RequestOptions, RollBack};
 use formwork_core_model::{
-    Catalog, ImmutableRule, Json, Kind, LookupRule, Path, PropertySchema, Schema, TypeCapabilities, TypeName,
-    TypeRules,
+    Catalog, ImmutableRule, Json, Kind, LookupRule, Path, PropertySchema, Schema, Step, TypeCapabilities,
+    TypeName, TypeRules,
 };
 use formwork_plugin::{EXISTED, Operation, REPLACED};
 use formwork_scripted_plugin::{How, ScriptedPlugin};
@@ -132,6 +132,70 @@ async fn a_destroy_deletes_a_kept_object_only_if_it_names_its_label() {
     let destroyed = formae.destroy(&bench.world.admin, &confirmed).await.unwrap();
     bench.world.succeeds(&destroyed.operation.unwrap()).await;
     assert_eq!(bench.objects(), "web=1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_destroy_of_some_resources_does_not_take_a_kept_object_along() {
+    let bench = Bench::with(things("web=1")).await;
+    let mut declared = things("web=1 old=1");
+    declared["Resources"][1]["Properties"]["value"] =
+        json!({ "$res": true, "$label": "web", "$type": THING, "$stack": "app", "$property": "value" });
+    let answer = json!({ "name": "old", "value": "1", EXISTED: true });
+    bench.world.provider.next(Operation::Create, "old", How::Answer(answer));
+    assert_eq!(bench.fail(declared.clone()).await, "old=Kept");
+
+    let formae = bench.world.control.formae();
+    let only = |name: &str| {
+        let mut forma = declared.clone();
+        forma["Selection"] = json!({ "Only": [name], "Destroy": true });
+        let what = DestroySelector::Declared(bench.world.request(forma).forma);
+        DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() }
+    };
+    let error = formae.destroy(&bench.world.admin, &only("web")).await.unwrap_err();
+    assert!(error.diagnostics[0].message.contains("`old`, which an undo has kept"), "{error:?}");
+    let destroyed = formae.destroy(&bench.world.admin, &only("old")).await.unwrap();
+    bench.world.succeeds(&destroyed.operation.unwrap()).await;
+    assert_eq!(bench.objects(), "web=1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_create_that_may_replace_something_is_undone_only_if_it_has_reported_on_that() {
+    for report in [None, Some(false)] {
+        let bench = Bench::with_types(|provider| {
+            let mut types = types(provider);
+            types.plugins.hints.add_replacing_create(THING.into());
+            types
+        })
+        .await;
+        let mut answer = json!({ "name": "old" });
+        let grant = resource("app", "old", &answer);
+        if let Some(report) = report {
+            answer[REPLACED] = report.into();
+        }
+        bench.world.provider.next(Operation::Create, "old", How::Answer(answer));
+        let good = bench.succeed(forma(&[schema(SCHEMA, "first", "shop", "sales")])).await;
+        bench.succeed(forma(&[schema(SCHEMA, "first", "shop", "sales"), grant])).await;
+
+        let request = RollBack { stack: "app".to_owned(), simulate: true, ..rollback_to(good) };
+        let undo =
+            bench.world.control.formae().roll_back(&bench.world.admin, &request).await.unwrap().planned;
+        let is_deleted = undo.plan.steps.iter().any(Step::deletes_object);
+        assert_eq!(is_deleted, report.is_some(), "{:?}", undo.warnings);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_names_a_resource_that_has_replaced_something_on_its_way_back_to_the_same_properties() {
+    let bench = Bench::with(things("web=1")).await;
+    let good = bench.succeed(things("web=2")).await;
+    for value in ["3", "2"] {
+        let answer = json!({ "name": "web", "value": value, REPLACED: { "lost": "a privilege" } });
+        bench.world.provider.next(Operation::Update, "web", How::Answer(answer));
+        bench.succeed(things(&format!("web={value}"))).await;
+    }
+    let request = RollBack { stack: "app".to_owned(), simulate: true, ..rollback_to(good) };
+    let undo = bench.world.control.formae().roll_back(&bench.world.admin, &request).await.unwrap().planned;
+    assert!(undo.warnings[0].message.contains("That is not put back"), "{:?}", undo.warnings);
 }
 
 #[tokio::test(start_paused = true)]
