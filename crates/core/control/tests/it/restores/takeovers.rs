@@ -163,7 +163,7 @@ async fn a_create_that_may_replace_something_is_undone_only_if_it_has_reported_o
     for report in [None, Some(false)] {
         let bench = Bench::with_types(|provider| {
             let mut types = types(provider);
-            types.plugins.hints.add_replacing_create(THING.into());
+            Arc::make_mut(&mut types.plugins.hints).add_replacing_create(THING.into());
             types
         })
         .await;
