@@ -122,6 +122,9 @@ pub struct Review {
     /// Facts for its approvers: that the same plan was rejected before, or that it undoes an emergency's change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The formae that its plan leaves out, by file. They need a plan of their own. The plan's `waiting` says why.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<String>,
     /// Whether its working tree differed from that commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dirty: Option<bool>,

@@ -92,6 +92,12 @@ pub(crate) fn heading(review: &Review) -> String {
                 .then(|| format!("only from its updated source, with `apply --review {}`", review.id)),
         ),
         ("stacks", (!review.stacks.is_empty()).then(|| review.stacks.join(", "))),
+        (
+            "waiting",
+            (!review.waiting.is_empty()).then(|| {
+                format!("{}; submit another plan once this one is applied", review.waiting.join(", "))
+            }),
+        ),
         ("for", review.environment.as_ref().map(|name| format!("the environment {name}"))),
         ("submitted", Some(format!("{} by {}", review.submitted_at, review.submitted_by))),
         (

@@ -87,7 +87,12 @@ impl Reviews {
             Proposal::Apply(request) => {
                 for output in request.forma.all_outputs() {
                     let name: &str = output.name;
-                    if planned.settings.iter().any(|change| change.kind == "output" && change.name == name) {
+                    let is_of_output = |change: &SettingChange| {
+                        change.kind == "output"
+                            && change.name == name
+                            && change.stack.as_deref() == output.stack
+                    };
+                    if planned.settings.iter().any(is_of_output) {
                         outputs.push((
                             name.to_owned(),
                             digest(json!([output.stack, write_value(output.value)])),

@@ -61,6 +61,8 @@ pub struct Review {
     pub needs_source: bool,
     /// Facts from the past that its approvers should know.
     pub notes: Vec<String>,
+    /// The formae that its plan leaves out, by file. They need a plan of their own.
+    pub waiting: Vec<String>,
     /// The command that it stands for, such as `apply`.
     pub command: String,
     /// The hash of the one plan that an approval covers.
@@ -348,6 +350,7 @@ fn view(principal: &Principal, record: ReviewRecord, required: &Requirements) ->
         reason: doc.reason,
         needs_source: doc.overtaken.is_some(),
         notes: doc.notes,
+        waiting: doc.waiting,
         command: doc.command,
         plan_hash: doc.plan_hash,
         environment: doc.environment,

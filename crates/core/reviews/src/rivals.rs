@@ -124,7 +124,9 @@ fn has_same_subject(old: &ReviewDoc, new: &ReviewDoc) -> bool {
     // An edit of a file can add a stack to its plan or drop one, also through a cascade.
     let is_same_file = old.report.file.is_some() && old.report.file == new.report.file;
     let is_nested = old.stacks.is_subset(&new.stacks) || old.stacks.is_superset(&new.stacks);
-    let has_same_stacks = old.stacks == new.stacks || is_same_file && is_nested;
+    // Two plans of a project's formae may change quite different stacks.
+    let is_same_project = !old.merged_stacks.is_disjoint(&new.merged_stacks);
+    let has_same_stacks = old.stacks == new.stacks || is_same_file && is_nested || is_same_project;
     has_same_stacks
         && old.source == new.source
         && old.formation.is_some() == new.formation.is_some()

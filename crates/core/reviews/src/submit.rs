@@ -461,6 +461,8 @@ impl Reviews {
             command: request.command().to_owned(),
             plan_hash: planned.hash,
             stacks,
+            merged_stacks: planned.composition.stacks(),
+            waiting: planned.composition.waiting_files(),
             environment: None,
             formation: None,
             source: String::new(),

@@ -26,7 +26,7 @@ type Refusal = (Path, String);
 impl Forma {
     /// Whether one of its input variables is secret, or has a secret part.
     pub fn has_secret_variables(&self) -> bool {
-        self.properties.values().map(crate::VariableView).any(crate::VariableView::is_sensitive)
+        self.all_properties().any(|(_, property)| crate::VariableView(property).is_sensitive())
     }
 
     /// This forma with a secret in place of each value that `other` has differently, or lacks.

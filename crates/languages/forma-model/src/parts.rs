@@ -4,6 +4,8 @@ use crate::{Forma, Lookup, Named, Output, SourceInputs};
 use formwork_core_model::{Expr, Json, Path, TargetName};
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// One file of a [merged](Forma::merge) forma.
@@ -92,6 +94,17 @@ impl Composition {
     pub fn is_empty(&self) -> bool {
         self.parts.is_empty() && self.waiting.is_empty()
     }
+
+    /// The files that are left out.
+    pub fn waiting_files(&self) -> Vec<String> {
+        self.waiting.iter().map(|waiting| waiting.source.clone()).collect()
+    }
+
+    /// The labels of all stacks that are known, also of the files that are left out.
+    pub fn stacks(&self) -> BTreeSet<String> {
+        let planned = self.parts.iter().flat_map(|part| &part.stacks);
+        planned.chain(self.waiting.iter().flat_map(|waiting| &waiting.stacks)).cloned().collect()
+    }
 }
 
 /// The file and the stacks of a [`Part`].
@@ -137,6 +150,27 @@ impl Forma {
     /// The properties of all its files. Two of them may have one name.
     pub fn all_properties(&self) -> impl Iterator<Item = (&Arc<str>, &Json)> {
         self.properties.iter().chain(self.parts.iter().flat_map(|part| &part.properties))
+    }
+
+    /// Whether two stacks belong to one file.
+    pub fn is_same_file(&self, stack: &str, other: &str) -> bool {
+        self.part_of(stack).is_none_or(|part| part.has_stack(other))
+    }
+
+    /// Whether the files that declare a target have no resources.
+    pub fn is_declared_without_resources(&self, target: &TargetName) -> bool {
+        if self.parts.is_empty() {
+            return self.resources.is_empty();
+        }
+        let has_resources =
+            |part: &Part| self.resources.iter().any(|resource| part.has_stack(&resource.stack));
+        !self.parts.iter().filter(|part| part.targets.contains(target)).any(has_resources)
+    }
+
+    /// Each of its files [alone](Self::alone); itself if it is a single forma.
+    pub fn files(&self) -> impl Iterator<Item = Cow<'_, Self>> {
+        let single = (!self.is_merged()).then_some(Cow::Borrowed(self));
+        single.into_iter().chain(self.parts.iter().map(|part| Cow::Owned(self.alone(part))))
     }
 
     /// The declarations of one part, as a forma with that part only. Their paths stay those of the whole.

@@ -143,6 +143,19 @@ function problemOf(review) {
   return review.outcome === "cancelled" ? notice("orange", "The apply was canceled", advice) : nothing;
 }
 
+/** The notice of a review whose plan leaves formae out. @param {Review} review */
+function waitingOf({ waiting = [], answer, status: state }) {
+  if (waiting.length === 0) return nothing;
+  /** @param {string} file */
+  const line = (file) => {
+    const awaited = answer?.plan.waiting?.find((it) => it.source === file)?.waits_for ?? [];
+    const names = awaited.map(({ stack, output }) => (output ? `\`${output}\` of \`${stack}\`` : `\`${stack}\``));
+    return html`<div>${prose(`\`${file}\` waits${names.length ? ` for ${names.join(", ")}` : ""}.`)}</div>`;
+  };
+  const advice = `${state === "applied" ? "Run" : "Once it is applied, run"} \`formwork plan --all --submit\` for the rest.`;
+  return notice("orange", "This review does not cover every stack", html`${waiting.map(line)}<div>${prose(advice)}</div>`);
+}
+
 /** @param {Visit} visit @returns {Promise<Screen>} */
 export async function reviewScreen(visit) {
   const path = route`reviews/${visit.id}`;
@@ -180,7 +193,8 @@ export async function reviewScreen(visit) {
     if (losses.length && !(await confirmed("Apply this plan?", destructionView(losses), confirmationOf(losses)))) return;
     await action.run(async () => {
       await send("apply");
-      if (review.operation_id && !visit.signal.aborted) navigate(to.progress(review.operation_id));
+      // The page of the operation would not say that stacks still wait.
+      if (review.operation_id && !review.waiting?.length && !visit.signal.aborted) navigate(to.progress(review.operation_id));
     });
   }
 
@@ -224,7 +238,7 @@ export async function reviewScreen(visit) {
   const view = () => html`
     ${heading(titleOf(review), { parent: ["Reviews", href("reviews")], beside: status(stateOf(review)) })}
     <p class="text quiet">By ${authorOf(review)}${review.pull_request_url ? html` in ${pullRequestLink(review)}` : nothing}</p>
-    ${problemOf(review)}
+    ${problemOf(review)}${waitingOf(review)}
     ${review.notes?.map((note) => notice("orange", "Note for approvers", prose(note)))}
     <div class="columns review">
       <div class="flow">${plan ? plan.view() : empty("The plan is not available")}</div>

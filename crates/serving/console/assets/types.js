@@ -62,6 +62,7 @@
  * @typedef {{changes: Change[], settings?: Setting[], refusals?: ErrorDetail[], warnings?: (Place & {message: string})[],
  *   refresh?: Refresh, rule_checks?: {rules: number, changes: number}, lookups?: {name: string, values: Json}[],
  *   hooks?: {event: string, kind: string, name: string, logical_id: string, on_failure?: boolean}[],
+ *   waiting?: {source: string, stacks: string[], waits_for: {stack: string, output?: string}[]}[],
  *   restores?: boolean, rolls_back?: boolean, unauthorized_actions?: {logical_id: string, action: string}[]}} Plan
  */
 /** @typedef {{unread: number, oldest_read_at?: string, newest_read_at?: string, last_read_unknown: number}} Refresh */
@@ -72,7 +73,7 @@
  *   stacks: string[], changes: Record<string, number>, submitted_by: string, submitted_at: string, commit?: string,
  *   dirty?: boolean, message?: string, decided_by?: string, decided_at?: string, comment?: string,
  *   pull_request_url?: string, author?: string, is_for_merge?: boolean, needs_source?: boolean, notes?: string[],
- *   commit_url?: string, source?: string, environment?: string, triggered_by?: string[], outcome?: string,
+ *   waiting?: string[], commit_url?: string, source?: string, environment?: string, triggered_by?: string[], outcome?: string,
  *   approvals?: {by: string, at: string, comment?: string}[], approvals_required?: number, resubmitted_at?: string,
  *   operation_id?: string, cannot_approve?: string, answer?: Answer}} Review
  */

@@ -36,6 +36,11 @@ impl ApplyForma {
     pub(super) fn origin(&self) -> Origin {
         Origin::of(&self.options)
     }
+
+    /// The [origin](Self::origin) of one of its stacks, which in a merged forma has a file of its own.
+    pub(super) fn origin_of(&self, stack: &str) -> Origin {
+        self.origin().of_stack(&self.forma, stack)
+    }
 }
 
 /// The result of starting an apply, a destroy or a state edit.

@@ -26,6 +26,7 @@ use formwork_deploy::describe::changes::StoredSettings;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::{RequestOptions, SavedAt};
 use formwork_engine::progress::{self, Phase};
+use formwork_forma_model::Composition;
 use formwork_identity::Principal;
 use formwork_secret::KeyId;
 use formwork_services::error::ControlError;
@@ -43,6 +44,8 @@ const FORMAT_OF_DESTROY: u64 = 3;
 const FORMAT_WITH_RESTORE: u64 = 4;
 /// The version of a file whose readable plan conceals live values, which a release that would run that plan refuses.
 const FORMAT_WITH_SEALED_PLAN: u64 = 5;
+/// The version of the file of several formae, which a release that would report success while some wait refuses.
+const FORMAT_OF_MERGED: u64 = 6;
 /// The member that identifies a plan file and holds its format version.
 const MARK: &str = "formwork_plan";
 /// The member with the secrets to send. Each is encrypted separately, so no plaintext buffer holds them all.
@@ -79,6 +82,9 @@ struct PublicPart {
     /// Of a destroy: its [`declared_roots`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     roots: Vec<Json>,
+    /// The files of a merged forma, and those that it leaves out.
+    #[serde(default, skip_serializing_if = "Composition::is_empty")]
+    composition: Composition,
 }
 
 /// The encrypted inputs that only the plan of a forma has.
@@ -159,14 +165,20 @@ impl Formae {
             let concealed = preview.prepared.stack_secrets.concealed_plan(&preview.shown.plan, &self.key);
             let snapshot = plan_snapshot(&self.pipeline, &self.catalog, request, &preview.prepared).await?;
             let (shown, inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
-            let planned = PlannedForma { lookups: request.forma.lookups.clone(), snapshot, ..shown.into() };
+            let planned = PlannedForma {
+                lookups: request.forma.lookups.clone(),
+                composition: request.forma.composition(),
+                snapshot,
+                ..shown.into()
+            };
             if planned.is_rejected {
                 return Ok((planned, None));
             }
             let stacks = self.stacks.stacks_labelled(&project, &labels_of(&planned.plan)).await?;
             let sealed_plan = concealed.is_some().then(|| Plan::clone(&planned.plan));
             let public = PublicPart {
-                formwork_plan: if concealed.is_some() { FORMAT_WITH_SEALED_PLAN } else { format_of(request) },
+                formwork_plan: format_of(request, concealed.is_some()),
+                composition: planned.composition.clone(),
                 lookups: request.forma.lookups.clone(),
                 roots: Vec::new(),
                 instance: self.key.id(),
@@ -213,7 +225,12 @@ impl Formae {
                 return Ok((planned, None));
             }
             let public = PublicPart {
-                formwork_plan: FORMAT_OF_DESTROY,
+                formwork_plan: if planned.composition.is_empty() {
+                    FORMAT_OF_DESTROY
+                } else {
+                    FORMAT_OF_MERGED
+                },
+                composition: planned.composition.clone(),
                 lookups: Vec::new(),
                 roots: declared_roots(&request, &planned.plan),
                 instance: self.key.id(),
@@ -336,6 +353,7 @@ impl Formae {
             let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
             self.restorer.attend_started(&applied);
             applied.planned.lookups = public.lookups;
+            applied.planned.composition = public.composition;
             Ok(applied)
         })
     }
@@ -364,6 +382,7 @@ impl Formae {
             let planned = PlannedForma::past(plan.into(), public.plan_hash, changes);
             Ok(PlannedForma {
                 lookups: public.lookups,
+                composition: public.composition,
                 refresh: inputs.refresh,
                 rule_checks: rest.rule_checks,
                 ..planned
@@ -376,7 +395,7 @@ impl Formae {
         let mut document: Json = read_stored(text).map_err(|_| refused("it is not a Formwork plan"))?;
         let format = document[MARK].as_u64();
         match format {
-            Some(FORMAT..=FORMAT_WITH_SEALED_PLAN) => {}
+            Some(FORMAT..=FORMAT_OF_MERGED) => {}
             Some(_) => return Err(of_another_version()),
             None => return Err(refused("it is not a Formwork plan")),
         }
@@ -422,8 +441,12 @@ impl Formae {
 }
 
 /// The oldest file format that can express a request.
-fn format_of(request: &ApplyForma) -> u64 {
-    if request.options.restores {
+fn format_of(request: &ApplyForma, has_sealed_plan: bool) -> u64 {
+    if request.forma.is_merged() {
+        FORMAT_OF_MERGED
+    } else if has_sealed_plan {
+        FORMAT_WITH_SEALED_PLAN
+    } else if request.options.restores {
         FORMAT_WITH_RESTORE
     } else if request.forma.lookups.is_empty() {
         FORMAT

@@ -56,6 +56,12 @@ pub struct ReviewDoc {
     pub plan_hash: PlanHash,
     /// The stacks that the plan shows, by name.
     pub stacks: BTreeSet<String>,
+    /// For a plan of several formae: the stacks of all of them, whether they change or not.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub merged_stacks: BTreeSet<String>,
+    /// The files that such a plan leaves out. Once it is applied, those of the plan that ran.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<String>,
     /// The environment that it was submitted for.
     pub environment: Option<String>,
     /// For a template: its formation, or `*` for a new one.

@@ -151,6 +151,10 @@ impl Starter {
         let beginning = Beginning { operation: &operation.id, minted: &minted };
         let side_records = self.side_records(&prepared, &facts, Some(beginning)).await?;
         let concealed_plan = prepared.stack_secrets.plan_to_store(&prepared.plan, &self.locator.key);
+        // A review that is applied from its source runs a fresh plan, which may leave out other files.
+        if let Some(review) = &mut facts.review {
+            review.record.doc.waiting.clone_from(&prepared.notes.waiting);
+        }
         let PreparedPlan {
             plan, secrets, mut handover, rows, mut records, state_edit, restore_inputs, ..
         } = prepared;

@@ -18,12 +18,15 @@ use formwork_core_model::{
 };
 use indexmap::IndexMap;
 use serde::Deserialize;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 /// The error for generators as the tool formae writes them. In Formwork they are ordinary resources and references.
 const FOREIGN_GENERATOR: &str =
     "formae's JSON for generators is not supported: use the Pkl source, or the output of `formwork eval`";
+
+/// The largest size of the lookups of all parts, in bytes of JSON.
+const MAX_PART_LOOKUP_BYTES: usize = 64 << 20;
 
 /// An error in reading a forma from JSON.
 #[derive(Debug, thiserror::Error)]
@@ -249,6 +252,7 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
     let targets = document.targets.into_iter().enumerate();
     let policies = document.policies.into_iter().enumerate();
     let stacks = document.stacks.into_iter().enumerate();
+    check_lookup_copies(&document.parts, &document.lookups)?;
     let parts = document.parts.into_iter().enumerate();
     let parts = parts.map(|(index, part)| reader.part(index, part, &document.lookups));
     let forma = Forma {
@@ -281,6 +285,21 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
     };
     check_parts(&forma)?;
     Ok(forma)
+}
+
+/// Limits the copies of lookups that parts get. A short document can name a large lookup often.
+fn check_lookup_copies(parts: &[DeclaredPart], lookups: &[Lookup]) -> Result<(), WireError> {
+    if parts.is_empty() {
+        return Ok(());
+    }
+    let sizes: Vec<usize> = lookups.iter().map(Lookup::size).collect();
+    let named = parts.iter().flat_map(|part| &part.lookups);
+    let total = named.filter_map(|at| sizes.get(*at).copied()).fold(0, usize::saturating_add);
+    if total <= MAX_PART_LOOKUP_BYTES {
+        return Ok(());
+    }
+    let message = format!("the lookups of all formae can have at most {} MiB", MAX_PART_LOOKUP_BYTES >> 20);
+    Err(WireError::Value { path: "Parts".to_owned(), message })
 }
 
 /// Checks that each stack of a merged forma belongs to exactly one part.
@@ -331,8 +350,7 @@ impl Reader<'_> {
         let path = Path::of(["Parts"]).index(index);
         let wrong = |message| WireError::Value { path: path.key("Lookups").to_string(), message };
         let mut own = Vec::new();
-        let mut seen = HashSet::new();
-        for at in part.lookups.into_iter().filter(|at| seen.insert(*at)) {
+        for at in part.lookups {
             own.push(lookups.get(at).cloned().ok_or_else(|| wrong(format!("there is no lookup {at}")))?);
         }
         Ok(Part {

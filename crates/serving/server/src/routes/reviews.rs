@@ -417,6 +417,7 @@ fn view(app: &App, review: control::Review) -> wire::Review {
     }
     view.needs_source = review.needs_source;
     view.notes = review.notes;
+    view.waiting = review.waiting;
     view.submitted_by = review.submitter.name;
     view.submitted_at = review.submitted_at.into();
     view.commit = review.report.commit;

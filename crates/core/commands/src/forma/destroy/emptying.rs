@@ -40,13 +40,20 @@ impl LeftoverFinder {
         if request.mode != Mode::Reconcile {
             return Ok(doubtful);
         }
-        let filled: Vec<StackId> =
-            desired.stacks.iter().map(|stack| stack.id.clone()).filter(|id| !is_target_stack(id)).collect();
+        let own = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
+        let with_resources: Vec<(StackKey, StackId)> =
+            own.map(|stack| (stack.key.clone(), stack.id.clone())).collect();
         for declared in &request.forma.stacks {
             let Some(stack) = stacks.iter().find(|stack| stack.label == *declared.label) else { continue };
             let Some(doc) = stack.doc() else { continue };
-            if filled.contains(&stack.id) {
+            if with_resources.iter().any(|(_, id)| *id == stack.id) {
                 continue;
+            }
+            let mut filled = Vec::new();
+            for (key, id) in &with_resources {
+                if request.forma.is_same_file(&stack.label, &key.name) {
+                    filled.push(id.clone());
+                }
             }
             match self.meaning_of_empty_stack(request, &desired.project, &stack.id, doc, &filled).await? {
                 EmptyStackMeaning::Emptied => {
@@ -68,7 +75,7 @@ impl LeftoverFinder {
 
     /// Infers from a stack's history why the forma declares no resources in it.
     ///
-    /// `filled` has the stacks for which the forma declares resources.
+    /// `filled` has the stacks for which its file declares resources.
     async fn meaning_of_empty_stack(
         &self,
         request: &ApplyForma,
@@ -77,7 +84,7 @@ impl LeftoverFinder {
         doc: &StackDoc,
         filled: &[StackId],
     ) -> Result<EmptyStackMeaning, ControlError> {
-        let origin = request.origin();
+        let origin = request.origin_of(&doc.label);
         let had_resources = origin.has_declared_resources(doc);
         // An earlier release recorded the file, but not whether that had resources.
         let may_have_had = doc.resources_file.is_none() && origin.has_applied(doc);
@@ -94,7 +101,8 @@ impl LeftoverFinder {
         // The stacks of different environments are never filled at the same time.
         let is_together = filled.is_empty() || self.planned_together(&operations, id, filled).await?;
         // Other input variables suggest another environment, not a removal.
-        let has_same_inputs = doc.source_inputs == self.stacks.inputs_digest(&request.forma);
+        let has_same_inputs =
+            doc.source_inputs == self.stacks.inputs_digest(request.forma.inputs_of(&doc.label));
         Ok(match (is_together, has_same_inputs) {
             (true, true) if had_resources && origin.has_applied(doc) => EmptyStackMeaning::Emptied,
             (false, false) => EmptyStackMeaning::Untouched,

@@ -128,7 +128,7 @@ impl DestroySelector {
             Self::Declared(forma) => {
                 let resources = forma.resources.iter();
                 let is_deleted = |target: &&formwork_forma_model::Target| {
-                    forma.resources.is_empty() || has_reference(&target.config)
+                    forma.is_declared_without_resources(&target.label) || has_reference(&target.config)
                 };
                 Ok(RowFilter::Declared {
                     resources: resources
@@ -451,9 +451,12 @@ impl Formae {
                 }
             }
             let checks = DestroyChecks { what: &request.what, warnings, marked, catalog: &self.catalog };
+            let composition = request.what.forma().map(Forma::composition).unwrap_or_default();
             let request = AssessRequest { clearance, options: &request.options, intent };
             let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
-            show_or_start(&self.pipeline, assessed, OperationKind::Delete).await
+            let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Delete).await?;
+            applied.planned.composition = composition;
+            Ok(applied)
         })
     }
 

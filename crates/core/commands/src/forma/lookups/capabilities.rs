@@ -9,6 +9,7 @@ use super::{DataLookups, LookUp};
 use formwork_core_model::target::TargetEffect;
 use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, ProjectId, Row, Step};
 use formwork_deploy::authorise::Clearance;
+use formwork_deploy::shared::steps::stack_name;
 use formwork_forma_model::{Annotations, Forma, Lookup};
 use formwork_services::error::ControlError;
 use serde_json::json;
@@ -62,6 +63,10 @@ pub(in crate::forma) fn check_no_loss_by_guess(
                 && matches!(step.action, Action::Delete { .. } | Action::Replace)
         });
         for step in losing {
+            // Another file may have a source of the same label.
+            if !forma.lookups_of(stack_name(plan, &step.stack)).contains(lookup) {
+                continue;
+            }
             let row = rows.iter().find(|row| {
                 row.stack == step.stack && row.label == step.label && row.type_name == step.type_name
             });
@@ -124,8 +129,8 @@ pub(in crate::forma) fn check_no_loss_by_sight(
 }
 
 /// Replaces the capabilities among the lookups that a stack keeps with those of a patch, which expands whole sources too.
-pub(in crate::forma) fn keep_capabilities(forma: &Forma, kept: &mut Vec<Lookup>) {
-    for lookup in super::kept(forma).into_iter().filter(Lookup::is_of_capabilities) {
+pub(in crate::forma) fn keep_capabilities(forma: &Forma, stack: &str, kept: &mut Vec<Lookup>) {
+    for lookup in super::kept(forma, stack).into_iter().filter(Lookup::is_of_capabilities) {
         kept.retain(|earlier| !earlier.asks_as(&lookup));
         kept.push(lookup);
     }

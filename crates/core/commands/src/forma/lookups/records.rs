@@ -94,11 +94,11 @@ fn changes(step: &Step, reference: &Ref) -> bool {
     }
 }
 
-/// The lookups as the record of a stack keeps them. Values that do not fit are left out.
-pub(in crate::forma) fn kept(forma: &Forma) -> Vec<Lookup> {
+/// The lookups of a stack's file as its record keeps them. Values that do not fit are left out.
+pub(in crate::forma) fn kept(forma: &Forma, stack: &str) -> Vec<Lookup> {
     let mut room = MAX_KEPT_BYTES;
     let mut kept = Vec::new();
-    for lookup in &forma.lookups {
+    for lookup in forma.lookups_of(stack) {
         let whole = Lookup { references: Vec::new(), ..lookup.clone() };
         let question = Lookup { values: Json::Null, ..whole.clone() };
         if let Some(fitting) = [whole, question].into_iter().find(|candidate| candidate.size() <= room) {

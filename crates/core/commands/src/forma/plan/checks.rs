@@ -55,7 +55,12 @@ impl FrontEndChecks for CommandChecks<'_> {
             return Ok(());
         }
         let plan = context.plan;
-        let origin = Origin::of(context.options);
+        // Only the project and the environment count for a stack outside a merged forma, so any of its files will do.
+        let part = match &self.command {
+            Command::Apply(apply) => apply.request.forma.parts.first(),
+            _ => None,
+        };
+        let origin = Origin::of(context.options).of_part(part);
         let stacks = &self.planner.stacks;
         let reached = stacks.stacks_labelled(&plan.project, &self.reached_stacks(context)).await?;
         let changed = stacks.stacks_labelled(&plan.project, &changed_stacks(plan)).await?;
@@ -118,16 +123,26 @@ impl FrontEndChecks for CommandChecks<'_> {
         {
             assessment.refuse(RefusalKind::Rejected, error);
         }
-        let numbers = WholeNumber::all(&request.forma);
-        if numbers.is_empty() {
+        if WholeNumber::all(&request.forma).is_empty() {
             return Ok(());
         }
-        let check =
-            NumberCheck { numbers: &numbers, stacks: &self.planner.stacks, reader: &*self.planner.reader };
-        let losses = check.losses(&request.forma, context.prepared, &assessment.changes).await?;
-        let relabelled = check.relabelled_stacks(request, context.plan).await?;
-        for error in losses.into_iter().chain(relabelled) {
-            assessment.refuse(RefusalKind::Rejected, error);
+        let files: Vec<_> = request.forma.files().collect();
+        for forma in &files {
+            let numbers = WholeNumber::all(forma);
+            if numbers.is_empty() {
+                continue;
+            }
+            let check = NumberCheck {
+                numbers: &numbers,
+                stacks: &self.planner.stacks,
+                reader: &*self.planner.reader,
+            };
+            let losses = check.losses(forma, context.prepared, &assessment.changes).await?;
+            let origin = request.origin().of_part(forma.parts.first());
+            let relabelled = check.relabelled_stacks(forma, &origin, context.plan).await?;
+            for error in losses.into_iter().chain(relabelled) {
+                assessment.refuse(RefusalKind::Rejected, error);
+            }
         }
         Ok(())
     }

@@ -98,7 +98,7 @@ impl LeftoverFinder {
         let project_id = request.project_id.as_ref();
         let origin = &request.origin();
         let run = FormaRun { forma: &request.forma, origin, project_id, destroys: false };
-        self.undeclared_stacks(principal, run, plan).await
+        self.undeclared_by_files(principal, run, plan).await
     }
 
     /// A warning for each stack that a destroy names and does not empty, and for those that its file no longer names.
@@ -130,7 +130,26 @@ impl LeftoverFinder {
                     .hint(format!("to delete the whole stack, run `{command}`")),
             );
         }
-        warnings.extend(self.undeclared_stacks(principal, run, plan).await?);
+        warnings.extend(self.undeclared_by_files(principal, run, plan).await?);
+        Ok(warnings)
+    }
+
+    /// [`undeclared_stacks`](Self::undeclared_stacks) for each file of a forma. A stack that has moved from one of them
+    /// to another is not left behind.
+    async fn undeclared_by_files(
+        &self,
+        principal: &Principal,
+        run: FormaRun<'_>,
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let declared = stack_labels(run.forma);
+        let files: Vec<_> = run.forma.files().collect();
+        let mut warnings = Vec::new();
+        for forma in &files {
+            let origin = run.origin.of_part(forma.parts.first());
+            let of_file = FormaRun { forma, origin: &origin, ..run };
+            warnings.extend(self.undeclared_stacks(principal, of_file, &declared, plan).await?);
+        }
         Ok(warnings)
     }
 
@@ -142,6 +161,7 @@ impl LeftoverFinder {
         &self,
         principal: &Principal,
         run: FormaRun<'_>,
+        declared: &BTreeSet<String>,
         plan: &Plan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let forma = run.forma;
@@ -152,9 +172,9 @@ impl LeftoverFinder {
                 && forma.resources.iter().any(|resource| resource.stack == stack.label)
         };
         let new: Vec<&Stack> = forma.stacks.iter().filter(is_new).collect();
-        let mut named = stack_labels(forma);
+        let mut named = declared.clone();
         named.extend(forma.known_stacks.iter().map(|stack| stack.label.to_string()));
-        let digest = self.stacks.inputs_digest(forma);
+        let digest = self.stacks.inputs_digest(Some(inputs));
         let mut warnings = Vec::new();
         for record in records.iter().filter(|record| run.origin.has_applied(&record.doc)) {
             let label = record.doc.label.as_str();
@@ -190,8 +210,10 @@ fn undeclared_stack(
     staying: &[&Row],
     successor: Option<&Stack>,
 ) -> Diagnostic {
+    let file =
+        run.forma.parts.first().map_or_else(|| "this file".to_owned(), |part| format!("`{}`", part.source));
     let message = format!(
-        "The stack `{label}` was last applied from this file, which no longer declares it. It keeps its {}: {}",
+        "The stack `{label}` was last applied from {file}, which no longer declares it. It keeps its {}: {}",
         resources(staying.len()),
         names(staying)
     );

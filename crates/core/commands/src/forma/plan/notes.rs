@@ -11,7 +11,14 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 /// The source lines and the variables of a plan. `forma` must not be narrowed by `--only`: a variable may reach a
 /// secret of a resource that the plan leaves out.
 pub(in crate::forma) fn notes(catalog: &TypeCatalog, forma: &Forma, plan: &Plan) -> Notes {
-    Notes { variables: variables(catalog, forma, plan), ..lines(forma, plan) }
+    let mut files = BTreeMap::new();
+    for stack in &plan.stacks {
+        if let Some(part) = forma.part_of(&stack.key.name) {
+            files.insert(stack.key.name.to_string(), part.source.clone());
+        }
+    }
+    let waiting = forma.composition().waiting_files();
+    Notes { variables: variables(catalog, forma, plan), files, waiting, ..lines(forma, plan) }
 }
 
 /// Only the lines of the properties, which rules need in a preview too.
@@ -36,17 +43,39 @@ pub(in crate::forma) fn lines(forma: &Forma, plan: &Plan) -> Notes {
     notes
 }
 
+/// The variables by their flags, without the values of sensitive ones. One that has several values in the files of a
+/// merged forma is named `FILE:FLAG` for each.
+fn named_variables(forma: &Forma) -> Vec<(String, Option<Json>)> {
+    let of_parts = forma.parts.iter().map(|part| (part.source.as_str(), &part.properties));
+    let mut by_flag: BTreeMap<&str, Vec<(&str, &Json)>> = BTreeMap::new();
+    for (file, properties) in of_parts.chain([("", &forma.properties)]) {
+        for (name, property) in properties {
+            by_flag.entry(VariableView(property).flag().unwrap_or(name)).or_default().push((file, property));
+        }
+    }
+    let mut named = Vec::new();
+    for (flag, uses) in by_flag {
+        let values: Vec<&Json> = uses.iter().map(|(_, property)| VariableView(property).value()).collect();
+        if uses.iter().any(|(_, property)| VariableView(property).is_sensitive()) {
+            named.push((flag.to_owned(), None));
+        } else if values.windows(2).all(|pair| pair[0] == pair[1]) {
+            named.push((flag.to_owned(), values.first().copied().cloned()));
+        } else {
+            for ((file, _), value) in uses.iter().zip(values) {
+                named.push((format!("{file}:{flag}"), Some(value.clone())));
+            }
+        }
+    }
+    named
+}
+
 /// The forma's input variables as the history shows them: masked if sensitive, or if they may be part of a
 /// secret.
 fn variables(catalog: &TypeCatalog, forma: &Forma, plan: &Plan) -> BTreeMap<String, Json> {
-    if forma.properties.is_empty() {
+    let named = named_variables(forma);
+    if named.is_empty() {
         return BTreeMap::new();
     }
-    let variable = |(name, property): (&std::sync::Arc<str>, &Json)| {
-        let variable = VariableView(property);
-        let value = (!variable.is_sensitive()).then(|| variable.value().clone());
-        (variable.flag().unwrap_or(name).to_owned(), value)
-    };
     let project = &plan.project;
     let request = DesireRequest { project, mode: Mode::Patch, on_failure: OnFailure::Continue, catalog };
     // Secret settings of targets are plain values in the forma. Mark them, so that their variables are
@@ -66,10 +95,5 @@ fn variables(catalog: &TypeCatalog, forma: &Forma, plan: &Plan) -> BTreeMap<Stri
         settings.push(Expr::Leaf(ExprLeaf::Secret(Secret::new("(ephemeral)".into()))));
     }
     let more: Vec<&Expr> = forma.all_outputs().map(|output| output.value).chain(&settings).collect();
-    shown_variables(
-        forma.properties.iter().map(variable).collect(),
-        &desired(forma, &request),
-        catalog,
-        &more,
-    )
+    shown_variables(named, &desired(forma, &request), catalog, &more)
 }

@@ -351,9 +351,9 @@ impl ApplyPlanner {
         }
         // A takeover has no step, and a review needs a change.
         if self.pipeline.approvals.guards_takeover(plan, &input.relocations.places).await? {
-            settings.extend(SettingChange::of_takeovers(plan, &input.relocations.places));
+            settings.extend(SettingChange::of_takeovers(&request.forma, plan, &input.relocations.places));
         }
-        settings::attach(plan, settings);
+        settings::attach_declared(&request.forma, plan, settings);
         warnings.extend(self.leftovers.emptied_stacks(request, &stacks, &doubtful, plan).await?);
         warnings.extend(self.leftovers.left_by_apply(clearance, whole, plan).await?);
         plan.restore = request.options.restores.then_some(RestoreRole::Apply);

@@ -126,6 +126,12 @@ pub(in crate::forma) fn narrowed(
         let resource = &forma.resources[at];
         Resource { safeguards: forma.safeguards_of(resource), ..resource.clone() }
     };
+    let without_outputs = |part: &formwork_forma_model::Part| {
+        let mut part = part.clone();
+        part.outputs.clear();
+        part.has_ignored_outputs = false;
+        part
+    };
     Ok(Some(Forma {
         resources: resources.into_iter().map(with_stack_safeguards).collect(),
         targets: forma.targets.iter().filter(|target| targets.contains(&target.label)).cloned().collect(),
@@ -135,6 +141,7 @@ pub(in crate::forma) fn narrowed(
         selection: Selection { only, ..forma.selection.clone() },
         inputs: forma.inputs.clone(),
         lookups: forma.lookups.clone(),
+        parts: forma.parts.iter().map(without_outputs).collect(),
         package_versions: forma.package_versions.clone(),
         source_map: std::sync::Arc::clone(&forma.source_map),
         ..Forma::default()

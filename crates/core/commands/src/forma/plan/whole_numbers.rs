@@ -5,7 +5,7 @@
 
 use super::losses::{ValueSources, destroying_steps, is_removal};
 use super::stack_labels;
-use crate::forma::{ApplyForma, FormaStacks};
+use crate::forma::{FormaStacks, Origin};
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Json, Path, Plan, ProjectId, Row, RowId, Step,
 };
@@ -35,7 +35,7 @@ impl<'f> WholeNumber<'f> {
     /// Those of a forma. `Number` is listed as `Float`, whose own values always have a point.
     pub(in crate::forma) fn all(forma: &'f Forma) -> Vec<Self> {
         let mut all = Vec::new();
-        for (name, property) in &forma.properties {
+        for (name, property) in forma.all_properties() {
             let variable = VariableView(property);
             if let Some(value) = variable.value().as_i64()
                 && variable.is_float()
@@ -130,11 +130,12 @@ impl NumberCheck<'_> {
     /// would be created again, empty.
     pub(super) async fn relabelled_stacks(
         &self,
-        request: &ApplyForma,
+        forma: &Forma,
+        origin: &Origin,
         plan: &Plan,
     ) -> Result<Option<ControlError>, ControlError> {
         let mut errors = Vec::new();
-        for stack in request.forma.stacks.iter().filter(|stack| stack.alias.is_none()) {
+        for stack in forma.stacks.iter().filter(|stack| stack.alias.is_none()) {
             if !has_digit(&stack.label)
                 || self.stacks.known_stack(&plan.project, &stack.label).await?.record.is_some()
             {
@@ -147,12 +148,12 @@ impl NumberCheck<'_> {
                     .iter()
                     .filter(|number| number.may_explain(old, &stack.label, None))
                     .collect();
-                if suspects.is_empty() || !request.origin().has_applied(&record.doc) {
+                if suspects.is_empty() || !origin.has_applied(&record.doc) {
                     continue;
                 }
                 let loss = format!("The stack `{}` would be created beside `{old}`", stack.label);
                 let other_way = format!("To rename the stack, give it `alias = \"{old}\"`");
-                let place = request.forma.source_map.place(&stack.path);
+                let place = forma.source_map.place(&stack.path);
                 errors.push(diagnostic(&loss, &suspects, &other_way).at(place));
             }
         }

@@ -24,7 +24,7 @@ pub(super) async fn hint(
         }
     };
     let report = &about.report;
-    let apply = apply_command(&about, request.project_id.as_ref());
+    let apply = apply_command(&about, &request.stack, request.project_id.as_ref());
     // A client may report any text.
     let commit =
         report.commit.as_deref().filter(|commit| commit.bytes().all(|byte| byte.is_ascii_hexdigit()));
@@ -47,12 +47,12 @@ pub(super) async fn hint(
     Ok(hint)
 }
 
-/// The apply of an operation's file, with the flags that select its stacks. `project` is the one that the rollback names.
-fn apply_command(about: &Provenance, project: Option<&ProjectId>) -> String {
+/// The apply of a stack's file in an operation, with the flags that select its stacks. `project` is the one that the rollback names.
+fn apply_command(about: &Provenance, stack: &str, project: Option<&ProjectId>) -> String {
     // A variable with the same name would take the usual flag.
     let has_namesake = about.variables.contains_key("environment");
     let arguments = [
-        (" ", about.report.file.as_deref()),
+        (" ", about.files.get(stack).or(about.report.file.as_ref()).map(String::as_str)),
         (
             if has_namesake { " --formwork-environment " } else { " --environment " },
             about.report.environment.as_deref(),
@@ -72,13 +72,20 @@ mod tests {
     fn the_apply_selects_the_environment_and_the_project() {
         let mut about = Provenance::default();
         about.report.file = Some("main.pkl".to_owned());
-        assert_eq!(apply_command(&about, None), "formwork apply main.pkl");
+        assert_eq!(apply_command(&about, "web", None), "formwork apply main.pkl");
         about.report.environment = Some("prod".to_owned());
         assert_eq!(
-            apply_command(&about, Some(&"shop".into())),
+            apply_command(&about, "web", Some(&"shop".into())),
             "formwork apply main.pkl --environment prod --project-id shop"
         );
         about.variables.insert("environment".to_owned(), "live".into());
-        assert_eq!(apply_command(&about, None), "formwork apply main.pkl --formwork-environment prod");
+        assert_eq!(apply_command(&about, "web", None), "formwork apply main.pkl --formwork-environment prod");
+    }
+
+    #[test]
+    fn the_apply_of_a_stack_among_several_names_its_own_file() {
+        let mut about = Provenance::default();
+        about.files.insert("web".to_owned(), "apps/web.pkl".to_owned());
+        assert_eq!(apply_command(&about, "web", None), "formwork apply apps/web.pkl");
     }
 }

@@ -29,7 +29,7 @@ use formwork_core_model::{
 use formwork_deploy::shared::history::interrupted_renames::InterruptedRenames;
 use formwork_engine::progress::Phase;
 use formwork_engine::{Ending, progress};
-use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
+use formwork_forma_model::{Forma, Safeguards, SourceInputs, Stack, stack_id};
 use formwork_identity::Principal;
 use formwork_planner::ReferenceNames;
 use formwork_services::error::ControlError;
@@ -317,8 +317,10 @@ impl FormaStacks {
         for stack in desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
             known.push(self.known_stack(&desired.project, &stack.key.name).await?);
         }
-        let with_outputs = if forma.outputs.is_empty() { None } else { forma.output_stack() };
-        let labels: Vec<&str> = forma.stacks.iter().map(|stack| &*stack.label).chain(with_outputs).collect();
+        let with_outputs = forma.all_outputs().filter_map(|output| output.stack);
+        let mut labels: Vec<&str> =
+            forma.stacks.iter().map(|stack| &*stack.label).chain(with_outputs).collect();
+        labels.dedup();
         for label in labels {
             if known.iter().all(|known| known.label != label) {
                 let without_resources = self.known_stack(&desired.project, label).await?;
@@ -375,6 +377,7 @@ impl FormaStacks {
         let references = ReferenceNames::of(&plan.steps);
         for stack @ NamedStack { label, id, record, inherited, added_flags } in known {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
+            let origin = request.origin_of(label);
             let before = stack.doc().or(inherited.as_ref()).cloned();
             let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
             after.safeguards = added_flags.or(after.safeguards);
@@ -391,21 +394,21 @@ impl FormaStacks {
             // A new origin alone is not a change, so a forma that matches its stack has an empty plan from anywhere.
             let records_origin = mode == Mode::Reconcile
                 && (record.is_none()
-                    || request.origin().takes_over(&before)
+                    || origin.takes_over(&before)
                     || plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
                     || !SettingChange::of_stack(&before, &after, shared, &references, place).is_empty());
             if mode == Mode::Patch
                 && plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
             {
-                super::lookups::keep_capabilities(forma, &mut after.lookups);
+                super::lookups::keep_capabilities(forma, label, &mut after.lookups);
             }
             if records_origin {
-                request.origin().record(&mut after);
-                after.source_inputs = self.inputs_digest(forma);
-                after.lookups = super::lookups::kept(forma);
+                origin.record(&mut after);
+                after.source_inputs = self.inputs_digest(forma.inputs_of(label));
+                after.lookups = super::lookups::kept(forma, label);
                 if forma.resources.iter().any(|resource| *resource.stack == **label) {
                     after.resources_file.clone_from(&after.source_file);
-                } else if request.origin().takes_over(&before)
+                } else if origin.takes_over(&before)
                     || after.resources_file == after.source_file
                         && after.source_inputs != before.source_inputs
                 {
@@ -413,7 +416,7 @@ impl FormaStacks {
                     after.resources_file = None;
                 }
             }
-            after.source_environment = request.origin().environment_after(mode, &before);
+            after.source_environment = origin.environment_after(mode, &before);
             let changes = SettingChange::of_stack(&before, &after, shared, &references, place);
             let is_same_origin = before.source_file == after.source_file
                 && before.source_inputs == after.source_inputs
@@ -430,8 +433,8 @@ impl FormaStacks {
     }
 
     /// The digest of a forma's variables, as the record of a stack keeps it.
-    pub(super) fn inputs_digest(&self, forma: &Forma) -> Option<Digest> {
-        forma.inputs.as_ref().map(|inputs| digest_of(&self.key, &Json::from(inputs.digest.as_str())))
+    pub(super) fn inputs_digest(&self, inputs: Option<&SourceInputs>) -> Option<Digest> {
+        inputs.map(|inputs| digest_of(&self.key, &Json::from(inputs.digest.as_str())))
     }
 
     /// The [records](Self::stack_records) that the caller may list, in the environment that it has selected.

@@ -10,7 +10,7 @@ use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, ProjectId, WireCode,
 };
 use formwork_deploy::shared::request::options::{RequestOptions, RequestSource};
-use formwork_forma_model::Forma;
+use formwork_forma_model::{Forma, Part};
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
 use formwork_store_core::ObjectChange;
@@ -34,6 +34,19 @@ impl Origin {
             environment: options.environment.clone(),
             take_over: options.take_over,
         }
+    }
+
+    /// This origin with the file that a stack belongs to, if the forma is merged.
+    #[must_use]
+    pub(in crate::forma) fn of_stack(&self, forma: &Forma, stack: &str) -> Self {
+        self.of_part(forma.part_of(stack))
+    }
+
+    /// This origin with the file of a part.
+    #[must_use]
+    pub(in crate::forma) fn of_part(&self, part: Option<&Part>) -> Self {
+        let file = part.map(|part| &part.source).or(self.file.as_ref());
+        Self { file: file.cloned(), ..self.clone() }
     }
 
     /// The options of a request that runs a saved one with this origin.
@@ -119,7 +132,8 @@ impl Origin {
         // Without a project the paths are absolute, and differ between clones.
         let name = |file: &str| file.rsplit('/').next().map(str::to_owned);
         for stack in emptied.iter().filter(|_| !self.take_over) {
-            let Some((own, other)) = self.file.as_ref().zip(stack.resources_file.as_ref()) else { continue };
+            let file = self.of_stack(forma, &stack.label).file;
+            let Some((own, other)) = file.as_ref().zip(stack.resources_file.as_ref()) else { continue };
             let is_declared = forma.stacks.iter().any(|declared| *declared.label == *stack.label);
             if is_declared || name(own) == name(other) {
                 continue;
@@ -155,7 +169,8 @@ impl Origin {
         let mut warnings = Vec::new();
         let mut owner = "project";
         for stack in stacks {
-            let Some(message) = self.difference(mode, stack) else { continue };
+            let own = self.of_part(forma.and_then(|forma| forma.part_of(&stack.label)));
+            let Some(message) = own.difference(mode, stack) else { continue };
             let path = forma.and_then(|forma| declared_at(forma, &stack.label));
             let place = forma.zip(path).and_then(|(forma, path)| forma.source_map.place(path));
             let code = DiagnosticCode::AmbiguousName;
@@ -335,15 +350,15 @@ impl ApplyPlanner {
         if request.mode != Mode::Reconcile || !is_whole || !is_warned {
             return Ok(changes);
         }
-        let origin = request.origin();
         let labels = forma.resources.iter().map(|resource| resource.stack.to_string()).collect();
         for stack in self.stacks.stacks_labelled(project, &labels).await? {
+            let origin = request.origin_of(&stack.label);
             let Some(mut record) = stack.record.filter(|record| origin.is_other_file(&record.doc)) else {
                 continue;
             };
             record.doc.source_file.clone_from(&origin.file);
             record.doc.resources_file.clone_from(&origin.file);
-            record.doc.source_inputs = self.stacks.inputs_digest(forma);
+            record.doc.source_inputs = self.stacks.inputs_digest(forma.inputs_of(&stack.label));
             changes.push(rewrite(&*self.reader, project, &record).await?);
         }
         Ok(changes)

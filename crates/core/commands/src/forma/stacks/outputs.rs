@@ -64,7 +64,8 @@ pub(in crate::forma) fn check_none_lost(
     stack: &str,
     [before, after]: [&OutputDeclarations; 2],
 ) -> Result<(), ControlError> {
-    let lost = before.keys().find(|name| forma.has_ignored_outputs && !after.contains_key(*name));
+    let is_ignored = forma.part_of(stack).map_or(forma.has_ignored_outputs, |part| part.has_ignored_outputs);
+    let lost = before.keys().find(|name| is_ignored && !after.contains_key(*name));
     let Some(name) = lost else { return Ok(()) };
     let message = format!(
         "The stack `{stack}` would lose its output `{name}`, because the top-level `outputs` is ignored"

@@ -9,7 +9,7 @@ use formwork_core_model::{
     target_stack,
 };
 use formwork_deploy::locate::places::Places;
-use formwork_forma_model::{Lifetime, PolicyView, stack_id};
+use formwork_forma_model::{Forma, Lifetime, Part, PolicyView, stack_id};
 use formwork_planner::ReferenceNames;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -60,14 +60,17 @@ impl SettingChange {
         })
     }
 
-    /// The takeovers of places, as changes that a review can show. They are attached to the plan's first stack.
-    pub(in crate::forma) fn of_takeovers(plan: &Plan, places: &Places) -> Vec<Self> {
-        let stack = plan.stacks.first().map(|stack| stack.key.name.to_string());
+    /// The takeovers of places, as changes that a review can show. Each is attached to the first stack of a file that
+    /// declares its target, or else to the plan's first.
+    pub(in crate::forma) fn of_takeovers(forma: &Forma, plan: &Plan, places: &Places) -> Vec<Self> {
         let change = |(target, scopes): (&str, [Option<&str>; 2])| {
+            let stack =
+                first_stack(forma, plan, |part| part.targets.iter().any(|own| own.as_str() == target))
+                    .or_else(|| plan.stacks.first().map(|stack| stack.key.name.to_string()));
             let [before, after] = scopes.map(|scope| Some(scope.unwrap_or("unknown").into()));
             let effect = Some("holds for every stack that uses this target".to_owned());
             let name = target.to_owned();
-            Self { kind: "place".to_owned(), stack: stack.clone(), name, before, after, effect, place: None }
+            Self { kind: "place".to_owned(), stack, name, before, after, effect, place: None }
         };
         places.takeovers().map(change).collect()
     }
@@ -162,18 +165,36 @@ impl SettingChange {
 
 /// Writes changes into a plan. A stack whose settings alone change joins the plan, and so is locked with the others.
 pub(in crate::forma) fn attach(plan: &mut Plan, changes: Vec<SettingChange>) {
+    attach_declared(&Forma::default(), plan, changes);
+}
+
+/// [`attach`] for the changes that a forma declares. In a merged one, a shared policy involves no other file's stack.
+pub(in crate::forma) fn attach_declared(forma: &Forma, plan: &mut Plan, changes: Vec<SettingChange>) {
     let mut by_stack: BTreeMap<String, Vec<SettingChange>> = BTreeMap::new();
     // A shared policy has no stack, so its change is attached to one that is in the plan anyway, if any. It needs no
     // lock: its record is written when the operation begins, if it is still as it was planned.
     let any_stack = changes.iter().find_map(|change| change.stack.clone());
     let any_stack = any_stack.or_else(|| plan.stacks.first().map(|stack| stack.key.name.to_string()));
     for change in changes {
-        let stack = change.stack.as_deref().or(any_stack.as_deref()).unwrap_or(TARGET_STACK);
-        by_stack.entry(stack.to_owned()).or_default().push(change);
+        let stack = match &change.stack {
+            Some(stack) => Some(stack.clone()),
+            None if forma.is_merged() => {
+                first_stack(forma, plan, |part| part.policies.iter().any(|label| **label == *change.name))
+            }
+            None => any_stack.clone(),
+        };
+        by_stack.entry(stack.unwrap_or_else(|| TARGET_STACK.to_owned())).or_default().push(change);
     }
     for (label, changes) in by_stack {
         planned_stack(plan, &label).metadata = Some(Inputs::Plain(serde_json::json!(changes)));
     }
+}
+
+/// The first stack in a plan of the parts that `declares` accepts.
+fn first_stack(forma: &Forma, plan: &Plan, declares: impl Fn(&Part) -> bool) -> Option<String> {
+    let mut labels = forma.parts.iter().filter(|part| declares(part)).flat_map(|part| &part.stacks);
+    let found = labels.find(|label| plan.stacks.iter().any(|stack| *stack.key.name == ***label));
+    found.map(ToString::to_string)
 }
 
 /// The plan's stack with this label, which is added if it is missing.

@@ -76,7 +76,7 @@ impl StackRenamer {
             if would_merge {
                 return Err(both_exist(forma, stack, alias));
             }
-            request.origin().check_reached(std::slice::from_ref(&rename.from.doc))?;
+            request.origin_of(&stack.label).check_reached(std::slice::from_ref(&rename.from.doc))?;
             if request.mode == Mode::Patch
                 || !forma.selection.only.is_empty()
                 || !forma.selection.exclude.is_empty()
@@ -188,8 +188,12 @@ pub(in crate::forma) fn check_origins(
     request: &ApplyForma,
     renames: &[StackRename],
 ) -> Result<Vec<Diagnostic>, ControlError> {
-    let old: Vec<StackDoc> = renames.iter().map(|rename| rename.from.doc.clone()).collect();
-    request.origin().check(request.mode, &old, None)
+    let mut warnings = Vec::new();
+    for rename in renames {
+        let old = std::slice::from_ref(&rename.from.doc);
+        warnings.extend(request.origin_of(&rename.to).check(request.mode, old, None)?);
+    }
+    Ok(warnings)
 }
 
 /// The error for an alias that would merge two stacks, and so delete the resources that both have.

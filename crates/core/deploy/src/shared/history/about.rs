@@ -22,6 +22,9 @@ pub struct Provenance {
     pub started_in: Option<StartedIn>,
     /// The variables of the forma or the template, with secrets masked.
     pub variables: BTreeMap<String, Json>,
+    /// For an operation of several formae, the file of each stack.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub files: BTreeMap<String, String>,
     /// The review that it applies.
     pub review_id: Option<String>,
     /// The person who submitted that review.

@@ -24,6 +24,12 @@ impl From<&SourceRange> for Line {
 pub struct Notes {
     /// The variables, with secrets masked.
     pub variables: BTreeMap<String, Json>,
+    /// For a plan of several formae, the file of each stack.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub files: BTreeMap<String, String>,
+    /// The files that such a plan leaves out.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<String>,
     /// For each step, the lines of its properties by their JSON pointers. A property without one is on its parent's
     /// line.
     pub lines: BTreeMap<StepId, BTreeMap<String, Line>>,
