@@ -30,6 +30,7 @@ mod opinions;
 mod overview;
 mod overwrite;
 mod own_updates;
+mod parts;
 mod patches;
 mod placeholders;
 mod places;

@@ -142,7 +142,8 @@ impl LeftoverFinder {
         run: FormaRun<'_>,
         plan: &Plan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
-        let declared = stack_labels(run.forma);
+        let mut declared = stack_labels(run.forma);
+        declared.extend(run.forma.composition().stacks());
         let files: Vec<_> = run.forma.files().collect();
         let mut warnings = Vec::new();
         for forma in &files {

@@ -330,3 +330,6 @@ fn difference(subject: &str, first: (&str, &Path), second: (&str, &Path)) -> Con
     let hint = "declare it in one module that both import, or give one of them another label";
     conflict(second.1.clone(), first.1, message, hint)
 }
+
+#[cfg(test)]
+mod tests;
