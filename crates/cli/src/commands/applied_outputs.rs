@@ -26,7 +26,8 @@ pub(super) fn stacks_of(request: &FormaCommand, planned: &FormaResult) -> BTreeS
     // A forma without any outputs needs no request for them.
     let has_outputs = |owner: &Value| owner["Outputs"].as_object().is_some_and(|outputs| !outputs.is_empty());
     let declared = || forma["Stacks"].as_array().into_iter().flatten();
-    if !has_outputs(forma) && !declared().any(has_outputs) {
+    let parts = forma["Parts"].as_array().into_iter().flatten();
+    if !declared().chain(parts).chain([forma]).any(has_outputs) {
         return BTreeSet::new();
     }
     let known = forma["KnownStacks"].as_array().into_iter().flatten();

@@ -308,10 +308,10 @@ impl FormaStacks {
                 let message = format!("The output `{name}` refers to `{missing}`, which does not exist");
                 // A top-level `outputs` may be a helper value of a forma that is older than outputs.
                 let report: fn(DiagnosticCode, Path, String) -> Diagnostic =
-                    if Path::of(["Outputs"]).contains(&path) {
-                        Diagnostic::warning
-                    } else {
+                    if Path::of(["Stacks"]).contains(&path) {
                         Diagnostic::error
+                    } else {
+                        Diagnostic::warning
                     };
                 let mut diagnostic = report(DiagnosticCode::UnknownReference, path, message).at(place);
                 if let RefTarget::Resource { stack: Some(stack), .. } = &missing.to {
