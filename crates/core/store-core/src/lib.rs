@@ -35,6 +35,8 @@ mod record;
 mod restored;
 mod review;
 mod rules;
+mod stack_index;
+mod target_index;
 
 pub use api::{
     AuditRecord, Begin, Begun, Claim, Finish, LeaseGuard, LeaseHolder, ObservationWrite, OwnedObject,
@@ -48,7 +50,9 @@ pub use history::{FoundEntry, HistoryEntry, HistoryKey};
 pub use instance::InstanceRecord;
 pub use locks::{Lock, Locks, TargetAccess};
 pub use mem::{Durability, Fault, MemOptions, MemStore};
-pub use reader::{ListQuery, OpenOperation, Page, Reader};
+pub use reader::{KeyRange, ListQuery, OpenOperation, Page, Reader};
 pub use record::{Original, Record, RecordNames, StoredRecord, UnreadableRecord, encode_over};
 pub use restored::{RestoreRecord, RestoreStage, is_restored, mark_restored};
 pub use review::{OperationEnd, REVIEW_TYPE, ReviewStatus};
+pub use stack_index::{STACK_LABEL_KEY, STACK_TYPE, StackFacet, index_links};
+pub use target_index::{TargetUse, TypeAtTarget, UseFilter};

@@ -3,13 +3,14 @@
 
 use crate::{
     AuditRecord, FoundEntry, HistoryKey, LeaseHolder, Link, Lock, OwnedObject, SavedPlan, StoreError,
-    StoredObject, UniqueKey,
+    StoredObject, TargetUse, UniqueKey, UseFilter,
 };
 use async_trait::async_trait;
 use formwork_core_model::{
     Event, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed,
     SlotId, StackId,
 };
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The filter and page of a list of objects.
@@ -58,6 +59,21 @@ impl ListQuery {
     }
 }
 
+/// A range of the values of a unique key, in the order of their bytes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyRange {
+    /// The project of the objects.
+    pub project: ProjectId,
+    /// Their type.
+    pub type_name: String,
+    /// The key.
+    pub key: String,
+    /// The lowest value.
+    pub from: String,
+    /// The most values to return.
+    pub limit: usize,
+}
+
 /// An operation that is not finished.
 #[derive(Debug)]
 pub struct OpenOperation {
@@ -90,6 +106,13 @@ impl<T> Page<T> {
 pub trait Reader: Send + Sync + 'static {
     /// The rows of a stack, tombstones included, by position and then id.
     async fn rows(&self, stack: &StackId) -> Result<Vec<Row>, StoreError>;
+
+    /// The rows of several stacks, tombstones included, by stack, position and id.
+    async fn rows_of_stacks(&self, stacks: &[StackId]) -> Result<Vec<Row>, StoreError>;
+
+    /// The types that the stacks and formations of a project have at targets, sorted. No row is read.
+    async fn target_uses(&self, project: &ProjectId, filter: UseFilter)
+    -> Result<Vec<TargetUse>, StoreError>;
 
     /// One row.
     async fn row(&self, id: &RowId) -> Result<Option<Row>, StoreError>;
@@ -128,6 +151,12 @@ pub trait Reader: Send + Sync + 'static {
         limit: usize,
     ) -> Result<Vec<FoundEntry>, StoreError>;
 
+    /// The operation of the newest history entry with each key. One whose record can't be read is left out.
+    async fn newest_operations(
+        &self,
+        keys: &[HistoryKey],
+    ) -> Result<BTreeMap<HistoryKey, OperationRecord>, StoreError>;
+
     /// The history entry of one operation.
     async fn history_of(&self, operation: &OperationId, key: &HistoryKey)
     -> Result<Option<Json>, StoreError>;
@@ -164,6 +193,12 @@ pub trait Reader: Send + Sync + 'static {
         limit: usize,
     ) -> Result<Vec<Event>, StoreError>;
 
+    /// The first event of each of these operations.
+    async fn first_events(
+        &self,
+        operations: &[OperationId],
+    ) -> Result<BTreeMap<OperationId, Event>, StoreError>;
+
     /// The holder of a stack's lease.
     async fn lease(&self, stack: &StackId) -> Result<Option<LeaseHolder>, StoreError>;
 
@@ -175,6 +210,12 @@ pub trait Reader: Send + Sync + 'static {
 
     /// One object.
     async fn object(&self, id: &str) -> Result<Option<StoredObject>, StoreError>;
+
+    /// Those of the objects with these ids that exist, by id.
+    async fn objects_by_id(&self, ids: &[String]) -> Result<BTreeMap<String, StoredObject>, StoreError>;
+
+    /// The values of a unique key within a range, each with the id of its object. No object is read.
+    async fn key_range(&self, range: KeyRange) -> Result<Vec<(String, String)>, StoreError>;
 
     /// The object that has this unique key.
     async fn find_object(

@@ -2,14 +2,15 @@
 
 use super::Tables;
 use crate::{
-    AuditRecord, FoundEntry, HistoryKey, LeaseHolder, ListQuery, Lock, OpenOperation, OwnedObject, Page,
-    Reader, SavedPlan, StoreError, StoredObject, UniqueKey, rules,
+    AuditRecord, FoundEntry, HistoryKey, KeyRange, LeaseHolder, ListQuery, Lock, OpenOperation, OwnedObject,
+    Page, Reader, SavedPlan, StoreError, StoredObject, TargetUse, UniqueKey, UseFilter, rules,
 };
 use async_trait::async_trait;
 use formwork_core_model::{
     Event, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed,
     SlotId, StackId,
 };
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A database that runs read-only transactions. Every implementation is a [`Reader`].
@@ -26,6 +27,25 @@ impl<S: Snapshots> Reader for S {
     async fn rows(&self, stack: &StackId) -> Result<Vec<Row>, StoreError> {
         let stack = stack.clone();
         self.read(move |tables| tables.rows(&stack)).await
+    }
+
+    async fn rows_of_stacks(&self, stacks: &[StackId]) -> Result<Vec<Row>, StoreError> {
+        let Some(stacks) = distinct(stacks) else { return Ok(Vec::new()) };
+        let mut rows = self.read(move |tables| tables.rows_of_stacks(&stacks)).await?;
+        rows.sort_unstable_by(|a, b| (&a.stack, a.position, &a.id).cmp(&(&b.stack, b.position, &b.id)));
+        Ok(rows)
+    }
+
+    async fn target_uses(
+        &self,
+        project: &ProjectId,
+        filter: UseFilter,
+    ) -> Result<Vec<TargetUse>, StoreError> {
+        if filter.values().is_empty() {
+            return Ok(Vec::new());
+        }
+        let project = project.clone();
+        self.read(move |tables| tables.target_uses(&project, &filter)).await
     }
 
     async fn row(&self, id: &RowId) -> Result<Option<Row>, StoreError> {
@@ -76,6 +96,14 @@ impl<S: Snapshots> Reader for S {
     ) -> Result<Vec<FoundEntry>, StoreError> {
         let key = key.clone();
         self.read(move |tables| tables.history(&key, before, limit)).await
+    }
+
+    async fn newest_operations(
+        &self,
+        keys: &[HistoryKey],
+    ) -> Result<BTreeMap<HistoryKey, OperationRecord>, StoreError> {
+        let Some(keys) = distinct(keys) else { return Ok(BTreeMap::new()) };
+        self.read(move |tables| tables.newest_operations(&keys)).await
     }
 
     async fn history_of(
@@ -140,6 +168,15 @@ impl<S: Snapshots> Reader for S {
         self.read(move |tables| tables.events(&operation, after, limit)).await
     }
 
+    async fn first_events(
+        &self,
+        operations: &[OperationId],
+    ) -> Result<BTreeMap<OperationId, Event>, StoreError> {
+        let Some(operations) = distinct(operations) else { return Ok(BTreeMap::new()) };
+        let events = self.read(move |tables| tables.first_events(&operations)).await?;
+        Ok(events.into_iter().map(|event| (event.operation.clone(), event)).collect())
+    }
+
     async fn lease(&self, stack: &StackId) -> Result<Option<LeaseHolder>, StoreError> {
         let stack = stack.clone();
         self.read(move |tables| Ok(tables.lease(&stack)?.and_then(rules::holder_of))).await
@@ -158,6 +195,16 @@ impl<S: Snapshots> Reader for S {
     async fn object(&self, id: &str) -> Result<Option<StoredObject>, StoreError> {
         let id = id.to_owned();
         self.read(move |tables| tables.object(&id)).await
+    }
+
+    async fn objects_by_id(&self, ids: &[String]) -> Result<BTreeMap<String, StoredObject>, StoreError> {
+        let Some(ids) = distinct(ids) else { return Ok(BTreeMap::new()) };
+        let objects = self.read(move |tables| tables.objects_by_id(&ids)).await?;
+        Ok(objects.into_iter().map(|object| (object.id.clone(), object)).collect())
+    }
+
+    async fn key_range(&self, range: KeyRange) -> Result<Vec<(String, String)>, StoreError> {
+        self.read(move |tables| tables.key_range(&range)).await
     }
 
     async fn find_object(
@@ -195,4 +242,9 @@ impl<S: Snapshots> Reader for S {
     async fn logical_digest(&self) -> Result<String, StoreError> {
         self.read(rules::logical_digest).await
     }
+}
+
+/// Each of the values once; `None` if there are none, and so nothing to read.
+fn distinct<T: Clone + Ord>(values: &[T]) -> Option<Vec<T>> {
+    (!values.is_empty()).then(|| BTreeSet::from_iter(values).into_iter().cloned().collect())
 }

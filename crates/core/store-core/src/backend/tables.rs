@@ -5,13 +5,14 @@
 //! An *effect* is the stored outcome of a job on objects.
 
 use crate::{
-    AuditRecord, FoundEntry, HistoryEntry, HistoryKey, Link, ListQuery, OwnedObject, Page, Referrer,
-    SavedPlan, StoreError, StoredObject, UniqueKey,
+    AuditRecord, FoundEntry, HistoryEntry, HistoryKey, KeyRange, Link, ListQuery, OwnedObject, Page,
+    Referrer, SavedPlan, StoreError, StoredObject, TargetUse, TypeAtTarget, UniqueKey, UseFilter,
 };
 use formwork_core_model::{
     ClientToken, Event, Fence, IntentKind, JournalEntry, Json, Label, OperationId, OperationRecord, OwnerId,
     Plan, PlanHash, ProjectId, Row, RowId, RowStatus, Sealed, SlotId, StackId, Timestamp,
 };
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The result of a table operation.
@@ -59,6 +60,8 @@ pub struct RowHead {
     pub going: bool,
     /// Whether it refers to other rows.
     pub refers: bool,
+    /// Its entries in the index of targets.
+    pub targets: Vec<TypeAtTarget>,
 }
 
 /// Whether an update keeps the stack and position of a row. Most updates do, and can skip the index on
@@ -277,14 +280,40 @@ pub trait RecordTables {
     fn dump(&mut self, each: &mut dyn FnMut(&str, &[&str])) -> StoreResult<()>;
 }
 
-/// All tables, within one transaction.
-pub trait Tables: LeaseTables + OperationTables + RowTables + ObjectTables + RecordTables {}
+/// The indexes over stacks, and the reads of several records at once. [`Reader`](crate::Reader) documents the reads.
+pub trait IndexTables {
+    /// Counts one more row of a stack with a type at a target.
+    fn add_use(&mut self, stack: &StackId, at: &TypeAtTarget) -> StoreResult<()>;
+    /// Counts one less. The entry goes with the last row.
+    fn remove_use(&mut self, stack: &StackId, at: &TypeAtTarget) -> StoreResult<()>;
+    /// Returns entries of the index of targets, sorted.
+    fn target_uses(&mut self, project: &ProjectId, filter: &UseFilter) -> StoreResult<Vec<TargetUse>>;
+    /// Returns `(value, id)` for a range of a unique key, sorted.
+    fn key_range(&mut self, range: &KeyRange) -> StoreResult<Vec<(String, String)>>;
+    /// Returns those of the objects that exist, in any order.
+    fn objects_by_id(&mut self, ids: &[String]) -> StoreResult<Vec<StoredObject>>;
+    /// Returns the rows of several stacks, in any order.
+    fn rows_of_stacks(&mut self, stacks: &[StackId]) -> StoreResult<Vec<Row>>;
+    /// Returns the operation of each key's newest history entry, if it can be read.
+    fn newest_operations(
+        &mut self,
+        keys: &[HistoryKey],
+    ) -> StoreResult<BTreeMap<HistoryKey, OperationRecord>>;
+    /// Returns the first event of each operation, in any order.
+    fn first_events(&mut self, operations: &[OperationId]) -> StoreResult<Vec<Event>>;
+}
 
-impl<T: LeaseTables + OperationTables + RowTables + ObjectTables + RecordTables> Tables for T {}
+/// All tables, within one transaction.
+pub trait Tables:
+    LeaseTables + OperationTables + RowTables + ObjectTables + RecordTables + IndexTables
+{
+}
+
+impl<T: LeaseTables + OperationTables + RowTables + ObjectTables + RecordTables + IndexTables> Tables for T {}
 
 /// The tables that the logical digest covers, in order.
 ///
-/// It excludes the index of provider objects (which is derived from the rows), the audit log, saved plans,
+/// It excludes the indexes of provider objects and of targets (which are derived from the rows), the audit log, saved plans,
 /// history entries, the expiry of leases, and the mark on compacted operations.
 pub const DUMPED: [&str; 14] = [
     "lease",

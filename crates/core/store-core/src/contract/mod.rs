@@ -6,6 +6,7 @@
 pub mod begin;
 pub mod commit;
 pub mod given;
+pub mod indexes;
 pub mod leases;
 pub mod locks;
 pub mod objects;
@@ -61,6 +62,10 @@ macro_rules! contract_suite {
             commit::slots_of_rows_live_on_until_they_are_wiped,
             commit::a_unit_cannot_write_rows_of_other_stacks,
             commit::units_of_many_operations_do_not_disturb_each_other,
+            indexes::a_stack_uses_a_target_until_its_last_row_leaves,
+            indexes::a_stack_is_found_by_the_facets_of_its_last_write,
+            indexes::the_values_of_a_key_come_in_order,
+            indexes::a_read_of_several_gives_the_same_as_single_reads,
             leases::a_stale_fence_is_rejected_after_a_take_over,
             leases::a_lease_that_ran_out_is_rejected,
             leases::a_renewed_lease_goes_on,

@@ -8,7 +8,9 @@ use super::state::NumberedOperation;
 use crate::backend::{
     Holder, Lease, LeaseTables, OperationTables, RowHead, RowPlacement, RowTables, StoreResult, is_going,
 };
-use crate::{FoundEntry, HistoryEntry, HistoryKey, OwnedObject, Page, Referrer, SavedPlan, StoreError};
+use crate::{
+    FoundEntry, HistoryEntry, HistoryKey, OwnedObject, Page, Referrer, SavedPlan, StoreError, TypeAtTarget,
+};
 use formwork_core_model::{
     JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed, SlotId,
     StackId, Timestamp,
@@ -284,6 +286,7 @@ impl MemTables<'_> {
             revision: row.revision,
             going: is_going(row),
             refers: self.state.references.under(&row.id, RowId::new("")).next().is_some(),
+            targets: TypeAtTarget::of_row(row),
         }
     }
 

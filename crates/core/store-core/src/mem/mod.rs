@@ -4,6 +4,7 @@
 //! a single time.
 
 mod fault;
+mod indexes;
 mod ledger;
 mod records;
 mod state;

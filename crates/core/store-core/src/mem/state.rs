@@ -2,7 +2,7 @@
 
 use super::table::Table;
 use crate::backend::Lease;
-use crate::{AuditRecord, HistoryKey, Link, OwnedObject, SavedPlan, StoredObject, UniqueKey};
+use crate::{AuditRecord, HistoryKey, Link, OwnedObject, SavedPlan, StoredObject, TypeAtTarget, UniqueKey};
 use formwork_core_model::{
     ClientToken, Event, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row,
     RowId, Sealed, SlotId, StackId, Timestamp,
@@ -76,6 +76,8 @@ state! {
     referrers: Table<(RowId, RowId), ()>,
     row_objects: Table<(RowId, OwnedObject), ()>,
     owners: Table<(OwnedObject, RowId), ()>,
+    /// How many rows of a stack have a type at a target.
+    stack_targets: Table<(StackId, TypeAtTarget), u64>,
     row_slots: Table<(RowId, SlotId), Sealed>,
     events: Table<u64, Arc<Event>>,
     operation_events: Table<(OperationId, u64), ()>,

@@ -2,8 +2,8 @@
 
 use crate::backend::{StoreResult, Tables};
 use crate::{
-    AuditRecord, DomainError, DomainTx, ListQuery, NewObject, ObjectChange, ObjectWrite, Page, StoreError,
-    StoredObject, UniqueKey,
+    AuditRecord, DomainError, DomainTx, Link, ListQuery, NewObject, ObjectChange, ObjectWrite, Page,
+    StoreError, StoredObject, UniqueKey, index_links,
 };
 use formwork_core_model::{ProjectId, Timestamp};
 
@@ -39,7 +39,7 @@ fn insert(tables: &mut dyn Tables, new: NewObject) -> StoreResult<StoredObject> 
     ensure_keys_free(tables, &object, &new.keys)?;
     tables.insert_object(&object)?;
     tables.set_keys(&object, &distinct(new.keys))?;
-    tables.set_links(&object.id, &distinct(new.links))?;
+    tables.set_links(&object.id, &with_index(&object, new.links))?;
     Ok(object)
 }
 
@@ -61,8 +61,14 @@ fn update(tables: &mut dyn Tables, change: ObjectChange) -> StoreResult<StoredOb
     object.updated_at = tables.now()?;
     tables.update_object(&object)?;
     tables.set_keys(&object, &distinct(change.keys))?;
-    tables.set_links(&object.id, &distinct(change.links))?;
+    tables.set_links(&object.id, &with_index(&object, change.links))?;
     Ok(object)
+}
+
+/// The links that an object is written with, and those that the store derives.
+fn with_index(object: &StoredObject, mut links: Vec<Link>) -> Vec<Link> {
+    links.extend(index_links(object));
+    distinct(links)
 }
 
 fn distinct<T: Ord>(mut items: Vec<T>) -> Vec<T> {

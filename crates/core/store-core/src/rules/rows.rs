@@ -1,7 +1,7 @@
 //! Writes ledger rows, with their revisions, references and observations.
 
 use crate::backend::{RowHead, RowPlacement, StoreResult, Tables, is_going};
-use crate::{Claim, LeaseGuard, Lock, ObservationWrite, OwnedObject, StoreError, TargetAccess};
+use crate::{Claim, LeaseGuard, Lock, ObservationWrite, OwnedObject, StoreError, TargetAccess, TypeAtTarget};
 use formwork_core_model::{Label, Row, RowId, StackId};
 
 /// The most rows that an error lists.
@@ -18,8 +18,8 @@ pub(super) fn write(tables: &mut dyn Tables, guard: &LeaseGuard, row: Row) -> St
     put(tables, guard, row, before)
 }
 
-/// Stores a row that the guard's operation may write, and updates the indexes of its references and objects. `before`
-/// describes the stored version, if there is one.
+/// Stores a row that the guard's operation may write, and updates the indexes of its references, objects and targets.
+/// `before` describes the stored version, if there is one.
 fn put(
     tables: &mut dyn Tables,
     guard: &LeaseGuard,
@@ -42,6 +42,7 @@ fn put(
         None => tables.insert_row(&row)?,
         Some(head) => tables.update_row(&row, head.placement(&row))?,
     }
+    index_targets(tables, &row, before.as_ref())?;
     let is_new = before.is_none();
     if before.is_some_and(|head| head.refers) || !row.references.is_empty() {
         let to = sorted(&row.references);
@@ -55,6 +56,21 @@ fn put(
         tables.set_objects(&row.id, &objects)?;
     }
     Ok(())
+}
+
+/// Counts a row under its present targets, in place of those of its stored version.
+fn index_targets(tables: &mut dyn Tables, row: &Row, before: Option<&RowHead>) -> StoreResult<()> {
+    let mut added = TypeAtTarget::of_row(row);
+    if let Some(head) = before {
+        for at in &head.targets {
+            if head.stack == row.stack && added.contains(at) {
+                added.retain(|other| other != at);
+            } else {
+                tables.remove_use(&head.stack, at)?;
+            }
+        }
+    }
+    added.iter().try_for_each(|at| tables.add_use(&row.stack, at))
 }
 
 /// The access that an operation's locks give it to a row.

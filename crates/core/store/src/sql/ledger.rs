@@ -3,8 +3,8 @@
 //! The trait [`RowTables`] documents each query.
 
 use super::blobs::{Sharing, is_packed};
-use super::{SqlRow, SqlTables, decode, params, unseal};
-use crate::{OwnedObject, Referrer};
+use super::{SqlRow, SqlTables, decode, encode, params, unseal};
+use crate::{OwnedObject, Referrer, TypeAtTarget};
 use formwork_core_model::{OperationId, Row, RowId, Sealed, SlotId, StackId};
 use formwork_store_core::backend::{RowHead, RowPlacement, RowTables, StoreResult, is_going};
 use std::thread;
@@ -50,6 +50,7 @@ fn head(found: &dyn SqlRow) -> StoreResult<RowHead> {
         revision: found.number(4)?,
         going: found.flag(5)?,
         refers: found.flag(6)?,
+        targets: serde_json::from_str(found.text(7)?).unwrap_or_default(),
     })
 }
 
@@ -69,6 +70,7 @@ impl SqlTables<'_> {
                 is_going(row),
                 !row.references.is_empty(),
                 &body,
+                &encode("row", id, &TypeAtTarget::of_row(row))?,
                 id,
             ],
         )?;
@@ -96,7 +98,7 @@ impl RowTables for SqlTables<'_> {
 
     fn row_head(&mut self, id: &RowId) -> StoreResult<Option<RowHead>> {
         self.one(
-            "SELECT id, stack, label, position, revision, going, refers FROM rows WHERE id = $1",
+            "SELECT id, stack, label, position, revision, going, refers, targets FROM rows WHERE id = $1",
             params![id.as_str()],
             head,
         )
@@ -104,7 +106,7 @@ impl RowTables for SqlTables<'_> {
 
     fn row_heads(&mut self, stack: &StackId) -> StoreResult<Vec<RowHead>> {
         self.all(
-            "SELECT id, stack, label, position, revision, going, refers FROM rows WHERE stack = $1",
+            "SELECT id, stack, label, position, revision, going, refers, targets FROM rows WHERE stack = $1",
             params![stack.as_str()],
             head,
         )
@@ -112,8 +114,8 @@ impl RowTables for SqlTables<'_> {
 
     fn insert_row(&mut self, row: &Row) -> StoreResult<()> {
         self.put_row(
-            "INSERT INTO rows (stack, label, position, revision, live, going, refers, body, id) \
-             VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9)",
+            "INSERT INTO rows (stack, label, position, revision, live, going, refers, body, targets, id) \
+             VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)",
             row,
         )
     }
@@ -126,7 +128,7 @@ impl RowTables for SqlTables<'_> {
                 let body = self.pack("row", id, row, Sharing::Known)?;
                 self.execute(
                     "UPDATE rows SET label = $1, revision = $2, live = $3, going = $4, refers = $5, \
-                     body = $6 WHERE id = $7",
+                     body = $6, targets = $7 WHERE id = $8",
                     params![
                         row.label.as_str(),
                         row.revision,
@@ -134,6 +136,7 @@ impl RowTables for SqlTables<'_> {
                         is_going(row),
                         !row.references.is_empty(),
                         &body,
+                        &encode("row", id, &TypeAtTarget::of_row(row))?,
                         id,
                     ],
                 )?;
@@ -141,7 +144,7 @@ impl RowTables for SqlTables<'_> {
             }
             RowPlacement::Moved => self.put_row(
                 "UPDATE rows SET stack = $1, label = $2, position = $3, revision = $4, live = $5, \
-                 going = $6, refers = $7, body = $8 WHERE id = $9",
+                 going = $6, refers = $7, body = $8, targets = $9 WHERE id = $10",
                 row,
             ),
         }
@@ -259,7 +262,6 @@ impl RowTables for SqlTables<'_> {
 mod tests {
     use super::*;
     use crate::StoreError;
-    use crate::sql::encode;
 
     #[test]
     fn many_rows_keep_their_order_and_the_first_damaged_one_is_named() {

@@ -12,6 +12,7 @@
 pub mod admin;
 mod blobs;
 mod history;
+mod indexes;
 mod ledger;
 mod operations;
 mod records;

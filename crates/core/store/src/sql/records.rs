@@ -19,9 +19,9 @@ fn project(column: &str) -> Option<ProjectId> {
     (!column.is_empty()).then(|| column.into())
 }
 
-const OBJECT: &str = "id, type, project, doc, version, created_at, updated_at";
+pub(super) const OBJECT: &str = "id, type, project, doc, version, created_at, updated_at";
 
-fn object(row: &dyn SqlRow) -> StoreResult<StoredObject> {
+pub(super) fn object(row: &dyn SqlRow) -> StoreResult<StoredObject> {
     let id = row.text(0)?;
     Ok(StoredObject {
         id: id.to_owned(),
@@ -34,9 +34,11 @@ fn object(row: &dyn SqlRow) -> StoreResult<StoredObject> {
     })
 }
 
-/// The `WHERE` condition of a list of objects, with its parameters.
+/// The `FROM` and `WHERE` clauses of a list of objects, with their parameters.
 fn wanted(query: &ListQuery) -> (String, Vec<Param<'_>>) {
-    let mut condition = "type = $1".to_owned();
+    // SQLite joins these in their order, so it starts from the links.
+    let tables = if query.linked.is_some() { "object_links l CROSS JOIN objects" } else { "objects" };
+    let mut condition = format!("FROM {tables} WHERE type = $1");
     let mut params = vec![Param::from(&query.type_name)];
     if !query.projects.is_empty() {
         let first = params.len() + 1;
@@ -48,10 +50,8 @@ fn wanted(query: &ListQuery) -> (String, Vec<Param<'_>>) {
         let field_place = params.len() + 1;
         let to_place = params.len() + 2;
         params.extend([Param::from(field), Param::from(to)]);
-        condition = format!(
-            "{condition} AND EXISTS (SELECT 1 FROM object_links l WHERE l.from_id = objects.id \
-             AND l.field = ${field_place} AND l.to_id = ${to_place})"
-        );
+        condition =
+            format!("{condition} AND l.field = ${field_place} AND l.to_id = ${to_place} AND l.from_id = id");
     }
     (condition, params)
 }
@@ -147,18 +147,18 @@ impl ObjectTables for SqlTables<'_> {
 
     fn objects(&mut self, query: &ListQuery) -> StoreResult<Page<StoredObject>> {
         let (condition, mut params) = wanted(query);
-        let total = self.count(&format!("SELECT COUNT(*) FROM objects WHERE {condition}"), &params)?;
+        let is_whole = query.limit == usize::MAX && query.offset == 0;
+        let total =
+            if is_whole { None } else { Some(self.count(&format!("SELECT COUNT(*) {condition}"), &params)?) };
         let limit = params.len() + 1;
         let offset = params.len() + 2;
         params.extend([Param::from(query.limit), Param::from(query.offset)]);
         let items = self.all(
-            &format!(
-                "SELECT {OBJECT} FROM objects WHERE {condition} ORDER BY number LIMIT ${limit} OFFSET ${offset}"
-            ),
+            &format!("SELECT {OBJECT} {condition} ORDER BY number LIMIT ${limit} OFFSET ${offset}"),
             &params,
             object,
         )?;
-        Ok(Page { items, total })
+        Ok(Page { total: total.unwrap_or(items.len()), items })
     }
 
     /// The outcome of the job that ran under an idempotency token, if one did.

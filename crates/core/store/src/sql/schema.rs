@@ -116,9 +116,16 @@ const FORMAT_9: &[&str] = &[];
 /// target's `place` and a resource's newer options.
 const FORMAT_10: &[&str] = &[];
 
-/// The tables stay as they are. An older program could not decode a plan that creates a lost object again, and would resume
-/// others without reading the objects that name a replaced one.
-const FORMAT_11: &[&str] = &[];
+/// The types that each stack has at each target, with each row's share in that, and the links that index the records of stacks.
+/// An older program could also not decode a plan that creates a lost object again, and would resume others without reading
+/// the objects that name a replaced one.
+const FORMAT_11: &[&str] = &[
+    "ALTER TABLE rows ADD COLUMN targets {text} NOT NULL DEFAULT '[]'",
+    "CREATE TABLE stack_targets (stack {text}, target {text}, type {text}, resources BIGINT NOT NULL, \
+     PRIMARY KEY (stack, target, type)){clustered}",
+    "CREATE INDEX stack_targets_target ON stack_targets (target)",
+    "CREATE INDEX stack_targets_type ON stack_targets (type)",
+];
 
 /// The statements that make the empty tables of a format.
 pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = String> {
@@ -144,6 +151,11 @@ pub(crate) fn migrate(tx: &mut dyn SqlTx, dialect: Dialect) -> StoreResult<()> {
     }
     if (1..8).contains(&found) {
         list_operations(tx, found)?;
+    }
+    if (1..11).contains(&found) {
+        let mut tables = SqlTables::new(tx);
+        tables.index_targets()?;
+        tables.index_stacks()?;
     }
     if found < KNOWN_FORMAT {
         let format = KNOWN_FORMAT.to_string();

@@ -239,7 +239,7 @@ fn a_ledger_of_format_8_keeps_every_record_and_becomes_format_9() {
     let place = Place::new();
     drop(place.filled("store"));
     let before = contents(&place.path("store"));
-    let older = "UPDATE meta SET value = '8' WHERE key = 'format'";
+    let older = &format!("{}; UPDATE meta SET value = '8' WHERE key = 'format'", migration::BACK_TO_10);
     rusqlite::Connection::open(place.path("store")).unwrap().execute_batch(older).unwrap();
     assert_ne!(contents(&place.path("store")), before);
     drop(place.open("store"));
@@ -252,7 +252,10 @@ fn a_ledger_of_format_5_keeps_every_record_and_gets_the_newest_format() {
     drop(place.filled("store"));
     let mut before = contents(&place.path("store"));
     assert!(before["meta"].contains(&vec![Value::Text("format".into()), Value::Text("11".into())]));
-    let older = "DROP TABLE history; UPDATE meta SET value = '5' WHERE key = 'format'";
+    let older = &format!(
+        "{}; DROP TABLE history; UPDATE meta SET value = '5' WHERE key = 'format'",
+        migration::BACK_TO_10
+    );
     rusqlite::Connection::open(place.path("store")).unwrap().execute_batch(older).unwrap();
     drop(place.open("store"));
     let mut after = contents(&place.path("store"));

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use formwork_core_model::{Json, Timestamp};
 use formwork_store::contract::{World, given};
 use formwork_store::{DomainTx, ManualClock, NewObject, SqliteOptions, SqliteStore, Store, StoreError};
+use formwork_store::{STACK_TYPE, StackFacet, UseFilter};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -121,6 +122,7 @@ async fn rows_of_an_older_store_are_found_by_their_objects() {
     let path = file.path();
     let File { store, directory, options, .. } = file;
     drop(store);
+    tamper(&path, migration::BACK_TO_10);
     tamper(
         &path,
         "DROP TABLE row_objects; DROP TABLE project_operations; DROP TABLE blobs; DROP TABLE history; UPDATE meta SET value = '1' WHERE key = 'format'; \
@@ -135,6 +137,31 @@ async fn rows_of_an_older_store_are_found_by_their_objects() {
 }
 
 #[tokio::test]
+async fn the_stacks_of_an_older_store_are_indexed_and_a_damaged_row_may_be_anywhere() {
+    let file = File::new();
+    let doc = serde_json::json!({ "lookups": [{ "Name": "db" }] });
+    let record = given::object("a", Some("proj"), None);
+    assert!(insert(&*file.store, NewObject { type_name: STACK_TYPE.to_owned(), doc, ..record }).await);
+    let rows = ["whole", "half"].map(|id| given::live(id, "a", &[]));
+    given::settle(&*file.store, "make", "a", rows.to_vec()).await;
+    let path = file.path();
+    let File { store, directory, options, .. } = file;
+    drop(store);
+    tamper(&path, migration::BACK_TO_10);
+    tamper(&path, "DELETE FROM object_links; UPDATE rows SET body = '{half' WHERE id = 'half'");
+    let store = SqliteStore::open(&path, &options).unwrap();
+    let reader = store.reader();
+    let project = "proj".into();
+    assert_eq!(reader.objects(&StackFacet::LooksUp("db").query(&project)).await.unwrap().total, 1);
+    let elsewhere = || reader.target_uses(&project, UseFilter::Targets(vec!["elsewhere".into()]));
+    assert!(matches!(&elsewhere().await.unwrap()[..], [used] if used.is_unknown()));
+
+    given::settle(&store, "destroy", "a", rows.map(given::deleted).to_vec()).await;
+    assert!(reader.target_uses(&project, UseFilter::Stacks(vec!["a".into()])).await.unwrap().is_empty());
+    drop(directory);
+}
+
+#[tokio::test]
 async fn operations_of_an_older_store_are_listed_by_their_project() {
     let file = File::new();
     for name in ["one", "half", "two"] {
@@ -143,6 +170,7 @@ async fn operations_of_an_older_store_are_listed_by_their_project() {
     let path = file.path();
     let File { store, directory, options, .. } = file;
     drop(store);
+    tamper(&path, migration::BACK_TO_10);
     tamper(
         &path,
         "DROP TABLE project_operations; DROP TABLE blobs; DROP TABLE history; UPDATE meta SET value = '2' WHERE key = 'format'; \

@@ -3,6 +3,7 @@
 use super::too_early;
 use crate::forma::FormaStacks;
 use crate::forma::plan::stack_labels;
+use crate::forma::stacks::dependents::looking_up;
 use crate::forma::stacks::outputs::references;
 use formwork_access::authorise;
 use formwork_access::stacks::{DESTROY, PLAN, stack_request};
@@ -119,7 +120,7 @@ impl FormaStacks {
         action: &str,
     ) -> Result<Vec<(String, Lookup)>, ControlError> {
         let mut found = Vec::new();
-        for stack in self.stack_records(project, &Query::default(), "stack").await? {
+        for stack in looking_up(&*self.reader, project, &asked.name).await? {
             let label = stack.doc.label;
             if authorise::may(clearance, &stack_request(action, project, &label)) {
                 let same = stack.doc.lookups.into_iter().filter(|lookup| lookup.asks_as(asked));

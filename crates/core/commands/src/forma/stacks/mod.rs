@@ -4,6 +4,7 @@
 //! what an apply has yet to confirm.
 
 pub(super) mod confirmed_parts;
+pub(crate) mod dependents;
 pub mod expiry;
 pub(crate) mod guests;
 pub(super) mod origin;
@@ -37,8 +38,8 @@ use formwork_services::query::{Query, Searchable};
 use formwork_services::records::damaged::reported;
 use formwork_services::request::environment::EnvironmentName;
 use formwork_store_core::{
-    Link, ListQuery, ObjectChange, ObjectWrite, Original, Reader, Record, StoreError, StoredObject,
-    StoredRecord, UniqueKey, UnreadableRecord,
+    Link, ListQuery, ObjectChange, ObjectWrite, Original, Reader, Record, STACK_LABEL_KEY, STACK_TYPE,
+    StackFacet, StoreError, StoredObject, StoredRecord, UniqueKey, UnreadableRecord,
 };
 use guests::GuestVersion;
 use serde::{Deserialize, Serialize};
@@ -47,7 +48,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The object type of the records.
-pub const STACK: &str = "forma_stack";
+pub const STACK: &str = STACK_TYPE;
 
 /// The link that lists a project's stacks.
 fn listed() -> Link {
@@ -181,7 +182,7 @@ impl Record for StackDoc {
     const TYPE: &'static str = STACK;
 
     fn keys(&self) -> Vec<UniqueKey> {
-        vec![UniqueKey { key: "label".to_owned(), value: self.label.clone() }]
+        vec![UniqueKey { key: STACK_LABEL_KEY.to_owned(), value: self.label.clone() }]
     }
 
     fn links(&self) -> Vec<Link> {
@@ -531,6 +532,17 @@ pub(crate) async fn all_stacks(
     project: &ProjectId,
 ) -> Result<Vec<StackRecord>, ControlError> {
     Ok(StackDoc::list(reader, &stacks_of(project)).await?.map(StackRecord::from).items)
+}
+
+/// The records of the stacks that have a facet, ordered by label. The others are not read.
+pub(crate) async fn stacks_with(
+    reader: &dyn Reader,
+    project: &ProjectId,
+    facet: StackFacet<'_>,
+) -> Result<Vec<StackRecord>, ControlError> {
+    let mut records = StackDoc::list(reader, &facet.query(project)).await?.map(StackRecord::from).items;
+    records.sort_by(|left, right| left.doc.label.cmp(&right.doc.label));
+    Ok(records)
 }
 
 fn stacks_of(project: &ProjectId) -> ListQuery {

@@ -3,11 +3,15 @@
 
 use formwork_core_model::{OperationStatus, StackId};
 use formwork_store::contract::given;
-use formwork_store::{HistoryKey, OwnedObject, Store};
+use formwork_store::{HistoryKey, OwnedObject, Store, UseFilter};
 
 const PROJECT: &str = "proj_TOI3AGmOlmoZPVga";
 const FORMATION: &str = "form_paj7LsIUGWhRSCOH";
 const FORMA: &str = "stk_789e86eabeb0987c27521b17";
+
+/// Takes a SQLite store back to format 10, apart from the links that index stacks.
+pub(crate) const BACK_TO_10: &str = "DROP TABLE stack_targets; ALTER TABLE rows DROP COLUMN targets; \
+     UPDATE meta SET value = '10' WHERE key = 'format'";
 
 /// The statements that make the store, in a database's own spelling.
 pub(crate) fn format_3(text: &str, clustered: &str, serial: &str) -> String {
@@ -33,6 +37,8 @@ pub(crate) async fn assert_whole(store: &dyn Store) {
     assert_eq!(reader.inbound(&targets.as_str().into()).await.unwrap().len(), 4);
     assert_eq!(reader.row_slots(&"form_res_9nmxlE8u26GVzZAZ".into()).await.unwrap().len(), 1);
     assert_eq!(reader.object(FORMA).await.unwrap().unwrap().doc["label"], "site");
+    let uses = reader.target_uses(&PROJECT.into(), UseFilter::Targets(vec!["here".into()])).await.unwrap();
+    assert_eq!(uses.iter().filter(|used| used.label.as_deref() == Some("site")).count(), 3);
 
     for name in ["fixture", "site"] {
         let listed = reader.history(&HistoryKey::of_stack(&PROJECT.into(), name), None, 9).await.unwrap();
