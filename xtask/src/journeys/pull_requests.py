@@ -29,12 +29,15 @@ class PullRequests:
 
     def open(self, developer: Job) -> Pull:
         """Applies a clone's edits to dev, and proposes them. While dev has those of another pull request, it is left alone."""
-        script = self.page.block("Review a pull request").replace("welcome", f"change-{len(self.github.pulls) + 1}")
         if "dev" in self.servers and all(pull.merged_as for pull in self.github.pulls):
             with self.logged_in(developer, "dev"):
-                developer.shell(script, self.warns)
-        else:
-            developer.shell(script.split("\n", 1)[1])
+                developer.shell(self.page.block("Review a pull request").splitlines()[0], self.warns)
+        return self.propose(developer)
+
+    def propose(self, developer: Job) -> Pull:
+        """Opens a pull request with a clone's edits."""
+        script = self.page.block("Review a pull request").replace("welcome", f"change-{len(self.github.pulls) + 1}")
+        developer.shell(script.split("\n", 1)[1])
         return self.github.pulls[-1]
 
     def job(self, name: str, event: Event, is_green: bool = True) -> Output:

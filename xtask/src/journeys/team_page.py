@@ -12,7 +12,7 @@ import ssl
 import subprocess
 import urllib.parse
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import github
@@ -33,8 +33,9 @@ CERTIFICATE = (
 
 
 class TeamPage:
-    def __init__(self, team: Team, settings: str):
+    def __init__(self, team: Team, settings: str, root_module: str = "infra"):
         """`settings` is the CLI configuration that stands for the providers' registry."""
+        self.root_module = root_module
         self.team = team
         self.text = (ROOT / "docs/how-to/set-up-a-team.md").read_text()
         require(len(re.findall(r"^## \d", self.text, re.MULTILINE)) <= MOST_STEPS, "the page has too many steps")
@@ -48,6 +49,7 @@ class TeamPage:
         self.data = team.scratch / "server-data"
         self.server: subprocess.Popen[bytes] | None = None
         self.providers: set[str] = set()
+        self.server_variables: dict[str, str] = {}
 
         programs = team.scratch / "bin"
         programs.mkdir()
@@ -76,8 +78,9 @@ class TeamPage:
         return text
 
     @contextlib.contextmanager
-    def machine_with(self, values: dict[str, dict[str, str]]) -> Iterator[None]:
-        """Prepares the server's directory, with these variables for each stack. Stops the server afterwards."""
+    def machine_with(self, values: dict[str, dict[str, str]], variables: dict[str, str] | None = None) -> Iterator[None]:
+        """Prepares the server's directory, with these values for each stack. Stops the server, which gets `variables`, afterwards."""
+        self.server_variables = variables or {}
         self.machine.mkdir(mode=0o700)
         self.data.mkdir(mode=0o700)
         run(*CERTIFICATE.split(), directory=self.machine)
@@ -100,7 +103,7 @@ class TeamPage:
 
     def serve(self, job: Job) -> None:
         """Starts the server with the providers that a clone has locked, unless it runs with them already."""
-        locked = re.findall(r'provider "[^/]+/(\S+)" \{\s+version\s+= "(\S+)"', job.read("infra/.terraform.lock.hcl"))
+        locked = re.findall(r'provider "[^/]+/(\S+)" \{\s+version\s+= "(\S+)"', job.read(f"{self.root_module}/.terraform.lock.hcl"))
         missing = {f"{name}@{version}" for name, version in locked} - self.providers
         if not missing:
             return
@@ -121,7 +124,7 @@ class TeamPage:
             self.server = server = subprocess.Popen(
                 ["bash", "-ec", script],
                 cwd=self.machine,
-                env=os.environ | self.system | variables,
+                env=os.environ | self.system | self.server_variables | variables,
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
@@ -166,10 +169,16 @@ class TeamPage:
     def finish(self, admin: Job) -> None:
         """The steps after the import."""
         admin.shell(self.block("Guard prod"))
+        self.connect(admin)
+
+    def connect(self, admin: Job, adapt_workflow: Callable[[Job], None] | None = None) -> None:
+        """The steps for GitHub, and the sign-ins."""
         admin.variables["STATUS_TOKEN"] = github.TOKEN
         admin.shell(self.block("Connect GitHub"))
         admin.shell(self.block("Add the workflow").replace("~/formwork", shlex.quote(str(ROOT))))
         admin.write(WORKFLOW, self.block("Add the workflow", "yaml"))
+        if adapt_workflow:
+            adapt_workflow(admin)
         admin.shell(self.block("Add the workflow", index=1))
         for name in GROUPS:
             self.sign_in(name)

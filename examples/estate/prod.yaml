@@ -1,0 +1,3 @@
+env: prod
+root: /srv/estate
+host: db.example.com
