@@ -12,8 +12,9 @@ pub struct LookupRequest {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project_id: Option<String>,
-    /// `data` for a data source; `stack` or `formation` for outputs.
-    #[schema(pattern = "^(data|stack|formation)$")]
+    /// `data` for a data source; `stack` or `formation` for outputs; `terraform-state` for the roots that have taken the
+    /// place of the state that `arguments` describes.
+    #[schema(pattern = "^(data|stack|formation|terraform-state)$")]
     pub kind: String,
     /// The type of the data source, or the name of the stack or formation.
     pub name: String,
@@ -50,6 +51,10 @@ pub struct LookupAnswer {
     /// With `recorded`: the same lookup in the stacks that the caller may destroy.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recorded: Vec<RecordedLookup>,
+    /// For `terraform-state`: the roots that have, or may have, that state.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Vec<Object>)]
+    pub roots: Vec<Json>,
 }
 
 /// A lookup as a stack was last applied with it.

@@ -3,6 +3,7 @@
 use crate::confinement::Confinement;
 use crate::settings::Assignment;
 pub use formwork_forma::SensitiveVariable;
+use formwork_hcl::{Inputs, ModuleCode};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -39,6 +40,17 @@ pub struct VariableFile {
     pub values: Option<serde_json::Map<String, serde_json::Value>>,
 }
 
+/// The code of a root, from which its own state and those that it reads are found.
+#[derive(Default)]
+pub struct RootCode {
+    /// Its real path.
+    pub directory: PathBuf,
+    /// The root under the empty key. If any module reads a state, also all modules by the names of their calls.
+    pub modules: BTreeMap<String, ModuleCode>,
+    /// The values of its variables, apart from those that the forma sets. A secret one is `None`.
+    pub inputs: Inputs,
+}
+
 /// The properties of a `terraform.Root`. It has no `Debug`, since some are secret.
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -53,6 +65,10 @@ pub struct RootDescription {
     pub variable_files: BTreeMap<String, String>,
     /// Whether each output is sensitive.
     pub outputs: BTreeMap<String, bool>,
+    /// Whether it, or one of its modules, has a `terraform_remote_state`.
+    pub reads_states: bool,
+    #[serde(skip)]
+    pub code: RootCode,
     /// The names of its variables.
     #[serde(skip)]
     pub variables: Vec<String>,

@@ -69,6 +69,8 @@ pub const EXISTED: &str = "$existed";
 pub const REPLACED: &str = "$replaced";
 /// The serial of the state that a root was imported from.
 pub const IMPORTED_SERIAL: &str = "$importedSerial";
+/// The Terraform types of a root's outputs, by name, where JSON does not show them.
+pub const OUTPUT_TYPES: &str = "$outputTypes";
 /// Marks a checkout's copy of a file that another checkout has written last.
 pub const MAY_BE_STALE: &str = "$mayBeStale";
 /// Names the parts of an object that differ from its other parts, so that the read's values hold only for some.

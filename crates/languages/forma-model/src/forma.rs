@@ -60,6 +60,8 @@ pub struct Forma {
     pub package_versions: BTreeMap<String, Vec<String>>,
     /// The variables of its root modules for which a server may use the stored values.
     pub sensitive_variables: Vec<SensitiveVariable>,
+    /// The Terraform states that its root modules take the place of.
+    pub root_states: Vec<crate::RootState>,
     /// The files that it was [merged](Self::merge) from, upstream first. Empty for a single forma. The parts have the
     /// `properties`, `inputs` and top-level `outputs` then.
     pub parts: Vec<crate::Part>,

@@ -25,13 +25,60 @@ pub(crate) fn constant(
     block: &TopLevelBlock,
     name: &str,
 ) -> Option<Value> {
-    Evaluation { configuration, inputs, is_json: false, depth: 0, budget: BUDGET }.argument(block, name)
+    Scope::new(configuration, inputs).argument(block, name)
+}
+
+/// The names that have constant values in one instance of a block. Each method returns `None` for any other value.
+#[derive(Clone)]
+pub(crate) struct Scope<'a> {
+    configuration: &'a Configuration,
+    inputs: Option<&'a Inputs>,
+    /// The values of names such as `each.key`.
+    others: BTreeMap<&'static str, Value>,
+}
+
+impl<'a> Scope<'a> {
+    pub(crate) fn new(configuration: &'a Configuration, inputs: Option<&'a Inputs>) -> Self {
+        Self { configuration, inputs, others: BTreeMap::new() }
+    }
+
+    pub(crate) fn with(mut self, name: &'static str, value: Value) -> Self {
+        self.others.insert(name, value);
+        self
+    }
+
+    pub(crate) fn argument(&self, block: &TopLevelBlock, name: &str) -> Option<Value> {
+        self.value(block.attribute(name)?, block.is_json())
+    }
+
+    pub(crate) fn value(&self, written: &hcl::edit::expr::Expression, is_json: bool) -> Option<Value> {
+        self.evaluation(is_json).value(&Expression::from(written.clone()))
+    }
+
+    /// One member of an argument, which is null if either is not set. The other members need not be constants.
+    pub(crate) fn member(&self, block: &TopLevelBlock, name: &str, key: &str) -> Option<Value> {
+        let Some(written) = block.attribute(name) else { return Some(Value::Null) };
+        let mut evaluation = self.evaluation(block.is_json());
+        let expression = Expression::from(written.clone());
+        let Expression::Object(entries) = &expression else {
+            return Some(evaluation.value(&expression)?[key].clone());
+        };
+        for (own, value) in entries {
+            if evaluation.object_key(own)? == key {
+                return evaluation.value(value);
+            }
+        }
+        Some(Value::Null)
+    }
+
+    fn evaluation(&self, is_json: bool) -> Evaluation<'_> {
+        Evaluation { scope: self, is_json, depth: 0, budget: BUDGET }
+    }
 }
 
 /// The evaluation of one argument. Each method returns `None` for an expression that is not a constant.
 struct Evaluation<'a> {
-    configuration: &'a Configuration,
-    inputs: Option<&'a Inputs>,
+    scope: &'a Scope<'a>,
     /// Whether the expression is from a JSON file, whose strings are templates.
     is_json: bool,
     depth: usize,
@@ -77,12 +124,7 @@ impl Evaluation<'_> {
             Expression::Object(entries) => {
                 let mut object = Map::new();
                 for (key, value) in entries {
-                    let key = match key {
-                        ObjectKey::Identifier(name) => name.to_string(),
-                        ObjectKey::Expression(key) => text(&self.value(key)?)?,
-                        _ => return None,
-                    };
-                    object.insert(key, self.value(value)?);
+                    object.insert(self.object_key(key)?, self.value(value)?);
                 }
                 Some(object.into())
             }
@@ -96,6 +138,14 @@ impl Evaluation<'_> {
                 convert(expression).ok().or_else(|| self.condition(operation).map(Value::Bool))
             }
             _ => convert(expression).ok(),
+        }
+    }
+
+    fn object_key(&mut self, key: &ObjectKey) -> Option<String> {
+        match key {
+            ObjectKey::Identifier(name) => Some(name.to_string()),
+            ObjectKey::Expression(key) => text(&self.value(key)?),
+            _ => None,
         }
     }
 
@@ -148,22 +198,22 @@ impl Evaluation<'_> {
         }
     }
 
-    /// The value of `local.NAME` or `var.NAME`. A variable that is not passed has its default.
+    /// The value of `local.NAME`, `var.NAME` or another name of the scope. A variable that is not passed has its default.
     fn named(&mut self, scope: &str, name: &str) -> Option<Value> {
-        let configuration = self.configuration;
+        let configuration = self.scope.configuration;
         match scope {
             "local" => {
                 let block = configuration.of_kind("locals").find(|block| block.attribute(name).is_some())?;
                 self.argument(block, name)
             }
             "var" => {
-                if let Some(passed) = self.inputs?.get(name) {
+                if let Some(passed) = self.scope.inputs?.get(name) {
                     return passed.clone();
                 }
                 let block = configuration.of_kind("variable").find(|block| block.label(0) == Some(name))?;
                 literal(block.attribute("default")?)
             }
-            _ => None,
+            _ => self.scope.others.get(format!("{scope}.{name}").as_str()).cloned(),
         }
     }
 
@@ -188,7 +238,7 @@ impl Evaluation<'_> {
         }
     }
 
-    /// Evaluates a call of `lower`, `upper`, `join` or `format`.
+    /// Evaluates a call of one of the functions with which names are commonly built.
     fn function(&mut self, call: &FuncCall) -> Option<Value> {
         if call.expand_final || !call.name.namespace.is_empty() {
             return None;
@@ -203,9 +253,31 @@ impl Evaluation<'_> {
                 items.iter().map(text).collect::<Option<Vec<_>>>()?.join(separator)
             }
             ("format", [Value::String(pattern), values @ ..]) => formatted(pattern, values)?,
-            _ => return None,
+            ("tostring", [value]) => text(value)?,
+            (name, arguments) => return of_collections(name, arguments),
         };
         Some(result.into())
+    }
+}
+
+/// The result of a function of lists or maps. A set stays a list.
+fn of_collections(function: &str, arguments: &[Value]) -> Option<Value> {
+    match (function, arguments) {
+        ("toset" | "tolist", [list @ Value::Array(_)]) => Some(list.clone()),
+        ("tomap", [map @ Value::Object(_)]) => Some(map.clone()),
+        ("length", [Value::Array(items)]) => Some(items.len().into()),
+        ("lookup", [Value::Object(members), key, default @ ..]) => {
+            members.get(&text(key)?).or_else(|| default.first()).cloned()
+        }
+        ("coalesce", values) => values.iter().find(|value| !value.is_null() && **value != "").cloned(),
+        ("merge", maps) => {
+            let mut merged = Map::new();
+            for map in maps {
+                merged.extend(map.as_object()?.clone());
+            }
+            Some(merged.into())
+        }
+        _ => None,
     }
 }
 

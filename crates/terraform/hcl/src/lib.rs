@@ -3,8 +3,8 @@
 //! [`Configuration::read`] parses the files of one directory. Its methods list the variables, the outputs, the calls of
 //! other modules and the required providers.
 //!
-//! **Architecture invariant:** this crate evaluates only the constants that say which modules are called, and reads no file
-//! for them. Any other expression that is not a literal stays an expression.
+//! **Architecture invariant:** this crate evaluates only the constants that say which modules are called and where states
+//! are, and reads no file for them. Any other expression that is not a literal stays an expression.
 
 mod configuration;
 mod constants;
@@ -13,9 +13,12 @@ mod interface;
 mod json;
 mod left_out;
 mod literal;
+mod output_uses;
 mod package;
 mod paths;
 mod private_files;
+mod remote_states;
+mod state_config;
 mod syntax;
 mod tokens;
 mod types;
@@ -31,6 +34,8 @@ pub use literal::{literal, to_json};
 pub use package::{File, Links, Package, is_leftover};
 pub use paths::{NamedPath, lexical};
 pub use private_files::{PrivateFile, ignored_by_git, is_state_or_plan, tracked_by_git};
+pub use remote_states::{ModuleCode, REMOTE_STATE, StateRead, state_reads};
+pub use state_config::{LOCAL_BACKEND, StateConfig, StateLocation, locating_settings};
 pub use syntax::parse_file;
 pub use tokens::{TOO_MANY_TOKENS, has_too_many_tokens};
 pub use types::{Member, Type};

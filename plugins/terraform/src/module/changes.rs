@@ -407,6 +407,7 @@ pub(super) fn of_declaration(old: &Call, new: &Call) -> Vec<Change> {
         let names = keys([&old.properties[group], &new.properties[group]]);
         paths.extend(names.into_iter().map(|name| Path::of([group, name])));
     }
+    paths.extend(super::as_is::linked_states::compared_paths([old, new]));
     let change = |path: Path| {
         let before = path.get(&old.properties).cloned().unwrap_or_default();
         let after = path.get(&new.properties).cloned().unwrap_or_default();

@@ -14,7 +14,7 @@ use serde_json::json;
 use std::fmt::Write as _;
 
 /// The properties of a call.
-const FIELDS: [&str; 12] = [
+const FIELDS: [&str; 13] = [
     "source",
     "version",
     "checksum",
@@ -27,6 +27,7 @@ const FIELDS: [&str; 12] = [
     "secretEnvironmentInputs",
     "variableFiles",
     "ephemeralInputs",
+    "linkedStates",
 ];
 
 /// The properties of the plugin's manifest.

@@ -34,7 +34,8 @@ use crate::secrets::Secrets;
 use crate::state_file::ProviderConfig;
 use formwork_core_model::group::{EphemeralValues, PARTLY_APPLIED};
 use formwork_core_model::reserved::{
-    CODE, CONFINED, DECLARED, EPHEMERAL, IMPORTED_SERIAL, PARALLELISM, PLANNING, REQUEST, SELF_CONTAINED,
+    CODE, CONFINED, DECLARED, EPHEMERAL, IMPORTED_SERIAL, OUTPUT_TYPES, PARALLELISM, PLANNING, REQUEST,
+    SELF_CONTAINED,
 };
 use formwork_model::module_call::{ON_DESTROY, READS, RESOURCES};
 use formwork_model::{Json, NativeId, Secret, canonical_bytes, sha256_hex};
@@ -300,6 +301,10 @@ impl Runner {
         }
         if let Some(serial) = stored.imported_serial {
             properties[IMPORTED_SERIAL] = serial.into();
+        }
+        let types = super::as_is::linked_states::output_types(stored);
+        if !types.is_empty() {
+            properties[OUTPUT_TYPES] = types.into();
         }
         let addresses = properties[RESOURCES].as_object().into_iter().flat_map(serde_json::Map::keys);
         let effects = self.on_destroy(stored).effects(addresses);

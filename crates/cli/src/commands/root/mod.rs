@@ -1,6 +1,7 @@
 //! Terraform root modules that run as they are. Each evaluation packages their files again, so an edit needs no command.
 
 mod backend;
+mod code;
 pub(super) mod ephemeral;
 mod providers;
 mod saved_plan;
@@ -175,7 +176,13 @@ fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandErro
             "the root module `{source}` was edited. A person must run `formwork plan` or `formwork validate` first"
         )));
     }
+    let code = code::of(&root, &bundle, &variables);
     Ok(RootDescription {
+        reads_states: code
+            .modules
+            .values()
+            .any(|module| module.configuration.remote_states().next().is_some()),
+        code,
         working_directory,
         source: source.clone(),
         checksum,

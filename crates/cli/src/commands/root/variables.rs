@@ -177,6 +177,14 @@ impl Variables {
         public.map(|(name, value)| (name.clone(), Some(value.clone()))).collect()
     }
 
+    /// The same, and no value for each secret variable, whose default may not be its value.
+    pub(super) fn constants(&self, configuration: &Configuration) -> Inputs {
+        let secret = self.declared.iter().filter(|variable| self.is_secret(&variable.name));
+        let mut values = self.public_values(configuration);
+        values.extend(secret.map(|variable| (variable.name.clone(), None)));
+        values
+    }
+
     /// The sensitive variables, apart from the ephemeral ones.
     fn sensitive_variables(&self, configuration: &Configuration) -> Vec<SensitiveVariable> {
         let is_in_file = |name: &str| {

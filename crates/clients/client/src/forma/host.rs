@@ -101,7 +101,10 @@ impl FormaHost {
         }
         // The parsed syntax trees are cached even if the evaluation failed.
         self.host.keep_trees();
-        let (mut forma, warnings) = evaluated?;
+        let (mut forma, mut warnings) = evaluated?;
+        if self.host.roots.unlink_own_stacks(&forma) {
+            return self.evaluate(project);
+        }
         // Complete the forma with the lookups and sources that the evaluation used.
         self.host.lookups.add_made(&mut forma);
         self.check_lookups(&forma)?;
@@ -110,6 +113,7 @@ impl FormaHost {
         }
         forma.guard_credentials(formwork_platform::Platform::catalog);
         self.host.roots.add_sensitive_variables(&mut forma);
+        warnings.extend(self.host.roots.add_states(&mut forma));
         let found = self.host.roots.take_ephemeral(&mut forma);
         if found.has_errors() {
             return Err(FormaError::Invalid(Box::new(Invalid { found, source_map: forma.drawable() })));

@@ -4,6 +4,7 @@
 //! lookup can depend on another, and the forma is evaluated once.
 
 mod reader;
+mod states;
 mod targets;
 
 pub(crate) use reader::LookupReader;
@@ -25,6 +26,7 @@ pub struct Lookups {
     source: AnswerSource,
     state: Arc<Mutex<SharedAnswers>>,
     check: Option<LookupCheck>,
+    pub(crate) checkouts: crate::state_addresses::Checkouts,
 }
 
 /// Decides whether a lookup may be made. The error is a clause that says why not.

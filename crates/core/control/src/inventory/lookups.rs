@@ -6,12 +6,13 @@ use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_commands::forma::lookups::{
     DataLookups, LookUp, OutputLookups, WantedOutputs, failed, too_early,
 };
+use formwork_commands::forma::stacks::root_states::ImportedRoots;
 use formwork_commands::forma::{FormaPlanner, FormaStacks};
 use formwork_commands::formation::{FormationStatus, FormationViews};
 use formwork_core_model::ProjectId;
 use formwork_deploy::authorise::{Clearance, Effect, Purpose};
 use formwork_deploy::pipeline::Pipeline;
-use formwork_forma_model::{Lookup, LookupKind};
+use formwork_forma_model::{ImportedRoot, Lookup, LookupKind, StateQuestion};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -26,6 +27,7 @@ pub struct Lookups {
     stacks: Arc<FormaStacks>,
     data: DataLookups,
     outputs: OutputLookups,
+    roots: ImportedRoots,
     pipeline: Arc<Pipeline>,
 }
 
@@ -44,6 +46,7 @@ impl Lookups {
             stacks: stacks.clone(),
             data: DataLookups::new(services, stacks, planner, pipeline),
             outputs: OutputLookups::new(services, stacks),
+            roots: ImportedRoots::new(services),
             pipeline: pipeline.clone(),
         }
     }
@@ -111,6 +114,26 @@ impl Lookups {
                 }
             }
             self.stacks.recorded_answers(clearance, &project, &question).await
+        })
+    }
+
+    /// The roots that have taken the place of a Terraform state, for a forma that is planned, or else destroyed. Those that
+    /// the caller may not refer to have no names.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` if the caller may do that with no stack.
+    pub fn imported_roots<'a>(
+        &'a self,
+        principal: &'a Principal,
+        project: Option<&'a ProjectId>,
+        question: &'a StateQuestion,
+        is_destroy: bool,
+    ) -> BoxFuture<'a, Result<Vec<ImportedRoot>, ControlError>> {
+        Box::pin(async move {
+            let project = authorise::project_of(principal, project)?;
+            let purpose = if is_destroy { Purpose::Destroy } else { Purpose::Plan };
+            let clearance = self.pipeline.authoriser.authorise_lookup(principal, &project, purpose).await?;
+            self.roots.find(&clearance, &project, question).await
         })
     }
 

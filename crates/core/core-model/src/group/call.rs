@@ -13,6 +13,8 @@ const ROOT_VARIABLES: [&str; 3] = ["variableFiles", "environmentInputs", "secret
 
 /// The property with the names of a root module's ephemeral variables that have a value.
 pub const EPHEMERAL_INPUTS: &str = "ephemeralInputs";
+/// The property with the outputs that a root module gets in place of imported states, by the labels of their stacks.
+pub const LINKED_STATES: &str = "linkedStates";
 /// The property that the plugin reports for a call whose last run was limited to some objects.
 pub const PARTLY_APPLIED: &str = "partlyApplied";
 

@@ -13,7 +13,9 @@ mod released;
 #[cfg(test)]
 mod tests;
 
-pub use call::{CallView, EPHEMERAL_INPUTS, PARTLY_APPLIED, is_root_variable, variable_file_order};
+pub use call::{
+    CallView, EPHEMERAL_INPUTS, LINKED_STATES, PARTLY_APPLIED, is_root_variable, variable_file_order,
+};
 pub use changes::{
     ApprovedChange, AttributeChange, GroupChanges, ObjectChange, destroyed_objects, inner_addresses,
     is_declaration, is_inner_change, is_unplanned,

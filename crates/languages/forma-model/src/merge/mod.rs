@@ -205,6 +205,7 @@ impl Merger {
             self.merged.package_versions.entry(namespace).or_insert(versions);
         }
         self.merged.sensitive_variables.extend(forma.sensitive_variables);
+        self.merged.root_states.extend(forma.root_states);
         self.merged.parts.push(part);
     }
 

@@ -92,6 +92,8 @@ struct Document {
     #[serde(default)]
     sensitive_variables: Vec<crate::SensitiveVariable>,
     #[serde(default)]
+    root_states: Vec<crate::RootState>,
+    #[serde(default)]
     parts: Vec<DeclaredPart>,
     #[serde(default)]
     waiting: Vec<crate::Waiting>,
@@ -270,6 +272,7 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
             .collect(),
         package_versions: document.package_versions,
         sensitive_variables: document.sensitive_variables,
+        root_states: document.root_states,
         description: document.description.map(|said| Description { text: said.text, confirm: said.confirm }),
         properties: document.properties.unwrap_or_default(),
         stacks: stacks.map(|(index, stack)| reader.stack(index, stack)).collect::<Result<_, _>>()?,

@@ -102,6 +102,10 @@ fn write_forma(forma: &Forma, secrets: Secrets) -> Json {
             json!(Some(&forma.package_versions).filter(|all| secrets == Secrets::Clear && !all.is_empty())),
         ),
         (
+            "RootStates",
+            json!(Some(&forma.root_states).filter(|all| secrets == Secrets::Clear && !all.is_empty())),
+        ),
+        (
             "SensitiveVariables",
             json!(
                 Some(&forma.sensitive_variables).filter(|all| secrets == Secrets::Clear && !all.is_empty())

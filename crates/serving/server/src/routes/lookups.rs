@@ -12,8 +12,8 @@ use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use formwork_api as wire;
 use formwork_control::{Gate, LookUp};
-use formwork_core_model::Secret;
-use formwork_forma_model::{Lookup, LookupKind};
+use formwork_core_model::{ProjectId, Secret};
+use formwork_forma_model::{Lookup, LookupKind, StateQuestion};
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
@@ -31,6 +31,16 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 async fn look_up(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::PlanForma, Lookup::MAX_BYTES);
     let body: wire::LookupRequest = reader.read(&app, &principal, request).await?;
+    if body.kind == StateQuestion::KIND {
+        let question: StateQuestion = serde_json::from_value(body.arguments.unwrap_or_default())
+            .map_err(|_| ApiFailure::validation("`arguments` must describe a Terraform state"))?;
+        let project = body.project_id.map(ProjectId::from);
+        let lookups = app.control.lookups();
+        let roots = lookups.imported_roots(&principal, project.as_ref(), &question, body.recorded).await?;
+        let mut answer = wire::LookupAnswer::default();
+        answer.roots = roots.iter().map(|root| serde_json::json!(root)).collect();
+        return json(StatusCode::OK, &answer);
+    }
     let kind = LookupKind::parse(&body.kind)
         .ok_or_else(|| ApiFailure::validation("`kind` must be one of `data`, `stack`, `formation`"))?;
     let recorded = body.recorded;

@@ -1,5 +1,7 @@
 //! The tests of this crate.
 
+mod remote_states;
+
 use formwork_hcl::{Configuration, HclError, Inputs, Member, Type};
 use serde_json::json;
 

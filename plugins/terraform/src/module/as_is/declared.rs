@@ -8,7 +8,7 @@ use crate::module::call::{Call, INPUTS, ROOT_INPUTS};
 use crate::module::runner::{ResolvedCall, Runner};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_core_model::group::{EPHEMERAL_INPUTS, EphemeralValues};
+use formwork_core_model::group::{EPHEMERAL_INPUTS, EphemeralValues, LINKED_STATES};
 use formwork_model::module_call::{RESOURCES, inner_path, is_state_only, type_in};
 use formwork_model::{Json, Path};
 use formwork_plugin::PropertyChange;
@@ -54,6 +54,14 @@ impl Runner {
                 Err(Failure::Rejected(_)) if is_unplanned => return Ok(None),
                 module => module?,
             };
+            // The stacks that it reads may be gone, or about to change.
+            let links = Path::of([LINKED_STATES]);
+            if call.is_unknown_at(&links) || is_unplanned && !applied.properties[LINKED_STATES].is_null() {
+                call.unknown.retain(|path| !links.contains(path));
+                call.secret.retain(|path| !links.contains(path));
+                call.secret.extend(applied.secret.iter().filter(|path| links.contains(path)).cloned());
+                call.properties[LINKED_STATES] = applied.properties[LINKED_STATES].clone();
+            }
             let unknown = without_unknown(&mut call);
             let variables = DeclaredVariables::of(&module)?;
             if is_unplanned {

@@ -2,13 +2,16 @@
 //!
 //! The configuration files come from the package. All other entries are links into the working directory and its parents.
 
+use super::linked_states::{self, OVERRIDE_FILE};
 use super::{AsIs, addresses, backend};
 use crate::module::call::is_identifier;
 use crate::module::caller;
 use crate::module::manifest::{Call, Manifest};
+use crate::module::rewrite::Rewritten;
 use crate::module::root::{Module, Root};
 use crate::module::sent_text::SentEdits;
 use crate::module::workspace::{Workspace, link_entries};
+use formwork_hcl::{Configuration, REMOTE_STATE};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
@@ -53,7 +56,7 @@ pub(in crate::module) fn cleaned(path: &Path) -> PathBuf {
 }
 
 /// The `path.module` of the root and of each call, by its key. That of the root is empty.
-pub(in crate::module) fn module_paths(manifest: &Manifest) -> BTreeMap<&str, PathBuf> {
+pub fn module_paths(manifest: &Manifest) -> BTreeMap<&str, PathBuf> {
     let mut paths = BTreeMap::from([("", PathBuf::new())]);
     // A manifest lists each call after its caller.
     for call in &manifest.calls {
@@ -141,7 +144,10 @@ impl AsIs {
         if let Some(text) = encryption.filter(|_| keeps_keys) {
             workspace.environment.push((ENCRYPTION.into(), backend::only_keys(&text).into()));
         }
-        let directories = write_configuration(root, module, &path, keeps_keys)?;
+        let directories = write_configuration(root, module, &path, keeps_keys, self)?;
+        for link in &self.links {
+            workspace.write_secret_file(&link.file, link.text.as_bytes())?;
+        }
 
         let mut added = root.configuration.clone();
         addresses::unwrap_imports(&mut added);
@@ -173,6 +179,7 @@ fn write_configuration(
     module: &Module,
     path: &Path,
     keeps_keys: bool,
+    as_is: &AsIs,
 ) -> io::Result<BTreeSet<PathBuf>> {
     let levels = nesting(module).iter().count() - 1;
     let top = cleaned(&path.join("../".repeat(levels)));
@@ -199,6 +206,13 @@ fn write_configuration(
                 text = edits.of_file(&source.name, &text);
             }
             fs::write(to.join(&source.name), text)?;
+        }
+        let mut sources = module.sources.iter().filter(|source| source.directory == from);
+        if !as_is.links.is_empty() && sources.any(|source| source.text.contains(REMOTE_STATE)) {
+            let configuration = Configuration::read_as(&from, as_is.dialect).map_err(io::Error::other)?;
+            let text = linked_states::overrides(&configuration, &as_is.links);
+            let text = Rewritten::of(OVERRIDE_FILE, &text).map_or(text, |rewritten| rewritten.text);
+            fs::write(to.join(OVERRIDE_FILE), edits.of_file(OVERRIDE_FILE, &text))?;
         }
     }
     Ok(directories)

@@ -10,6 +10,7 @@ pub(super) mod declared;
 pub(super) mod files;
 mod kept_code;
 pub(super) mod layout;
+pub(super) mod linked_states;
 pub(super) mod moves;
 pub(super) mod other_state;
 mod reading;
@@ -17,9 +18,11 @@ pub(super) mod unmasking;
 pub(super) mod variables;
 
 use super::call::Call;
+use super::providers::HOSTS;
 use super::root::{Module, RootInputs};
 use crate::failure::Failure;
 use files::PackageCopy;
+use formwork_hcl::Dialect;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use variables::{DeclaredVariables, Variables};
@@ -35,6 +38,10 @@ pub(super) struct AsIs {
     pub(super) may_unmask: bool,
     /// The variables that it declares, if its caller's environment may set any.
     pub(super) variable_names: BTreeSet<String>,
+    /// The stacks whose outputs it gets in place of other states.
+    links: Vec<linked_states::LinkedState>,
+    /// The program's choice of configuration files.
+    dialect: Dialect,
     /// Set unless it works in its checkout.
     copy: Option<PackageCopy>,
 }
@@ -64,6 +71,8 @@ impl AsIs {
             variables,
             may_unmask,
             variable_names: declared.names,
+            links: linked_states::of_call(call, parts.stored),
+            dialect: if parts.host == HOSTS[0] { Dialect::OpenTofu } else { Dialect::Terraform },
             copy: (!parts.is_checkout).then(|| PackageCopy::new(parts, module)),
         })
     }

@@ -15,6 +15,7 @@ use crate::ui::hint;
 use formwork_client::forma::Evaluated;
 use formwork_client::project::lock::Lock;
 use formwork_client::session::Need;
+use formwork_client::state_addresses::initialised_state;
 use formwork_forma::extract::write::TerraformInstance;
 use formwork_forma::{Adoption, Forma, Resource};
 use formwork_hcl_import::MAIN;
@@ -136,6 +137,9 @@ forma {{
         let is_repeated = root::is_managed(session, &forma, call, arguments.project_id.as_deref()).await?;
         sent_code::send(session, &forma, arguments.project_id.as_deref()).await?;
         let plain = apply_command(arguments, &forma);
+        for state in forma.root_states.iter_mut().filter(|state| state.stack == arguments.stack) {
+            initialised_state(state, &self.root.directory, &self.workspace);
+        }
         // An empty state records that a root with a backend is new.
         if self.input.is_some() || self.backend.is_some() {
             forma.selection.adopt = vec![adoption];

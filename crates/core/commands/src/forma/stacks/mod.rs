@@ -12,6 +12,7 @@ pub mod outputs;
 pub mod paused;
 pub mod policies;
 pub mod readable_outputs;
+pub mod root_states;
 pub mod settings;
 pub(super) mod stack_alias;
 mod unconfirmed_outputs;
@@ -113,6 +114,9 @@ pub struct StackDoc {
     /// The lookups of the last reconcile that changed it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) lookups: Vec<formwork_forma_model::Lookup>,
+    /// The Terraform states that its roots have taken the place of.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) root_states: root_states::RecordedStates,
     /// The rows whose writes had replaced something when a restore or a rollback was to undo them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) undo_marks: super::undo::created::UndoMarks,
@@ -163,6 +167,7 @@ impl StackDoc {
             renamed_from: before.renamed_from,
             interrupted_renames: before.interrupted_renames,
             lookups: before.lookups,
+            root_states: before.root_states,
             undo_marks: before.undo_marks,
             safeguards: match mode {
                 Mode::Reconcile => stack.safeguards,
@@ -186,7 +191,7 @@ impl Record for StackDoc {
     }
 
     fn links(&self) -> Vec<Link> {
-        vec![listed()]
+        [vec![listed()], root_states::links(&self.root_states)].concat()
     }
 }
 
@@ -403,6 +408,9 @@ impl FormaStacks {
             {
                 super::lookups::keep_capabilities(forma, label, &mut after.lookups);
             }
+            if records_origin || record.is_none() || !forma.selection.adopt.is_empty() {
+                root_states::record(forma, label, &mut after.root_states);
+            }
             if records_origin {
                 origin.record(&mut after);
                 after.source_inputs = self.inputs_digest(forma.inputs_of(label));
@@ -423,6 +431,7 @@ impl FormaStacks {
                 && before.source_inputs == after.source_inputs
                 && before.resources_file == after.resources_file;
             let is_same_otherwise = before.lookups == after.lookups
+                && before.root_states == after.root_states
                 && before.unconfirmed_safeguards == after.unconfirmed_safeguards;
             if record.is_some() && changes.is_empty() && is_same_origin && is_same_otherwise {
                 continue;

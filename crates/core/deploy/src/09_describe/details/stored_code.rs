@@ -3,13 +3,15 @@
 //! Its run stores the new code and variables, which a drift check and a destroy use. To Terraform it is no change.
 
 use super::ChangeDetails;
-use formwork_core_model::group::{CallView, EPHEMERAL_INPUTS, InnerAction, inner_path, is_module_call};
+use formwork_core_model::group::{
+    CallView, EPHEMERAL_INPUTS, InnerAction, LINKED_STATES, inner_path, is_module_call,
+};
 use formwork_core_model::{Condition, Patch, PatchOp, Segment, Step};
 
 /// The property that names a call's code.
 const CHECKSUM: &str = "checksum";
 /// The properties with the values of a root's variables.
-const VARIABLES: [&str; 7] = [
+const VARIABLES: [&str; 8] = [
     "inputs",
     "secretInputs",
     "nullInputs",
@@ -17,6 +19,7 @@ const VARIABLES: [&str; 7] = [
     "environmentInputs",
     "secretEnvironmentInputs",
     EPHEMERAL_INPUTS,
+    LINKED_STATES,
 ];
 
 /// Whether an update changes nothing but a call's code, or a root's variables.

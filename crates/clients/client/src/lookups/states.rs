@@ -1,0 +1,30 @@
+//! Asks which roots have taken the place of a Terraform state.
+
+use super::{AnswerSource, Lookups};
+use formwork_api::{ClientError, LookupRequest, TransportError};
+use formwork_forma::{ImportedRoot, StateQuestion};
+
+impl Lookups {
+    /// Whether lookups get real answers.
+    pub(crate) fn has_server(&self) -> bool {
+        matches!(self.source, AnswerSource::Server(_))
+    }
+
+    /// The roots that have, or may have, a state.
+    pub(crate) fn imported_roots(&self, question: &StateQuestion) -> Result<Vec<ImportedRoot>, ClientError> {
+        let AnswerSource::Server(server) = &self.source else { return Ok(Vec::new()) };
+        let mut request = LookupRequest::default();
+        StateQuestion::KIND.clone_into(&mut request.kind);
+        request.arguments = Some(serde_json::json!(question));
+        let roots = match server.ask(&request, server.options.as_applied) {
+            Ok(answer) => answer.roots,
+            // An earlier release knows neither the question nor links.
+            Err(error) if error.api().is_some_and(|refusal| matches!(refusal.status, 400 | 404)) => {
+                Vec::new()
+            }
+            Err(error) => return Err(error),
+        };
+        let unexpected = |_| TransportError::Unexpected { status: 200, source: None };
+        Ok(serde_json::from_value(roots.into()).map_err(unexpected)?)
+    }
+}

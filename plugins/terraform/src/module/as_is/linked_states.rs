@@ -1,0 +1,231 @@
+//! Gives a root's `terraform_remote_state` the outputs of a stack in place of the state that was imported into it.
+//!
+//! Each linked stack becomes a state file in the workspace, and an override file points the data sources at those. The program
+//! itself compares an instance's settings with the [spellings](formwork_hcl::StateConfig::spelling) that the client has linked,
+//! so any other instance reads what its code says.
+
+use crate::module::call::Call;
+use crate::module::stored::CallState;
+use crate::schema::Type;
+use crate::value::state_json;
+use formwork_core_model::group::LINKED_STATES;
+use formwork_hcl::{Configuration, REMOTE_STATE, TopLevelBlock, literal, locating_settings};
+use formwork_model::{Json, Path};
+use serde_json::{Map, json};
+use std::fmt::Write as _;
+
+/// The override file. Its name makes the program read it after the user's own.
+pub(super) const OVERRIDE_FILE: &str = "zzz_formwork_override.tf";
+/// The members of a link: the spellings of its state, its outputs, and their types.
+const SPELLINGS: &str = "spellings";
+const OUTPUTS: &str = "outputs";
+const TYPES: &str = "types";
+
+/// A stack whose outputs stand for a state.
+pub(super) struct LinkedState {
+    spellings: Vec<String>,
+    /// The path of its file in the workspace.
+    pub(super) file: String,
+    /// The text of that file, which may be secret.
+    pub(super) text: String,
+}
+
+/// The links of a call. `stored` has the types with which the root has last read its outputs.
+pub(super) fn of_call(call: &Call, stored: &CallState) -> Vec<LinkedState> {
+    let Some(links) = call.properties[LINKED_STATES].as_object() else { return Vec::new() };
+    let state = stored.document();
+    let mut all = Vec::new();
+    for (stack, link) in links {
+        let mut outputs = Map::new();
+        // A state has no null outputs, so that `defaults` apply to them.
+        for (name, value) in link[OUTPUTS].as_object().into_iter().flatten().filter(|(_, own)| !own.is_null())
+        {
+            let mut known = std::iter::once(&link[TYPES][name]).chain(types_in(&state, name));
+            let kind =
+                known.find(|kind| has_type(value, kind)).cloned().unwrap_or_else(|| implied_type(value));
+            let is_secret =
+                call.is_secret_at(&Path::of([LINKED_STATES, stack.as_str(), OUTPUTS, name.as_str()]));
+            outputs.insert(name.clone(), json!({ "value": value, "type": kind, "sensitive": is_secret }));
+        }
+        let document = json!({
+            "version": 4, "terraform_version": "1.0.0", "serial": 1, "lineage": "linked", "outputs": outputs, "resources": [],
+        });
+        let spellings = link[SPELLINGS].as_array().into_iter().flatten().filter_map(Json::as_str);
+        // A spelling is written into code.
+        let spellings =
+            spellings.filter(|own| own.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == ':'));
+        all.push(LinkedState {
+            spellings: spellings.map(str::to_owned).collect(),
+            file: format!(".terraform/linked-{}.tfstate", all.len()),
+            text: document.to_string(),
+        });
+    }
+    all
+}
+
+/// The paths of the links' values that a plan compares. The types only follow the outputs.
+pub(in crate::module) fn compared_paths(calls: [&Call; 2]) -> Vec<Path> {
+    let mut paths = Vec::new();
+    for (stack, link) in calls.iter().filter_map(|call| call.properties[LINKED_STATES].as_object()).flatten()
+    {
+        let own = Path::of([LINKED_STATES, stack.as_str()]);
+        let names = link[OUTPUTS].as_object().into_iter().flat_map(Map::keys);
+        paths.extend(names.map(|name| own.key(OUTPUTS).key(name.as_str())));
+        paths.push(own.key(SPELLINGS));
+    }
+    paths.sort();
+    paths.dedup();
+    paths
+}
+
+/// The types of a root's outputs that their values do not show, such as sets. That of a secret object would name its keys.
+pub(in crate::module) fn output_types(stored: &CallState) -> Map<String, Json> {
+    let mut types = Map::new();
+    if stored.root_call().is_none() {
+        return types;
+    }
+    let state = stored.document();
+    for (name, output) in &stored.outputs {
+        let kind = &state["outputs"][format!("{}{name}", crate::module::root::VALUE)]["type"];
+        let shows_keys = output.is_secret && kind.to_string().contains("object");
+        if !kind.is_null() && !shows_keys && *kind != implied_type(&output.value) {
+            types.insert(name.clone(), kind.clone());
+        }
+    }
+    types
+}
+
+/// The types that the remote states in a root's own state have for outputs of this name.
+fn types_in<'s>(state: &'s Json, name: &'s str) -> impl Iterator<Item = &'s Json> {
+    let reads = state["resources"].as_array().into_iter().flatten().filter(|own| own["type"] == REMOTE_STATE);
+    let instances = reads.filter_map(|read| read["instances"].as_array()).flatten();
+    instances.map(move |instance| &instance["attributes"]["outputs"]["type"][1][name])
+}
+
+/// Whether a value can have a type without being converted.
+fn has_type(value: &Json, kind: &Json) -> bool {
+    let Ok(kind) = Type::from_json(kind) else { return false };
+    state_json::decode(value, &kind)
+        .is_ok_and(|read| formwork_model::same(&state_json::encode(&read, &kind), value))
+        || matches!(kind, Type::Set(_)) && state_json::decode(value, &kind).is_ok()
+}
+
+/// The type that `jsondecode` gives a value.
+fn implied_type(value: &Json) -> Json {
+    match value {
+        Json::Null => "dynamic".into(),
+        Json::Bool(_) => "bool".into(),
+        Json::Number(_) => "number".into(),
+        Json::String(_) => "string".into(),
+        Json::Array(items) => json!(["tuple", items.iter().map(implied_type).collect::<Json>()]),
+        Json::Object(members) => {
+            let types: Json = members.iter().map(|(name, own)| (name.as_str(), implied_type(own))).collect();
+            json!(["object", types])
+        }
+    }
+}
+
+/// The override file of a module; empty if it reads no state.
+pub(super) fn overrides(configuration: &Configuration, links: &[LinkedState]) -> String {
+    let mut text = String::new();
+    for block in configuration.remote_states() {
+        let argument = |name: &str| native_text(block, name);
+        let (backend, workspace, config) = (argument("backend"), argument("workspace"), argument("config"));
+        let mut conditions = String::new();
+        let mut linked = [String::new(), String::new(), String::new()];
+        for link in links {
+            for (kind, digest) in link.spellings.iter().filter_map(|spelling| spelling.split_once(':')) {
+                let settings = locating_settings(kind).iter().map(|name| setting(&config, name));
+                let lines: Vec<String> =
+                    [or_empty(&backend), or_empty(&workspace)].into_iter().chain(settings).collect();
+                _ = write!(conditions, "sha256(join(\"\\n\", [{}])) == \"{digest}\", ", lines.join(", "));
+                linked[0] += "\"local\", ";
+                linked[1] += "\"default\", ";
+                _ = write!(linked[2], "{{ path = \"{}\" }}, ", link.file);
+            }
+        }
+        _ = writeln!(text, "data \"{REMOTE_STATE}\" \"{}\" {{", block.label(1).unwrap_or_default());
+        let arguments = [("backend", &backend), ("workspace", &workspace), ("config", &config)];
+        for ((name, own), linked) in arguments.into_iter().zip(linked) {
+            _ = writeln!(text, "  {name} = [{linked}{own}][index([{conditions}true], true)]");
+        }
+        text += "}\n";
+    }
+    text
+}
+
+/// An expression for a value as a string, which is empty if the value is null or missing.
+fn or_empty(expression: &str) -> String {
+    format!("try(format(\"%s\", {expression}), \"\")")
+}
+
+/// The same for a setting. A block may be written as an object, or as a list of one.
+fn setting(config: &str, name: &str) -> String {
+    match name.split_once('.') {
+        Some((block, inner)) => or_empty(&format!("flatten([{config}.{block}])[0].{inner}")),
+        None => or_empty(&format!("{config}.{name}")),
+    }
+}
+
+/// An argument in the native syntax, in parentheses.
+fn native_text(block: &TopLevelBlock, name: &str) -> String {
+    let text = match block.attribute(name) {
+        None => "null".to_owned(),
+        Some(written) if block.is_json() => from_json(&literal(written).unwrap_or_default()),
+        Some(written) => written.to_string(),
+    };
+    // A heredoc or a comment needs its line end.
+    format!("({text}\n)")
+}
+
+/// The native form of a value in the JSON syntax, whose strings are templates.
+fn from_json(value: &Json) -> String {
+    match value {
+        Json::String(template) if template.contains("${") => {
+            let inner = template.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
+            match inner.filter(|inner| !inner.contains("${")) {
+                Some(expression) => format!("({expression})"),
+                None => format!("chomp(<<FORMWORK_TEMPLATE\n{template}\nFORMWORK_TEMPLATE\n)"),
+            }
+        }
+        Json::Array(items) => format!("[{}]", items.iter().map(from_json).collect::<Vec<_>>().join(", ")),
+        Json::Object(members) => {
+            let entry = |(key, member): (&String, &Json)| format!("{} = {}", json!(key), from_json(member));
+            format!("{{ {} }}", members.iter().map(entry).collect::<Vec<_>>().join(", "))
+        }
+        other => other.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn outputs_of(link: &Json, secret: &[Path], state: &Json) -> Json {
+        let call = Call::new(&json!({ LINKED_STATES: { "net": link } }), &[], secret);
+        let mut stored = CallState::new();
+        stored.state = state.to_string();
+        serde_json::from_str::<Json>(&of_call(&call, &stored)[0].text).expect("JSON")["outputs"].take()
+    }
+
+    #[test]
+    fn an_output_has_the_first_known_type_that_fits_it() {
+        let link = json!({
+            "outputs": { "zones": ["a"], "ids": ["b"], "port": "80", "gone": null },
+            "types": { "zones": ["set", "string"], "port": "number" },
+        });
+        let read = json!({ "outputs": { "type": ["object", { "ids": ["list", "string"] }] } });
+        let state = json!({ "resources": [{ "type": REMOTE_STATE, "instances": [{ "attributes": read }] }] });
+        let outputs = outputs_of(&link, &[], &state);
+        let types = ["zones", "ids", "port", "gone"].map(|name| outputs[name]["type"].clone());
+        assert_eq!(types, [json!(["set", "string"]), json!(["list", "string"]), json!("string"), Json::Null]);
+    }
+
+    #[test]
+    fn only_a_secret_output_is_sensitive() {
+        let link = json!({ "outputs": { "host": "db", "password": "hidden" } });
+        let outputs =
+            outputs_of(&link, &[Path::of([LINKED_STATES, "net", OUTPUTS, "password"])], &Json::Null);
+        assert_eq!([&outputs["host"]["sensitive"], &outputs["password"]["sensitive"]], [false, true]);
+    }
+}
