@@ -56,7 +56,7 @@ pub use implied::secret;
 pub use inputs::SourceInputs;
 pub use lookup::{Lookup, LookupKind};
 pub use merge::MergeError;
-pub use parts::{Awaited, Composition, Part, PartStacks, Waiting};
+pub use parts::{Awaited, Composition, Part, PartOwner, PartStacks, Waiting};
 pub use root_state::{ImportedRoot, RootCandidate, RootState, StateQuestion};
 pub use safeguards::Safeguards;
 pub use schemas::Schemas;

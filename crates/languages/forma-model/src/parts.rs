@@ -13,6 +13,8 @@ use std::sync::Arc;
 pub struct Part {
     /// The file, as a request for it alone would name its source.
     pub source: String,
+    /// Its own project, if it is in one below that of the request, as a separately imported root is.
+    pub owner: Option<PartOwner>,
     /// The stacks that it declares, or gives resources or outputs. No other part has one of them.
     pub stacks: Vec<Arc<str>>,
     /// The stacks that it comes after by a declared dependency.
@@ -37,6 +39,16 @@ pub struct Part {
     pub has_ignored_outputs: bool,
     /// Its path in the source map.
     pub path: Path,
+}
+
+/// The source that a request for one [`Part`] alone would name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct PartOwner {
+    /// The id of the project.
+    pub project: String,
+    /// The file, relative to that project.
+    pub file: String,
 }
 
 impl Part {

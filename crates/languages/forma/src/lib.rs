@@ -31,7 +31,7 @@ pub use formwork_forma_model::expansion::{self, Expander};
 pub use formwork_forma_model::references::has_frame;
 pub use formwork_forma_model::{
     Adoption, Annotations, Description, DesireRequest, Forma, ImportedRoot, Lookup, LookupKind, Named,
-    Policy, Resource, RootCandidate, RootState, Safeguards, Schemas, Selection, SensitiveVariable,
+    PartOwner, Policy, Resource, RootCandidate, RootState, Safeguards, Schemas, Selection, SensitiveVariable,
     SourceInputs, Stack, StateQuestion, Target, TypeSchema, desired, is_forma_stack, platform, stack_id,
     versions, without_encoding,
 };

@@ -35,17 +35,29 @@ pub fn record(modules: &Path, checksum: &str, project: &Path) -> io::Result<()> 
     if project_id(&project).is_none() && !was_seen_in(modules, checksum, &project) {
         fs::write(mark_of(modules, checksum, &project), "")?;
     }
-    if recorded(modules, checksum).as_ref() == Some(&project) {
-        return Ok(());
+    let path = project.as_os_str().as_encoded_bytes();
+    let of_id = project_id(&project).map(|id| record_file_of(&id));
+    for name in of_id.into_iter().chain([RECORD_FILE.to_owned()]) {
+        let file = modules.join(checksum).join(name);
+        if !fs::read(&file).is_ok_and(|known| known == path) {
+            formwork_files::write(&file, path, Mode::Masked(0o666), Flush::Nothing)?;
+        }
     }
-    let file = modules.join(checksum).join(RECORD_FILE);
-    formwork_files::write(&file, project.as_os_str().as_encoded_bytes(), Mode::Masked(0o666), Flush::Nothing)
+    Ok(())
+}
+
+/// The like of [`RECORD_FILE`] for one project. Two projects of one request may have roots with the same code.
+fn record_file_of(id: &str) -> String {
+    format!("{RECORD_FILE}-of-{}", sha256_hex(id.as_bytes()))
 }
 
 /// The project that was last [recorded](record) for a version of a root.
 pub fn recorded(modules: &Path, checksum: &str) -> Option<PathBuf> {
-    let bytes = fs::read(modules.join(checksum).join(RECORD_FILE)).ok()?;
-    Some(OsString::from_vec(bytes).into())
+    path_in(&modules.join(checksum).join(RECORD_FILE))
+}
+
+fn path_in(file: &Path) -> Option<PathBuf> {
+    Some(OsString::from_vec(fs::read(file).ok()?).into())
 }
 
 /// Whether a version of a root was ever [recorded](record) in a project without an id.
@@ -110,7 +122,9 @@ impl CheckoutSearch<'_> {
                     |own: &PathBuf| checksum.is_some_and(|checksum| was_seen_in(self.modules, checksum, own));
                 [last, of_command.filter(has_seen), seen]
             } else {
-                [of_command, last, seen]
+                let own = checksum
+                    .and_then(|checksum| path_in(&self.modules.join(checksum).join(record_file_of(id))));
+                [of_command, last, own.or(seen)]
             };
             return candidates.into_iter().flatten().find_map(|project| within(project, id));
         }

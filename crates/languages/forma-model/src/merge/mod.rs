@@ -165,6 +165,7 @@ impl Merger {
         let node = SourceNode { children: object(members.into_iter()), ..from.leaf(&from.map.root) };
         let part = Part {
             source,
+            owner: None,
             stacks: stacks.into_keys().collect(),
             after,
             targets: forma.targets.iter().map(|target| target.label.clone()).collect(),

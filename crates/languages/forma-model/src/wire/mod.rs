@@ -104,6 +104,7 @@ struct Document {
 #[serde(default, rename_all = "PascalCase")]
 struct DeclaredPart {
     source: String,
+    owner: Option<crate::PartOwner>,
     stacks: Vec<Arc<str>>,
     after: Vec<Arc<str>>,
     targets: Vec<String>,
@@ -358,6 +359,7 @@ impl Reader<'_> {
         }
         Ok(Part {
             source: part.source,
+            owner: part.owner,
             stacks: part.stacks,
             after: part.after,
             targets: part.targets.into_iter().map(Into::into).collect(),

@@ -147,6 +147,7 @@ fn part(forma: &Forma, part: &crate::Part, secrets: Secrets) -> Json {
     };
     object_without_nulls([
         ("Source", json!(part.source)),
+        ("Owner", json!(part.owner)),
         ("Stacks", json!(part.stacks)),
         ("After", json!(part.after)),
         ("Targets", part.targets.iter().map(|label| json!(label.as_str())).collect()),

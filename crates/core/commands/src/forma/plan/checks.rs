@@ -55,9 +55,9 @@ impl FrontEndChecks for CommandChecks<'_> {
             return Ok(());
         }
         let plan = context.plan;
-        // Only the project and the environment count for a stack outside a merged forma, so any of its files will do.
+        // Only the project and the environment count for a stack outside a merged forma, so any file of that project will do.
         let part = match &self.command {
-            Command::Apply(apply) => apply.request.forma.parts.first(),
+            Command::Apply(apply) => apply.request.forma.parts.iter().min_by_key(|part| part.owner.is_some()),
             _ => None,
         };
         let origin = Origin::of(context.options).of_part(part);

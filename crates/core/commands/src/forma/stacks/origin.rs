@@ -10,7 +10,7 @@ use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, ProjectId, WireCode,
 };
 use formwork_deploy::shared::request::options::{RequestOptions, RequestSource};
-use formwork_forma_model::{Forma, Part};
+use formwork_forma_model::{Forma, Part, PartOwner};
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
 use formwork_store_core::ObjectChange;
@@ -42,9 +42,12 @@ impl Origin {
         self.of_part(forma.part_of(stack))
     }
 
-    /// This origin with the file of a part.
+    /// This origin with the file of a part, and with its project if it has one of its own.
     #[must_use]
     pub(in crate::forma) fn of_part(&self, part: Option<&Part>) -> Self {
+        if let Some(PartOwner { project, file }) = part.and_then(|part| part.owner.clone()) {
+            return Self { project: Some(project), file: Some(file), ..self.clone() };
+        }
         let file = part.map(|part| &part.source).or(self.file.as_ref());
         Self { file: file.cloned(), ..self.clone() }
     }
@@ -175,9 +178,9 @@ impl Origin {
             let place = forma.zip(path).and_then(|(forma, path)| forma.source_map.place(path));
             let code = DiagnosticCode::AmbiguousName;
             let path = path.cloned().unwrap_or_default();
-            let is_elsewhere = self.other_environment(stack).is_some();
+            let is_elsewhere = own.other_environment(stack).is_some();
             // Another environment's stack is always refused, and another project's only in a reconcile.
-            if (is_elsewhere || self.is_foreign(stack) && mode == Mode::Reconcile) && !self.take_over {
+            if (is_elsewhere || own.is_foreign(stack) && mode == Mode::Reconcile) && !self.take_over {
                 let hint = if is_elsewhere { environment_hint } else { project_hint };
                 owner = if is_elsewhere { "environment" } else { owner };
                 errors.push(
