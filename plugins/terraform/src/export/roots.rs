@@ -26,13 +26,19 @@ pub(super) fn add(
         stack.resources.iter().filter_map(|resource| Some((resource, stored(resource)?))).collect();
     let is_alone = roots.len() == 1 && export.files.is_empty();
     let mut names = Names::default();
-    for (resource, StoredRoot { mut state, file, has_doubts, is_edited }) in roots {
+    for (resource, StoredRoot { mut state, file, has_doubts, is_edited, linked_stacks }) in roots {
         let label = &resource.label;
         if resource.is_unsettled || has_doubts || !resource.deposed.is_empty() || !state.is_object() {
             return Err(unsettled(label));
         }
         if is_edited {
             export.notes.push(edited(label));
+        }
+        for stack in linked_stacks {
+            export.notes.push(format!(
+                "`{label}` has the outputs of the stack `{stack}` in place of a remote state. Export that stack too, and push \
+                 its state to the old backend before you plan"
+            ));
         }
         let checksum = text_at(&resource.declaration, "checksum").unwrap_or_default();
         if let Some(module) =

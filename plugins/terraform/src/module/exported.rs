@@ -6,6 +6,7 @@ use super::root::VALUE;
 use super::stored::CallState;
 use super::workspace::MODULES;
 use crate::schema::Type;
+use formwork_core_model::group::LINKED_STATES;
 use formwork_model::Json;
 use formwork_plugin::Private;
 use std::collections::BTreeMap;
@@ -96,6 +97,8 @@ pub(crate) struct StoredRoot {
     pub(crate) file: String,
     pub(crate) has_doubts: bool,
     pub(crate) is_edited: bool,
+    /// The stacks whose outputs it has in place of remote states.
+    pub(crate) linked_stacks: Vec<String>,
 }
 
 impl StoredRoot {
@@ -106,6 +109,8 @@ impl StoredRoot {
         let mut state = stored.document();
         addresses::unwrap_state(&mut state);
         let has_doubts = !(stored.unsaved.is_empty() && stored.pending.is_empty());
-        Some(Self { state, file, has_doubts, is_edited: !stored.edited.is_empty() })
+        let links = stored.root_call()?.properties[LINKED_STATES].as_object();
+        let linked_stacks = links.into_iter().flat_map(serde_json::Map::keys).cloned().collect();
+        Some(Self { state, file, has_doubts, is_edited: !stored.edited.is_empty(), linked_stacks })
     }
 }

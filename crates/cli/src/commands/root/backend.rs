@@ -58,7 +58,7 @@ impl Backend {
     pub(crate) fn retirement(&self) -> String {
         let steps = match self {
             Self::Block { .. } => {
-                "make its state read-only, point any `terraform_remote_state` at Formwork, and delete the block"
+                "make its state read-only, import the roots that read it, and delete the block"
             }
             Self::File(_) => "move the file to your backups",
         };

@@ -2,6 +2,7 @@
 
 mod as_is;
 mod functions;
+mod linked_roots;
 mod structure;
 mod translated;
 mod variables;
