@@ -156,7 +156,8 @@ pub(super) fn overrides(configuration: &Configuration, links: &[LinkedState]) ->
 
 /// An expression for a value as a string, which is empty if the value is null or missing.
 fn or_empty(expression: &str) -> String {
-    format!("try(format(\"%s\", {expression}), \"\")")
+    // Terraform takes `format` of an untyped null for unknown.
+    format!("try(coalesce(tostring({expression})), \"\")")
 }
 
 /// The same for a setting. A block may be written as an object, or as a list of one.
