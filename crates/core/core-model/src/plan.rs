@@ -41,6 +41,9 @@ pub struct Plan {
     /// Its part in a restore, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<crate::restore::RestoreRole>,
+    /// The order between its stacks. The apply of a merged forma always has one, and a destroy may.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub order: Option<crate::StackOrder>,
 }
 
 /// A stack in a plan.

@@ -49,6 +49,7 @@ fn plan(action: Action) -> Plan {
         bases: Vec::new(),
         types: BTreeMap::new(),
         restore: None,
+        order: None,
     }
 }
 

@@ -29,6 +29,7 @@
 
 mod answer;
 mod backoff;
+mod barriers;
 mod batch;
 mod bystanders;
 mod call;
@@ -66,6 +67,7 @@ mod row_objects;
 mod schedule;
 mod side_effects;
 mod spec;
+mod stack_outcomes;
 mod step_object;
 mod step_outcome;
 mod step_properties;
@@ -94,6 +96,7 @@ pub use outputs::resolve_outputs;
 pub use provider::{AskAnswer, AskCall, is_in_scope};
 pub use row_objects::object_for_step;
 pub use spec::{Opening, OperationSpec, ReplayError};
+pub use stack_outcomes::StackOutcome;
 pub use step_properties::{select, shown_by};
 pub use turns::namespace_of;
 pub use values::omitted::{adds_properties, is_reconciled};

@@ -2,6 +2,7 @@
 //!
 //! An object is *held* if it must stay because a dependent step, its *holder*, was not undone.
 
+use crate::barriers::{self, Barriers};
 use crate::durable_state::{OutcomeKind, Track, TrackKey};
 use crate::live::LiveWork;
 use crate::needed;
@@ -22,6 +23,8 @@ pub(crate) struct Rollback {
     stage: Stage,
     /// For each step that began, how many of its dependents are not undone yet.
     waiting: FxHashMap<StepId, u32>,
+    /// The order between stacks, in reverse.
+    barriers: Barriers,
     ready: Newest,
     /// The ready undos of types that run one at a time.
     ready_serial: Newest,
@@ -63,7 +66,6 @@ impl Rollback {
             .flat_map(|wave| wave.steps.iter().map(|at| StepId(*at)))
             .filter(|step| progress.took_part(*step))
             .collect();
-        let mut free = Vec::new();
         for step in &began {
             let dependents = progress.layout.dependents(*step);
             let count = dependents
@@ -71,10 +73,13 @@ impl Rollback {
                 .count();
             let count = u32::try_from(count).unwrap_or(u32::MAX);
             self.waiting.insert(*step, count);
-            if count == 0 {
-                free.push(*step);
-            }
         }
+        let has_begun = |step: StepId| self.waiting.contains_key(&step);
+        self.barriers = Barriers::reversed(barriers::of(&progress.plan), has_begun);
+        for held in self.barriers.held() {
+            *self.waiting.entry(held).or_default() += 1;
+        }
+        let free = began.into_iter().filter(|step| self.waiting[step] == 0).collect();
         self.queue_undos(progress, free);
     }
 
@@ -113,7 +118,7 @@ impl Rollback {
         };
         // For each dependency, the step that holds its object, if there is one.
         let holders: Vec<Option<StepId>> = planned.after_steps.iter().map(holder_of).collect();
-        let Self { waiting, held, counted, .. } = self;
+        let Self { waiting, held, counted, barriers, .. } = self;
         let again = !counted.insert(step);
         let mut freed = Vec::new();
         for (on, holder) in planned.after_steps.iter().zip(holders) {
@@ -128,6 +133,13 @@ impl Rollback {
                 if *count == 0 {
                     freed.push(*on);
                 }
+            }
+        }
+        for released in barriers.pass(step) {
+            let count = waiting.entry(released).or_default();
+            *count = count.saturating_sub(1);
+            if *count == 0 {
+                freed.push(released);
             }
         }
         freed

@@ -6,6 +6,7 @@
 //!
 //! A *follower* waits only until the provider has accepted another step's call, and not for that step to succeed.
 
+use crate::barriers::{self, Barriers};
 use crate::delete_guard::DeleteGuard;
 use crate::last_steps::{GateChange, LastGate};
 use crate::turns::Turns;
@@ -194,6 +195,8 @@ pub(crate) enum Blocked {
     LaterWaves(usize, StepId),
     /// The steps that wait for all others, because of this step.
     LastSteps(StepId),
+    /// The steps that wait for this barrier, because of this step.
+    Barrier(usize, StepId),
 }
 
 /// The progress of a stack's waves.
@@ -217,7 +220,7 @@ struct Gate {
 /// The state that decides which step may start.
 #[derive(Debug)]
 pub(crate) struct Schedule {
-    /// For each step, the number of dependencies that it still waits for.
+    /// For each step, the number of dependencies and barriers that it still waits for.
     missing: Vec<u32>,
     states: Vec<StepState>,
     /// For each step, whether its followers have been released.
@@ -232,6 +235,7 @@ pub(crate) struct Schedule {
     pub(crate) open: usize,
     pub(crate) delete_guard: DeleteGuard,
     pub(crate) last_gate: LastGate,
+    pub(crate) barriers: Barriers,
     pub(crate) turns: Turns,
     /// For each step, whether it needs no call.
     instantly: Vec<bool>,
@@ -250,7 +254,12 @@ pub(crate) struct Consequence {
 
 impl Schedule {
     pub(crate) fn new(plan: &Plan, layout: &Layout) -> Self {
-        let missing = plan.steps.iter().map(|step| saturating_u32(step.after_steps.len())).collect();
+        let mut missing: Vec<u32> =
+            plan.steps.iter().map(|step| saturating_u32(step.after_steps.len())).collect();
+        let barriers = Barriers::new(barriers::of(plan));
+        for held in barriers.held() {
+            missing[held.index()] += 1;
+        }
         let gates = layout.stacks.iter().map(|stack| Gate {
             open: 0,
             left: stack.waves.iter().map(|wave| saturating_u32(wave.steps.len())).collect(),
@@ -274,6 +283,7 @@ impl Schedule {
             open: plan.steps.len(),
             delete_guard: DeleteGuard::new(plan),
             last_gate: LastGate::new(plan),
+            barriers,
             turns: Turns::new(plan),
             instantly: plan.steps.iter().map(|step| instantly(&step.action)).collect(),
             cursor: 0,
@@ -374,7 +384,13 @@ impl Schedule {
         self.release_followers(layout, step);
         if !consequence.pass {
             self.blocked.push_back(Blocked::Dependents(step));
+            let closed = self.barriers.fail(step);
+            self.blocked.extend(closed.into_iter().map(|barrier| Blocked::Barrier(barrier, step)));
             return;
+        }
+        for released in self.barriers.pass(step) {
+            self.missing[released.index()] -= 1;
+            self.try_queue(layout, released);
         }
         for dependent in layout.dependents(step).filter(|other| !layout.only_follows(*other, step)) {
             self.missing[dependent.index()] -= 1;

@@ -65,8 +65,9 @@ pub use opinion::{
 };
 pub use partial_text::{PartialText, TextPart};
 pub use planning::{
-    RowEdit, RowMove, add_edit, adopted_certainty, can_rename, conceal_like, is_placeholder,
-    name_hooks_again, plan_move, refers_to_replaced, renames_object, replaced_in_group, request_replacement,
+    RowEdit, RowMove, Upstreams, add_edit, adopted_certainty, can_rename, conceal_like, is_placeholder,
+    name_hooks_again, order_stacks, plan_move, refers_to_replaced, renames_object, replaced_in_group,
+    request_replacement,
 };
 pub use provider_value::ProviderValue;
 pub use reference_names::ReferenceNames;

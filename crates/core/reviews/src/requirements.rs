@@ -296,6 +296,7 @@ impl Reviews {
             bases: Vec::new(),
             types: BTreeMap::new(),
             restore: None,
+            order: None,
         };
         let hash = plan.hash();
         let settings = if to == Some(from) { Vec::new() } else { vec![setting] };

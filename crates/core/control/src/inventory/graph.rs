@@ -327,6 +327,7 @@ mod tests {
             bases: Vec::new(),
             types: BTreeMap::from([("App".into(), app())]),
             restore: None,
+            order: None,
         };
         let graph = graph(&plan);
         let labels: Vec<&str> = graph.nodes.iter().map(|node| node.label.as_str()).collect();

@@ -46,6 +46,7 @@ fn stored_plan(types: &[Rules]) -> Plan {
         bases: Vec::new(),
         types: types.iter().map(pinned).collect(),
         restore: None,
+        order: None,
     };
     serde_json::from_value(json!(plan)).expect("a plan")
 }

@@ -29,6 +29,7 @@ use crate::rollback::Rollback;
 use crate::row_locks::RowLocks;
 use crate::schedule::Schedule;
 use crate::side_effects::SideEffectReads;
+use crate::stack_outcomes::{self, StackOutcome};
 use crate::values::Values;
 use crate::{
     Act, Batch, Input, Limits, Opening, OperationSpec, TimerKey, TypeLimits, Waiting, events, finish,
@@ -36,7 +37,8 @@ use crate::{
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     ActorId, Entry, EventStatus, Failure, InstanceKey, NativeId, Object, OperationId, OperationStatus,
-    Outcome, Plan, PluginHints, Row, RowId, RowRef, Step, StepId, Stored, Timestamp, TypeName, WireCode,
+    Outcome, Plan, PluginHints, Row, RowId, RowRef, StackId, Step, StepId, Stored, Timestamp, TypeName,
+    WireCode,
 };
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
@@ -369,6 +371,11 @@ impl Operation {
     /// How it ended.
     pub fn status(&self) -> Option<(OperationStatus, Option<&Failure>)> {
         self.progress.facts.finished.as_ref().map(|(status, failure)| (*status, failure.as_ref()))
+    }
+
+    /// The stacks whose work stands, once the operation has failed.
+    pub fn stack_outcomes(&self) -> BTreeMap<StackId, StackOutcome> {
+        stack_outcomes::of(&self.progress, &self.schedule.barriers)
     }
 
     /// Its id.

@@ -28,6 +28,12 @@ impl Operation {
                     self.skip(now, step, cause);
                 }
             }
+            Blocked::Barrier(barrier, cause) => {
+                let held = self.schedule.barriers.held_by(barrier).to_vec();
+                for step in held {
+                    self.skip(now, step, cause);
+                }
+            }
             Blocked::LastSteps(cause) => {
                 for step in self.schedule.last_gate.steps() {
                     self.skip(now, step, cause);

@@ -401,6 +401,7 @@ impl Driver {
             rows: &rows,
             status,
             failure,
+            stacks: self.operation.stack_outcomes(),
             was_resumed: self.start_mode != StartMode::Start,
             at: self.shared.clock.now(),
         };

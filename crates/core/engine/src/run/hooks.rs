@@ -7,7 +7,9 @@ use async_trait::async_trait;
 use formwork_core_model::{
     Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowRef, StackId, Timestamp,
 };
+use formwork_engine_core::StackOutcome;
 use formwork_store_core::{ObjectWrite, StoreError};
+use std::collections::BTreeMap;
 
 /// Callbacks for the records that only `control` knows.
 #[async_trait]
@@ -48,10 +50,24 @@ pub struct Ending<'a> {
     pub status: OperationStatus,
     /// Why it failed.
     pub failure: Option<&'a Failure>,
+    /// The stacks whose work stands although it failed.
+    pub(crate) stacks: BTreeMap<StackId, StackOutcome>,
     /// Whether it was rebuilt from its journal, as after its process has died.
     pub was_resumed: bool,
     /// The time at which it finishes.
     pub at: Timestamp,
+}
+
+impl Ending<'_> {
+    /// Whether the creates and updates of a stack have succeeded, and those of the stacks that it comes after.
+    pub fn has_written(&self, stack: &StackId) -> bool {
+        self.status == OperationStatus::Succeeded || self.stacks.contains_key(stack)
+    }
+
+    /// Whether a stack is [written](Self::has_written), and its deletes are done too.
+    pub fn has_finished(&self, stack: &StackId) -> bool {
+        self.status == OperationStatus::Succeeded || self.stacks.get(stack) == Some(&StackOutcome::Finished)
+    }
 }
 
 /// Hooks that add nothing.

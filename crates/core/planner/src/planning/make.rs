@@ -85,6 +85,7 @@ pub(crate) fn make(
         bases,
         types,
         restore: None,
+        order: None,
     };
     add_hooks(&world, &mut plan, &consultation.announced_hooks());
     Ok(PlanOutput {

@@ -43,6 +43,7 @@ mod row_move;
 mod safeguards;
 mod secret_values;
 mod shifted_list;
+mod stack_order;
 mod stacks;
 mod tiers;
 
@@ -59,3 +60,4 @@ pub(crate) use resolve::select_part;
 pub use resource::adopted_certainty;
 pub use row_edit::{RowEdit, add_edit};
 pub use row_move::{RowMove, plan_move};
+pub use stack_order::{Upstreams, order_stacks};

@@ -73,5 +73,6 @@ pub fn plan_move(request: &RowMove<'_>, catalog: &dyn Catalog) -> Plan {
         bases,
         types: pinned.into_iter().collect(),
         restore: None,
+        order: None,
     }
 }

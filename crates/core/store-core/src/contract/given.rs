@@ -30,6 +30,7 @@ pub fn plan(bases: Vec<BaseRow>) -> Arc<Plan> {
         bases,
         types: BTreeMap::new(),
         restore: None,
+        order: None,
     })
 }
 

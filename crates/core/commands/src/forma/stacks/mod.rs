@@ -524,7 +524,7 @@ pub async fn confirmed(
 ) -> Result<Option<ObjectWrite>, StoreError> {
     // A damaged record must not keep an operation from ending.
     let Some(mut record) = reported(StackRecord::decode(stack)) else { return Ok(None) };
-    let has_outputs = unconfirmed_outputs::confirm(&mut record.doc, ending);
+    let has_outputs = unconfirmed_outputs::confirm(&record.id, &mut record.doc, ending);
     let has_flags = unconfirmed_safeguards::confirm(reader, &record.id, &mut record.doc, ending).await?;
     let has_renames = super::plan::former_rows::record(&record.id, &mut record.doc, ending);
     if !has_outputs && !has_flags && !has_renames {

@@ -6,7 +6,7 @@
 use super::StackDoc;
 use super::outputs::OutputDeclarations;
 use super::settings::SettingChange;
-use formwork_core_model::{OperationStatus, same};
+use formwork_core_model::{StackId, same};
 use formwork_engine::Ending;
 
 /// Marks the outputs that an apply adds or changes. Those that it declares again while they are unconfirmed are taken out
@@ -23,9 +23,9 @@ pub(in crate::forma) fn mark(declared: &OutputDeclarations, before: &mut StackDo
     after.unconfirmed_outputs.retain(|name| after.outputs.contains_key(name));
 }
 
-/// Confirms the outputs that a successful operation has listed for a stack. Returns whether there were any.
-pub(in crate::forma) fn confirm(doc: &mut StackDoc, ending: &Ending<'_>) -> bool {
-    if ending.status != OperationStatus::Succeeded || doc.unconfirmed_outputs.is_empty() {
+/// Confirms the outputs that an operation has listed for a stack which it has written. Returns whether there were any.
+pub(in crate::forma) fn confirm(id: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> bool {
+    if !ending.has_written(id) || doc.unconfirmed_outputs.is_empty() {
         return false;
     }
     let mut is_changed = false;

@@ -6,7 +6,7 @@
 
 use super::StackDoc;
 use crate::forma::ApplyForma;
-use formwork_core_model::{DeletionPolicy, Mode, OperationStatus, Plan, Row, RowRef, StackId, stricter};
+use formwork_core_model::{DeletionPolicy, Mode, Plan, Row, RowRef, StackId, stricter};
 use formwork_engine::Ending;
 use formwork_forma_model::Safeguards;
 use formwork_store_core::{Reader, StoreError};
@@ -89,7 +89,7 @@ pub(in crate::forma) async fn confirm(
     ending: &Ending<'_>,
 ) -> Result<bool, StoreError> {
     let Some(unconfirmed) = doc.unconfirmed_safeguards else { return Ok(false) };
-    let is_confirmed = ending.status == OperationStatus::Succeeded
+    let is_confirmed = ending.has_finished(id)
         && (unconfirmed.is_reconciling || all_have(reader, id, unconfirmed.flags.policy(), ending).await?);
     doc.unconfirmed_safeguards =
         (!is_confirmed).then_some(UnconfirmedSafeguards { is_reconciling: false, ..unconfirmed });

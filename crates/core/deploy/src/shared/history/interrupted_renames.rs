@@ -6,8 +6,8 @@
 
 use crate::shared::history::{EarlierRows, HistorySubject, read_entry};
 use formwork_core_model::{
-    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, Matching, OperationId,
-    OperationStatus, Plan, ResourceDesired, Row, RowId, RowRef, StackDesired, StackId, is_target_stack,
+    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, Matching, OperationId, Plan,
+    ResourceDesired, Row, RowId, RowRef, StackDesired, StackId, is_target_stack,
 };
 use formwork_engine::Ending;
 use formwork_planner::{ObjectName, PlanRequest, matched_rows, renames_object};
@@ -63,7 +63,7 @@ impl InterruptedRenames {
     /// Updates the record when an operation ends, and returns whether it changed. An operation that failed or was
     /// resumed adds its renames. A successful one that applies a source confirms, and so removes, the rows it planned.
     pub fn update(&mut self, stack: &StackId, ending: &Ending<'_>, applies_source: bool) -> bool {
-        let is_interrupted = ending.was_resumed || ending.status != OperationStatus::Succeeded;
+        let is_interrupted = ending.was_resumed || !ending.has_finished(stack);
         if !is_interrupted && (self.is_empty() || !applies_source) {
             return false;
         }

@@ -261,6 +261,7 @@ impl World {
             bases: Vec::new(),
             types: types.collect(),
             restore: None,
+            order: None,
         }
     }
 

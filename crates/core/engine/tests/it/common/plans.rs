@@ -69,6 +69,7 @@ impl PlanMaker {
                 bases: Vec::new(),
                 types: BTreeMap::from(types),
                 restore: None,
+                order: None,
             },
         }
     }

@@ -297,6 +297,7 @@ impl ObjectMove<'_> {
             bases: Vec::new(),
             types: BTreeMap::new(),
             restore: None,
+            order: None,
         };
         let hash = plan.hash();
         let mut prepared = PreparedPlan::new(Arc::new(plan), hash, rows);

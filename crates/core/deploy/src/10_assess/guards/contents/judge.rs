@@ -68,15 +68,17 @@ fn is_lost(plan: &Plan, lifetime: Lifetime<'_>, delete: &Step) -> bool {
     }
 }
 
-/// Whether a step starts only after another one has ended, through its waits or the waves of a stack.
+/// Whether a step starts only after another one has ended, through its waits, the waves of a stack or the order of stacks.
 fn runs_after(plan: &Plan, later: &Step, earlier: &Step) -> bool {
     let mut seen = BTreeSet::new();
     let mut open = vec![later];
     while let Some(step) = open.pop() {
-        if step.after_steps.contains(&earlier.id) || step.stack == earlier.stack && step.wave > earlier.wave {
+        let mut waits = plan.order.as_ref().map(|order| order.awaited_by(step.id)).unwrap_or_default();
+        waits.extend(&step.after_steps);
+        if waits.contains(&earlier.id) || step.stack == earlier.stack && step.wave > earlier.wave {
             return true;
         }
-        let awaited = step.after_steps.iter().filter(|id| **id > earlier.id && seen.insert(**id));
+        let awaited = waits.iter().filter(|id| **id > earlier.id && seen.insert(**id));
         open.extend(awaited.filter_map(|id| plan.step(*id)));
     }
     false
