@@ -25,6 +25,10 @@ from vault_server import Vault
 
 STACKS = ("network", "database", "billing", "search", "shop")
 FAILED = 1
+VAULTS_OWN_MOUNTS = ("agent-registry/", "cubbyhole/", "identity/", "secret/", "sys/")
+# Guarding one of the stacks at a target names the others.
+SHARED_TARGETS = ("shared with", "also restricts other stacks")
+NEW_CODE = ("the module's code is new",)
 NEW_FILE = '\nforma { new fs.File { label = "%s"; path = "%s"; content = %s } }\n'
 IMPORTS = '\nimport "@formae/lookup.pkl"\nimport "@local/fs.pkl"\n\nappName'
 
@@ -66,7 +70,8 @@ class Site:
             UNION SELECT 'grant ' || grantee::regrole FROM pg_database, aclexplode(datacl) WHERE grantee NOT IN (0, datdba)"""
         lines = self.postgres.psql("postgres", "-c", query).splitlines()
         lines += [f"file {file.name}: {' '.join(file.read_text().split())}" for file in self.directory.iterdir() if file.is_file()]
-        lines += [f"mount {path}: {mount['description']}" for path, mount in self.vault.read("sys/mounts").items() if mount["type"] == "kv"]
+        mounts = self.vault.read("sys/mounts").items()
+        lines += [f"mount {path}: {mount['description']}" for path, mount in mounts if path not in VAULTS_OWN_MOUNTS]
         return sorted(lines)
 
 
@@ -128,6 +133,7 @@ class Estate:
             job.write(f"infra/{name}.yaml", json.dumps(values))
         job.write(".gitignore", ".terraform/\n")
         run(self.team.options.program, "init", directory=infra / "shop", variables=job.variables)
+        job.formwork("infra", "provider", "add", "hashicorp/vault")
 
     def set_up(self) -> None:
         with self.team.job("Write the estate, and set up the team", {}) as admin:
@@ -145,16 +151,17 @@ class Estate:
 
     def bring_up(self) -> None:
         with self.developer("One command brings up dev from nothing") as developer:
-            self.formwork(developer, "dev", "apply", "--all", "--yes")
+            self.formwork(developer, "dev", "apply", "--all", "--yes", warns=NEW_CODE)
             self.require_release("dev", self.release, "an object is missing or wrong")
+            developer.push("Lock the root module")
         with self.admin(f"Guard {self.guarded}") as admin:
             if "prod" in self.sites:
                 require_same([], self.sites["prod"].listing(), "the apply of dev has changed prod")
-                self.formwork(admin, "prod", "apply", "--all", "--yes")
+                self.formwork(admin, "prod", "apply", "--all", "--yes", warns=NEW_CODE)
                 self.require_release("prod", self.release, "an object is missing or wrong")
                 self.pulls.servers["dev"] = self.sites["dev"].vault
             for stack in STACKS:
-                admin.formwork(".", "review", "require", "--stack", f"{stack}-{self.guarded}")
+                admin.formwork(".", "review", "require", "--stack", f"{stack}-{self.guarded}", warns=SHARED_TARGETS)
 
     def change_port(self, job: Job) -> None:
         old = self.release.port
@@ -204,7 +211,7 @@ class Estate:
             for stack in STACKS:
                 review = developer.formwork(".", "review", "lift", "--stack", f"{stack}-dev", "--json").json()["id"]
                 approver.formwork(".", "review", "approve", review)
-                approver.formwork(".", "review", "apply", review, "--yes")
+                approver.formwork(".", "review", "apply", review)
 
     def nightly_check(self, code: int) -> Output:
         """A scheduled job has the role `ci-plan`."""
