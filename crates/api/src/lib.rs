@@ -51,6 +51,7 @@ mod state;
 mod terraform;
 mod time;
 mod token;
+mod upstream;
 mod user;
 mod validation;
 pub mod view;
@@ -138,6 +139,7 @@ pub use terraform::{
 };
 pub use time::Time;
 pub use token::{NewToken, Token};
+pub use upstream::{Behind, ChangedUpstream, StackUser};
 pub use user::{AttachPolicies, AuditEntry, CreateUser, Credentials, Login, User, UserRole};
 pub use validation::{Detail, RelatedPlace, SourceLine, SourcePlace, Validation};
 

@@ -20,6 +20,9 @@ pub struct PlanDetails {
     /// The lookups that the forma was evaluated with.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lookups: Vec<crate::Lookup>,
+    /// The stacks outside the plan that use values which it changes. Its warnings name them too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub users: Vec<crate::StackUser>,
     /// The resources that the plan has not read. Absent if it was to read all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refresh: Option<crate::PlanRefresh>,

@@ -221,6 +221,11 @@ pub struct DriftReport {
     /// The changes of computed attributes that are not drift.
     #[serde(default)]
     pub computed: Vec<DriftedResource>,
+    /// The upstreams that the stack is behind.
+    #[serde(default)]
+    pub behind: Vec<crate::ChangedUpstream>,
+    /// With `behind`: the forma that the stack was last applied from.
+    pub source_file: Option<String>,
 }
 
 /// A [`ResourceDrift`](crate::ResourceDrift).

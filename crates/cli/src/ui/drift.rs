@@ -38,12 +38,16 @@ pub(crate) fn print(found: &DriftReport, values: Values) {
 fn render(found: &DriftReport, values: Values, style: Styles) -> String {
     let stacks = found.stacks.as_deref().unwrap_or(std::slice::from_ref(found));
     let mut text = format!("{}   {}\n", "Drift".style(style.strong), summary(stacks));
-    for stack in stacks.iter().filter(|stack| !stack.resources.is_empty() || !stack.computed.is_empty()) {
+    for stack in stacks {
+        if stack.resources.is_empty() && stack.computed.is_empty() && stack.behind.is_empty() {
+            continue;
+        }
         text.push('\n');
         if found.stacks.is_some() {
             let names: Vec<_> = stack.stack.iter().chain(&stack.formation_id).map(String::as_str).collect();
             let _ = writeln!(text, "{}", clean(&names.join("   ")).style(style.strong));
         }
+        text.push_str(&behind(stack, style));
         text.push_str(&listed(&stack.resources, values, style));
         if !stack.computed.is_empty() {
             let _ =
@@ -54,6 +58,26 @@ fn render(found: &DriftReport, values: Values, style: Styles) -> String {
     for name in &found.busy {
         let warning = "warning".style(style.warning);
         let _ = writeln!(text, "{warning}: `{}` was not checked: an operation is changing it", clean(name));
+    }
+    text
+}
+
+/// A line for each upstream that a stack is behind, and the command that brings it up to date.
+fn behind(stack: &DriftReport, style: Styles) -> String {
+    let mut text = String::new();
+    for changed in &stack.behind {
+        let line = match &changed.upstream {
+            Some(name) => format!("behind `{name}`, which has changed `{}`", changed.values.join("`, `")),
+            None => "behind a hidden stack".to_owned(),
+        };
+        let _ = writeln!(text, "  {} {}", "!".style(style.warning), clean(&line));
+    }
+    if !text.is_empty() {
+        let command = match &stack.source_file {
+            Some(file) => format!("run `formwork apply {}` in its project", super::text::shell_word(file)),
+            None => "apply its forma".to_owned(),
+        };
+        let _ = writeln!(text, "      {}", clean(&format!("to catch up, {command}")).style(style.quiet));
     }
     text
 }
@@ -154,6 +178,11 @@ fn summary(stacks: &[DriftReport]) -> String {
         .filter(|(count, _)| *count > 0)
         .map(|(count, words)| format!("{count} {words}"))
         .collect();
+    match stacks.iter().filter(|stack| !stack.behind.is_empty()).count() {
+        0 => {}
+        1 => parts.push("1 stack behind".to_owned()),
+        several => parts.push(format!("{several} stacks behind")),
+    }
     if parts.is_empty() {
         parts.push("none".to_owned());
     }
@@ -263,6 +292,23 @@ mod tests {
     fn plain(found: &Value) -> String {
         let found = formwork_api::view::decode(found).expect("a report");
         anstream::adapter::strip_str(&render(&found, Values::Short, Styles::new())).to_string()
+    }
+
+    #[test]
+    fn a_stack_that_is_behind_has_its_upstreams_and_the_command_to_type() {
+        let behind = json!([{ "upstream": "database-dev", "values": ["host", "port"] }, { "values": [] }]);
+        let billing = json!({
+            "stack": "billing-dev", "drifted": true, "checked": 1, "behind": behind, "source_file": "apps/billing.pkl",
+        });
+        let database = json!({ "stack": "database-dev", "drifted": false, "checked": 2 });
+        insta::assert_snapshot!(plain(&json!({ "drifted": true, "stacks": [billing, database] })), @r"
+        Drift   1 stack behind (of 3 checked)
+
+        billing-dev
+          ! behind `database-dev`, which has changed `host`, `port`
+          ! behind a hidden stack
+              to catch up, run `formwork apply apps/billing.pkl` in its project
+        ");
     }
 
     #[test]

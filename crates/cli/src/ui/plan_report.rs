@@ -88,6 +88,12 @@ fn markdown(planned: &FormaResult, summary: &Summary<'_>, text: &str) -> String 
 }
 
 fn warning(detail: &Detail) -> String {
+    // The merge of the pull request does not apply the users of its changes, so the comment says how to.
+    if let Some(hint) = &detail.hint
+        && detail.precise_code() == Some(formwork_core_model::ErrorCode::OutputsInUse.as_str())
+    {
+        return format!("{}; {hint}", detail.message);
+    }
     match (&detail.file, detail.line) {
         (Some(file), Some(line)) => format!("{file}:{line}: {}", detail.message),
         _ => detail.message.clone(),

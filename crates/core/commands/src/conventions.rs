@@ -10,14 +10,15 @@ use async_trait::async_trait;
 use formwork_access::authorise;
 use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId, Step};
 use formwork_deploy::shared::conventions::StackConventions;
+use formwork_deploy::shared::stack_users::StackUser;
 use formwork_forma_model::{Annotations, is_forma_stack, stack_id};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{Reader, Record as _};
-use std::collections::BTreeMap;
+use formwork_store_core::{ObjectWrite, Reader, Record as _};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Stacks of formae share the targets of their project and can refer to each other. A formation stands alone.
@@ -118,6 +119,16 @@ impl StackConventions for FrontEndConventions {
         let stacks = all_stacks(reader, &plan.project).await?;
 
         Ok(changed.iter().flat_map(|change| users_of(&change.name, &stacks)).map(str::to_owned).collect())
+    }
+
+    async fn stack_users(
+        &self,
+        reader: &dyn Reader,
+        plan: &Plan,
+        records: &[ObjectWrite],
+        inside: &BTreeSet<StackId>,
+    ) -> Result<Vec<StackUser>, ControlError> {
+        crate::forma::upstream::stack_users(reader, plan, records, inside).await
     }
 
     /// The old and the new label of each stack that the plan renames.

@@ -60,6 +60,7 @@ pub use formwork_commands::forma::stacks::settings::SettingChange;
 pub use formwork_commands::forma::state::divergences::{Divergence, DivergenceBasis};
 pub use formwork_commands::forma::state::state_move::MoveResource;
 pub use formwork_commands::forma::state::{ForgetResources, StateEntry};
+pub use formwork_commands::forma::upstream::ChangedUpstream;
 pub use formwork_commands::forma::{
     AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Formae, GeneratorUser,
     ListedGenerator, PlannedForma, RollBack, Rotate, State,
@@ -92,6 +93,7 @@ pub use formwork_deploy::shared::request::decisions::Decisions;
 pub use formwork_deploy::shared::request::emergency::EmergencyReason;
 pub use formwork_deploy::shared::request::options::{RequestOptions, RequestSource, SavedAt};
 pub use formwork_deploy::shared::restore::{RestoreOutcome, RestoreReport, RestoreStatus, RestoredResource};
+pub use formwork_deploy::shared::stack_users::StackUser;
 pub use formwork_reviews::outcome::ReviewOutcome;
 pub use formwork_reviews::proposal::Proposal;
 pub use formwork_reviews::submit::{RenderPlan, Submission};

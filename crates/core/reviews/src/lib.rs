@@ -16,6 +16,7 @@ pub mod proposal;
 mod requirements;
 mod rivals;
 mod same_source;
+mod stack_users;
 mod staleness;
 mod status_changes;
 pub mod submit;
@@ -213,6 +214,9 @@ impl Reviews {
                 && (!record.doc.status.is_open() || record.doc.overtaken.is_some())
             {
                 self.conceal_later_secrets(&record, plan).await?;
+            }
+            if let Some(plan) = &mut plan {
+                stack_users::conceal(principal, &record.project, plan);
             }
             let outcome = self.outcome(&record.doc).await?;
             Ok(Review { outcome, plan, ..view(principal, record, &required) })

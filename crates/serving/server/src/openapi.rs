@@ -330,6 +330,7 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     for report in ["StackDrift", "FormationDrift"] {
         extend::<wire::ComputedChanges>(&mut all, report);
     }
+    extend::<wire::Behind>(&mut all, "StackDrift");
     // After the types that contain it, since each of those adds its plain schema again.
     extend::<wire::DriftOrigin>(&mut all, "ResourceDrift");
     if let Some(detail) = all.get_mut("Detail") {

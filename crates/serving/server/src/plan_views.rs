@@ -14,6 +14,7 @@ pub(crate) fn formation(planned: control::PlannedFormation) -> Json {
     let mut further = refusing(&planned.refusals);
     further.refresh = planned.refresh.as_ref().map(refresh);
     further.rule_checks = planned.rule_checks.map(rule_checks);
+    further.users = planned.users.iter().map(stack_user).collect();
     let mut plan = detailed(&views::planned(planned), details);
     merge(&mut plan, &further);
     plan
@@ -57,6 +58,18 @@ fn refresh(report: &control::RefreshReport) -> wire::PlanRefresh {
     view
 }
 
+fn stack_user(entry: &control::StackUser) -> wire::StackUser {
+    let mut view = wire::StackUser::default();
+    if let Some(user) = &entry.user {
+        view.stack = Some(user.name.clone());
+        view.source_file.clone_from(&user.source_file);
+    }
+    view.upstream.clone_from(&entry.upstream);
+    entry.effect.as_str().clone_into(&mut view.effect);
+    view.values = entry.values.iter().cloned().collect();
+    view
+}
+
 fn rule_checks(checks: control::RuleChecks) -> wire::RuleChecks {
     let mut view = wire::RuleChecks::default();
     view.rules = checks.rules;
@@ -72,6 +85,7 @@ pub(crate) fn forma(
     let details = planned.changes.iter().map(AddedMembers::of).collect();
     let mut further = refusing(&planned.refusals);
     further.settings = planned.settings.iter().map(setting).collect();
+    further.users = planned.users.iter().map(stack_user).collect();
     further.lookups = planned.lookups.iter().map(lookup_view).collect();
     further.refresh = planned.refresh.as_ref().map(refresh);
     further.rule_checks = planned.rule_checks.map(rule_checks);

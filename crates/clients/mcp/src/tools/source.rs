@@ -114,7 +114,13 @@ pub(super) async fn drift(call: &Call<'_>, arguments: Drift) -> Result<Value, Fa
         .collect();
     let is_incomplete =
         !report.busy.is_empty() || drifted().any(|(_, resource)| resource.status == "unreadable");
+    let behind: Vec<Value> = (stacks.iter().filter(|stack| !stack.behind.is_empty()))
+        .map(|stack| json!({ "stack": stack.stack, "file": stack.source_file, "upstreams": stack.behind }))
+        .collect();
     let next = match (report.drifted, has_source, edits.is_empty()) {
+        (true, ..) if resources.is_empty() && !behind.is_empty() => {
+            "Plan and apply the `file` of each stack that is `behind`."
+        }
         (false, ..) if is_incomplete => {
             "Not everything was checked, so there may be drift. For a `busy` stack, call `get_operation`."
         }
@@ -139,6 +145,7 @@ pub(super) async fn drift(call: &Call<'_>, arguments: Drift) -> Result<Value, Fa
         "checked": stacks.iter().map(|stack| stack.checked).sum::<u64>(),
         "busy": report.busy.iter().map(&name).collect::<Vec<_>>(),
         "resources": resources,
+        "behind": behind,
         "edits": edits,
         "by_hand": changes.into_iter().map(limit::without_empty).collect::<Vec<_>>(),
         "no_edits_because": failure,

@@ -25,6 +25,7 @@ pub mod stacks;
 pub mod start;
 pub mod state;
 mod undo;
+pub mod upstream;
 
 pub use apply::{AppliedForma, ApplyForma};
 pub use destroy::{DestroyForma, DestroySelector};

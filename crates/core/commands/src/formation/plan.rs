@@ -73,6 +73,8 @@ pub struct PlannedFormation {
     pub hash: PlanHash,
     /// One change per resource.
     pub changes: Vec<PlanChange>,
+    /// The stacks that use an output which it changes.
+    pub users: Vec<formwork_deploy::shared::stack_users::StackUser>,
     /// The warnings.
     pub warnings: Vec<Diagnostic>,
     /// The actions that the caller is not permitted to perform.
@@ -87,9 +89,19 @@ pub struct PlannedFormation {
 
 impl From<ShownPlan> for PlannedFormation {
     fn from(shown: ShownPlan) -> Self {
-        let ShownPlan { plan, hash, changes, warnings, unauthorized, refusals, refresh, rule_checks, .. } =
-            shown;
-        Self { plan, hash, changes, warnings, unauthorized, refusals, refresh, rule_checks }
+        let ShownPlan {
+            plan,
+            hash,
+            changes,
+            warnings,
+            unauthorized,
+            refusals,
+            refresh,
+            rule_checks,
+            users,
+            ..
+        } = shown;
+        Self { plan, hash, changes, users, warnings, unauthorized, refusals, refresh, rule_checks }
     }
 }
 

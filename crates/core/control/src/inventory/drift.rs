@@ -4,6 +4,7 @@ use formwork_access::authorise;
 use formwork_access::projects::ProjectRecords;
 use formwork_background::watched_stacks::{StackRef, WatchedStacks};
 use formwork_commands::forma::state::reaped::ReapedTargets;
+use formwork_commands::forma::upstream::{ChangedUpstream, Upstreams};
 use formwork_commands::forma::{FormaPlanner, FormaStacks, Formae};
 use formwork_commands::formation::FormationRecords;
 use formwork_core_model::{
@@ -77,12 +78,16 @@ pub struct StackDrift {
     pub resources: Vec<ResourceDrift>,
     /// The changes of computed attributes that are not drift.
     pub computed: Vec<ResourceDrift>,
+    /// The upstreams that have changed a value since it was applied with it.
+    pub behind: Vec<ChangedUpstream>,
+    /// The forma that it was last applied from, if it is behind.
+    pub source_file: Option<String>,
 }
 
 impl StackDrift {
-    /// Whether anything is known to differ.
+    /// Whether anything is known to differ, or it is behind.
     pub fn has_drifted(&self) -> bool {
-        !self.resources.iter().all(is_unread)
+        !self.resources.iter().all(is_unread) || !self.behind.is_empty()
     }
 
     /// Whether an object could not be read.
@@ -298,7 +303,25 @@ impl DriftReports {
             .await?;
         self.add_history(id, &mut resources).await?;
         let formation = (!is_forma_stack(id)).then(|| id.clone());
-        Ok(StackDrift { stack: name.to_owned(), formation, checked: observed.len(), resources, computed })
+        let mut behind = Vec::new();
+        let mut source_file = None;
+        if is_forma_stack(id)
+            && let Some(record) = self.stacks.known_stack(project, name).await?.record
+        {
+            let changed = Upstreams::new(&self.stacks, project).changed(&record.doc, &rows).await?;
+            behind.extend(changed.into_iter().map(|upstream| upstream.seen_by(clearance, project)));
+            source_file = record.doc.source_file().filter(|_| !behind.is_empty()).map(str::to_owned);
+        }
+        let checked = observed.len();
+        Ok(StackDrift {
+            stack: name.to_owned(),
+            formation,
+            checked,
+            resources,
+            computed,
+            behind,
+            source_file,
+        })
     }
 
     /// Adds the patches that were applied since the stack's source.

@@ -55,6 +55,7 @@ mod state;
 mod two_clouds;
 mod unread;
 mod unused_targets;
+mod upstream;
 mod whole_numbers;
 mod world;
 

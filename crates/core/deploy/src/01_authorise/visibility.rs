@@ -76,7 +76,7 @@ impl Clearance {
     }
 
     /// Whether messages may name the resources of a formation.
-    fn sees_formation(&self, id: &StackId) -> bool {
+    pub(crate) fn sees_formation(&self, id: &StackId) -> bool {
         let srn = Srn::new(&self.project, FORMATION_SRN_TYPE, id.as_str());
         let may = |action| authorise::may(self, &AccessRequest::new(action, &self.project, srn.clone()));
         self.is_own_formation(id)

@@ -25,7 +25,7 @@ use crate::shared::request::AskedQuestions;
 use crate::shared::steps::ResourceKey;
 use formwork_core_model::{
     Action, Diagnostic, Handover, InputLeaf, InputPart, InstanceKey, Json, Label, Observation, Plan,
-    PlanHash, Row, RowId, RowRef, Secret, SecretSlots, SlotId, WireCode,
+    PlanHash, Row, RowId, RowRef, Secret, SecretSlots, SlotId, StackId, WireCode,
 };
 use formwork_planner::{PartialText, PlanOutput, PluginFindings, ProviderValue, Report};
 use formwork_services::error::ControlError;
@@ -76,7 +76,10 @@ pub struct PreparedPlan {
     pub reports: Vec<(RowRef, Report)>,
     /// The writes to the front end's own records, which begin with the operation.
     pub records: Vec<ObjectWrite>,
-    /// The changes that record its file on the stacks which it leaves as they are. They need no operation.
+    /// The stacks that its forma declares, which so get the new values of each other.
+    pub declared_stacks: BTreeSet<StackId>,
+    /// The changes that record its file and its lookups on the stacks whose records it does not write otherwise. They need no
+    /// operation.
     pub file_changes: Vec<ObjectChange>,
     /// The parts of stacks that it confirms, if it needs no operation.
     pub confirms: PartsByStack,
@@ -129,6 +132,7 @@ impl PreparedPlan {
             provider_values: Vec::new(),
             reports: Vec::new(),
             records: Vec::new(),
+            declared_stacks: BTreeSet::new(),
             file_changes: Vec::new(),
             confirms: PartsByStack::new(),
             notes: Notes::default(),

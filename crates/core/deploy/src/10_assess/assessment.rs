@@ -13,6 +13,7 @@ use crate::locate::displacement::Displacements;
 use crate::locate::places::Places;
 use crate::observe::drift::ResourceDrift;
 use crate::shared::request::Intent;
+use crate::shared::stack_users::StackUser;
 use formwork_core_model::group::Decided;
 use formwork_core_model::{Diagnostic, Diagnostics, Failure, NativeId, RowId, StepId, WireCode};
 use formwork_engine::ClosedScopes;
@@ -101,6 +102,8 @@ pub struct Assessment {
     pub(crate) object_marks: ObjectMarks,
     /// How many rules have checked how many changes, if there are rules.
     pub(crate) rule_checks: Option<crate::assess::rules::RuleChecks>,
+    /// The stacks outside the plan that use a value which it changes.
+    pub(crate) users: Vec<StackUser>,
     pub(crate) facts: GuardFacts,
 }
 

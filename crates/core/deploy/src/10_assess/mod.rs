@@ -38,6 +38,7 @@ use crate::shared::history::confirmations::Confirmations;
 use crate::shared::request::Intent;
 use crate::shared::request::options::RequestOptions;
 use crate::shared::restore::ReportDoc;
+use crate::shared::stack_users::StackUser;
 use crate::shared::versions::VersionKeeper;
 use async_trait::async_trait;
 use formwork_core_model::{
@@ -168,6 +169,8 @@ pub struct ShownPlan {
     pub object_marks: guards::reviewed_objects::ObjectMarks,
     pub refresh: Option<RefreshReport>,
     pub rule_checks: Option<RuleChecks>,
+    /// The stacks outside it that use a value which it changes.
+    pub users: Vec<StackUser>,
 }
 
 /// A plan that is not started, with what is needed to save it.
@@ -356,6 +359,7 @@ impl ShownPlan {
             is_rejected,
             stacks: std::mem::take(&mut assessment.stacks),
             object_marks: std::mem::take(&mut assessment.object_marks),
+            users: std::mem::take(&mut assessment.users),
             refresh: prepared.refresh.clone(),
             rule_checks: assessment.rule_checks,
         }

@@ -64,13 +64,16 @@ impl Starter {
         for change in &prepared.file_changes {
             let stack = StackId::from(change.id.as_str());
             // A stack that requires approval keeps its file, which decides whose empty declaration deletes its resources.
+            let stored = self.reader.object(&change.id).await?;
             let is_guarded =
-                required.stacks.keys().any(|name| self.conventions.stack_id(project, name) == stack);
+                required.stacks.keys().any(|name| self.conventions.stack_id(project, name) == stack)
+                    && stored
+                        .as_ref()
+                        .is_none_or(|record| record.doc["source_file"] != change.doc["source_file"]);
             // An operation that writes the record, this one or one since planning, records its own file.
             let is_written =
                 prepared.records.iter().filter_map(expected_version).any(|(id, _)| id == change.id)
-                    || self.reader.object(&change.id).await?.map(|record| record.version)
-                        != change.expected_version;
+                    || stored.map(|record| record.version) != change.expected_version;
             if !is_guarded && !is_written {
                 writes.push((stack, ObjectWrite::Update(change.clone())));
             }

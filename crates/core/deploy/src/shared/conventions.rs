@@ -3,13 +3,14 @@
 //! There are two front ends. The stacks of a forma share the targets of their project. A formation is one stack, with
 //! targets of its own.
 
+use super::stack_users::StackUser;
 use async_trait::async_trait;
 use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId, Step};
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
 use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
-use std::collections::BTreeMap;
+use formwork_store_core::{ObjectWrite, Reader};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Questions about any stack of a project, whichever front end created it.
 #[async_trait]
@@ -64,6 +65,16 @@ pub trait StackConventions: Sync {
         reader: &dyn Reader,
         plan: &Plan,
     ) -> Result<Vec<String>, ControlError>;
+
+    /// The stacks that use a value which a plan changes, whoever may see them, apart from those `inside` its request.
+    /// `records` are the plan's writes to the front end's records.
+    async fn stack_users(
+        &self,
+        reader: &dyn Reader,
+        plan: &Plan,
+        records: &[ObjectWrite],
+        inside: &BTreeSet<StackId>,
+    ) -> Result<Vec<StackUser>, ControlError>;
 
     /// The old and the new name of each stack that a plan renames.
     fn renamed_stacks(&self, plan: &Plan) -> Vec<(String, String)>;

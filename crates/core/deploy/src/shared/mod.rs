@@ -9,6 +9,7 @@ pub mod outdated;
 pub mod request;
 pub mod restore;
 pub mod secrets;
+pub mod stack_users;
 pub mod stand_ins;
 pub mod steps;
 pub mod takeover;

@@ -139,6 +139,9 @@ pub(super) fn covering(report: &impl Serialize, is_incomplete: bool) -> Json {
 fn stack_view(drift: control::StackDrift) -> Json {
     let is_incomplete = drift.is_incomplete();
     let origins: Vec<_> = drift.resources.iter().map(origin).collect();
+    let mut behind = wire::Behind::default();
+    behind.behind = drift.behind.iter().map(changed_upstream).collect();
+    behind.source_file.clone_from(&drift.source_file);
     let view = wire::StackDrift {
         drifted: is_incomplete || drift.has_drifted(),
         checked: drift.checked as u64,
@@ -147,10 +150,18 @@ fn stack_view(drift: control::StackDrift) -> Json {
         formation_id: drift.formation.map(|id| id.to_string()),
     };
     let mut report = with_computed(covering(&view, is_incomplete), drift.computed);
+    crate::plan_views::merge(&mut report, &behind);
     for (entry, added) in report["resources"].as_array_mut().into_iter().flatten().zip(&origins) {
         crate::plan_views::merge(entry, added);
     }
     report
+}
+
+pub(super) fn changed_upstream(upstream: &control::ChangedUpstream) -> wire::ChangedUpstream {
+    let mut view = wire::ChangedUpstream::default();
+    view.upstream.clone_from(&upstream.name);
+    view.values = upstream.values.iter().cloned().collect();
+    view
 }
 
 fn origin(drift: &control::ResourceDrift) -> wire::DriftOrigin {

@@ -431,7 +431,6 @@ impl Formae {
             };
             prepared.secrets.extend(credentials);
             Box::pin(self.pipeline.preparer.complete_hooks(clearance, &mut prepared, &all)).await?;
-            warnings.extend(self.stacks.lookup_readers(clearance, &prepared.plan).await?);
             if let Some(forma) = request.what.whole_forma() {
                 let run = FormaRun { forma, origin, project_id: request.project_id.as_ref(), destroys: true };
                 warnings.extend(self.leftovers.left_by_destroy(clearance, run, &all, &prepared.plan).await?);

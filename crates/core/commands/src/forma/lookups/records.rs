@@ -7,15 +7,10 @@ use crate::forma::stacks::dependents::looking_up;
 use crate::forma::stacks::outputs::references;
 use formwork_access::authorise;
 use formwork_access::stacks::{DESTROY, PLAN, stack_request};
-use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, ErrorCode, Expr, Json, Patch, Path, Plan, ProjectId, Ref, RefPath,
-    RefTarget, Step,
-};
+use formwork_core_model::{Action, Expr, Json, Patch, Plan, ProjectId, Ref, RefPath, RefTarget, Step};
 use formwork_deploy::authorise::{Clearance, Effect, Effects};
 use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id, wire};
 use formwork_services::error::ControlError;
-use formwork_services::query::Query;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The most bytes of lookups that the record of a stack keeps. Every list of stacks reads them.
 const MAX_KEPT_BYTES: usize = 256 << 10;
@@ -150,38 +145,5 @@ impl FormaStacks {
         let mut found = self.records_of(clearance, project, asked, DESTROY).await?;
         found.retain(|(_, lookup)| lookup.values.is_object());
         Ok(found)
-    }
-
-    /// A warning for each stack that a destroy takes resources from, and whose outputs a remaining stack has looked up.
-    /// Unlike a reference, a lookup copies the value, so it does not keep the destroy from running.
-    pub(in crate::forma) async fn lookup_readers(
-        &self,
-        clearance: &Clearance,
-        plan: &Plan,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let destroyed: BTreeSet<&str> = plan.stacks.iter().map(|stack| &*stack.key.name).collect();
-        let mut readers: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-        for stack in self.stack_records(&plan.project, &Query::default(), "stack").await? {
-            let label = &stack.doc.label;
-            let read = stack.doc.lookups.iter().filter(|lookup| lookup.kind == LookupKind::Stack);
-            for lookup in
-                read.filter(|lookup| destroyed.contains(&*lookup.name) && !destroyed.contains(&**label))
-            {
-                let reader = if clearance.sees_stack(label) {
-                    format!("`{label}`")
-                } else {
-                    "a hidden stack".to_owned()
-                };
-                readers.entry(lookup.name.clone()).or_default().insert(reader);
-            }
-        }
-        let warning = |(stack, readers): (String, BTreeSet<String>)| {
-            let readers = Vec::from_iter(readers).join(", ");
-            let message = format!("The outputs of the stack `{stack}` were looked up by {readers}");
-            Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message)
-                .refined(ErrorCode::OutputsInUse)
-                .hint("destroy those stacks first. They keep the values, and cannot be applied without the outputs")
-        };
-        Ok(readers.into_iter().map(warning).collect())
     }
 }

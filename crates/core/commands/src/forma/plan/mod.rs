@@ -70,6 +70,7 @@ use formwork_deploy::observe::drift::ResourceDrift;
 use formwork_deploy::prepare::consent::RequestScope;
 use formwork_deploy::prepare::unread::RefreshReport;
 use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::stack_users::StackUser;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_identity::Principal;
 use formwork_planner::{Imports, KnownStacks, PlanRequest};
@@ -108,6 +109,8 @@ pub struct PlannedForma {
     pub lookups: Vec<formwork_forma_model::Lookup>,
     /// The files of a merged forma, and those that it leaves out.
     pub composition: formwork_forma_model::Composition,
+    /// The stacks outside it that use a value which it changes.
+    pub users: Vec<StackUser>,
     /// The resources that it has not read, unless it was to read all.
     pub refresh: Option<RefreshReport>,
     /// How many rules have checked how many changes, if there are rules.
@@ -131,6 +134,7 @@ impl From<ShownPlan> for PlannedForma {
             object_marks,
             refresh,
             rule_checks,
+            users,
         } = shown;
         Self {
             warnings,
@@ -142,6 +146,7 @@ impl From<ShownPlan> for PlannedForma {
             object_marks,
             refresh,
             rule_checks,
+            users,
             ..Self::past(plan, hash, changes)
         }
     }
@@ -163,6 +168,7 @@ impl PlannedForma {
             stacks: AffectedStacks::default(),
             object_marks: formwork_deploy::assess::guards::reviewed_objects::ObjectMarks::default(),
             lookups: Vec::new(),
+            users: Vec::new(),
             composition: formwork_forma_model::Composition::default(),
             refresh: None,
             rule_checks: None,
@@ -273,6 +279,7 @@ impl Formae {
     ) -> Result<AssessedPlan<'a>, ControlError> {
         self.projects.check_project_exists(project).await?;
         let (mut prepared, checks) = self.applies.prepare_with_rotations(clearance, project, request).await?;
+        prepared.declared_stacks = super::upstream::declared_stacks(&request.forma, &prepared.plan);
         // The notes are the source lines and variables for the history. Only a run records the authors of
         // policies.
         match intent {
@@ -291,6 +298,7 @@ impl Formae {
             let files = LocalFiles::new(&self.planner, &prepared.plan, &prepared.rows);
             Box::pin(files.record(Arc::make_mut(&mut prepared.plan))).await;
             prepared.file_changes = self.applies.file_changes(project, request, &checks.warnings).await?;
+            Box::pin(super::upstream::catch_up(&self.stacks, request, &mut prepared)).await?;
             if prepared.plan.is_no_op() {
                 prepared.confirms = super::stacks::confirmed_parts::of(request, &prepared.plan);
             }

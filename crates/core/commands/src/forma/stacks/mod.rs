@@ -117,6 +117,11 @@ pub struct StackDoc {
     /// The Terraform states that its roots have taken the place of.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) root_states: root_states::RecordedStates,
+    /// Its earlier lookups of outputs, whose answers some of its resources may still have.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) unconfirmed_lookups: Vec<formwork_forma_model::Lookup>,
+    #[serde(default, skip_serializing_if = "super::upstream::TakenValues::is_empty")]
+    pub(super) taken: super::upstream::TakenValues,
     /// The rows whose writes had replaced something when a restore or a rollback was to undo them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) undo_marks: super::undo::created::UndoMarks,
@@ -134,6 +139,11 @@ impl StackDoc {
     pub(crate) fn owner(&self) -> Owner {
         let environment = self.source_environment.as_ref().map(ToString::to_string);
         Owner { project: self.source_project.clone(), environment }
+    }
+
+    /// The forma of the last reconcile that changed it.
+    pub fn source_file(&self) -> Option<&str> {
+        self.source_file.as_deref()
     }
 
     /// The record after a forma is applied. An omitted description is kept. So are the policies of a stack that the
@@ -167,6 +177,8 @@ impl StackDoc {
             renamed_from: before.renamed_from,
             interrupted_renames: before.interrupted_renames,
             lookups: before.lookups,
+            unconfirmed_lookups: before.unconfirmed_lookups,
+            taken: before.taken,
             root_states: before.root_states,
             undo_marks: before.undo_marks,
             safeguards: match mode {
@@ -527,7 +539,8 @@ pub async fn confirmed(
     let has_outputs = unconfirmed_outputs::confirm(&record.id, &mut record.doc, ending);
     let has_flags = unconfirmed_safeguards::confirm(reader, &record.id, &mut record.doc, ending).await?;
     let has_renames = super::plan::former_rows::record(&record.id, &mut record.doc, ending);
-    if !has_outputs && !has_flags && !has_renames {
+    let has_answers = super::upstream::confirm(&record.id, &mut record.doc, ending);
+    if !has_outputs && !has_flags && !has_renames && !has_answers {
         return Ok(None);
     }
     let change = policies::rewrite(reader, &ending.plan.project, &record).await?;

@@ -50,6 +50,7 @@ mod rotation_losses;
 pub(crate) mod rules;
 mod saved_roots;
 mod sent_code;
+mod stack_users;
 mod step_permissions;
 mod unasked;
 mod unknown_outcomes;
@@ -139,6 +140,7 @@ static GUARDS: &[Guard] = &[
     guard!(in_use, Repeat::Always),
     guard!(unverified_targets),
     guard!(unused_targets),
+    guard!(stack_users),
     guard!(rules),
     // As late as it can be, so that little time is left for another operation to come between.
     guard!(outdated, Repeat::Always),

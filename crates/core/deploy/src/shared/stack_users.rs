@@ -1,0 +1,152 @@
+//! The stacks outside a plan that use a value which it changes. Such a stack keeps the old value until it is applied.
+
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, StackId};
+use formwork_rules::shell_word;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most names of one kind in a warning.
+const MAX_NAMED: usize = 20;
+
+/// A plan's effect on values that another stack uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ValueEffect {
+    /// They go with their whole stack.
+    Destroyed,
+    Removed,
+    Changed,
+    /// Their new values are known only after the apply.
+    Unknown,
+}
+
+impl ValueEffect {
+    /// Its name on the wire.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Destroyed | Self::Removed => "removed",
+            Self::Changed => "changed",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+/// A stack or a formation that uses values of another.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct UsingStack {
+    pub name: String,
+    pub id: StackId,
+    /// The project directory that owns it.
+    pub source_project: Option<String>,
+    /// The forma that it was last applied from.
+    pub source_file: Option<String>,
+}
+
+/// The values of one stack that a plan changes in one way, and that one stack outside it uses.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct StackUser {
+    /// The stack or formation that has the values.
+    pub upstream: String,
+    pub effect: ValueEffect,
+    /// The names of outputs, and referenced values as `label.property`.
+    pub values: BTreeSet<String>,
+    /// `None` stands for all that the caller may not see.
+    pub user: Option<UsingStack>,
+}
+
+/// A warning for each upstream and effect. `project` is the project directory that the request comes from.
+pub(crate) fn warnings(users: &[StackUser], project: Option<&str>) -> Vec<Diagnostic> {
+    let mut groups: BTreeMap<(&str, ValueEffect), Vec<&StackUser>> = BTreeMap::new();
+    for user in users {
+        groups.entry((&user.upstream, user.effect)).or_default().push(user);
+    }
+    let mut warnings = Vec::new();
+    for ((upstream, effect), group) in groups {
+        let visible: BTreeSet<&UsingStack> = group.iter().filter_map(|entry| entry.user.as_ref()).collect();
+        let mut names: Vec<String> = visible.iter().map(|user| format!("`{}`", user.name)).collect();
+        if group.iter().any(|entry| entry.user.is_none()) {
+            names.push("a hidden stack".to_owned());
+        }
+        let names = listed(&names);
+        let values: BTreeSet<&String> = group.iter().flat_map(|entry| &entry.values).collect();
+        let values = listed(&values.iter().map(|value| format!("`{value}`")).collect::<Vec<_>>());
+        let uses = |verb: &str| format!("This plan {verb} {values} of `{upstream}`, used by {names}");
+        let (message, hint) = match effect {
+            ValueEffect::Destroyed => (
+                format!("The outputs of the stack `{upstream}` were looked up by {names}"),
+                "destroy those stacks first. They keep the values, and cannot be applied without the outputs"
+                    .to_owned(),
+            ),
+            ValueEffect::Removed => {
+                (uses("removes"), format!("remove those uses first, and {}", apply_them(&visible, project)))
+            }
+            ValueEffect::Changed | ValueEffect::Unknown => (
+                uses(if effect == ValueEffect::Changed { "changes" } else { "may change" }),
+                format!(
+                    "afterwards, {}; or plan all stacks together with `--all`",
+                    apply_them(&visible, project)
+                ),
+            ),
+        };
+        let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message);
+        warnings.push(warning.refined(ErrorCode::OutputsInUse).hint(hint));
+    }
+    warnings
+}
+
+/// The advice to apply some stacks, with a command for each that has its forma in `project`.
+fn apply_them(users: &BTreeSet<&UsingStack>, project: Option<&str>) -> String {
+    let own = users.iter().filter(|user| user.source_project.as_deref() == project);
+    let files: BTreeSet<&str> = own.filter_map(|user| user.source_file.as_deref()).collect();
+    let commands: Vec<String> =
+        files.into_iter().map(|file| format!("`formwork apply {}`", shell_word(file))).collect();
+    if commands.is_empty() {
+        return "apply each of those stacks".to_owned();
+    }
+    format!("apply each of those stacks ({})", listed(&commands))
+}
+
+fn listed(names: &[String]) -> String {
+    if names.len() <= MAX_NAMED {
+        return names.join(", ");
+    }
+    format!("{} and {} more", names[..MAX_NAMED].join(", "), names.len() - MAX_NAMED)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn user(effect: ValueEffect, value: &str, stack: Option<(&str, &str)>) -> StackUser {
+        let user = stack.map(|(name, project)| UsingStack {
+            name: name.to_owned(),
+            id: StackId::from(name),
+            source_project: Some(project.to_owned()),
+            source_file: Some(format!("my apps/{name}.pkl")),
+        });
+        StackUser { upstream: "db".to_owned(), effect, values: [value.to_owned()].into(), user }
+    }
+
+    #[test]
+    fn a_warning_names_the_users_and_has_commands_only_for_those_of_the_same_project() {
+        let users = [
+            user(ValueEffect::Changed, "port", Some(("billing", "shop"))),
+            user(ValueEffect::Changed, "host", Some(("reports", "other"))),
+            user(ValueEffect::Changed, "port", None),
+            user(ValueEffect::Removed, "zone", None),
+        ];
+        let found = warnings(&users, Some("shop"));
+        let lines: Vec<&str> = found
+            .iter()
+            .flat_map(|warning| [&*warning.message, warning.hint.as_deref().unwrap_or("")])
+            .collect();
+        assert_eq!(
+            lines,
+            [
+                "This plan removes `zone` of `db`, used by a hidden stack",
+                "remove those uses first, and apply each of those stacks",
+                "This plan changes `host`, `port` of `db`, used by `billing`, `reports`, a hidden stack",
+                "afterwards, apply each of those stacks (`formwork apply 'my apps/billing.pkl'`); or plan all stacks \
+                 together with `--all`",
+            ]
+        );
+    }
+}
