@@ -32,6 +32,17 @@ pub struct Handover {
 }
 
 impl Handover {
+    /// Follows steps to their new ids. `ids` is indexed by the old ones.
+    pub fn renumber(&mut self, ids: &[StepId]) {
+        fn renumber_keys<T>(facts: &mut BTreeMap<StepId, T>, ids: &[StepId]) {
+            *facts =
+                std::mem::take(facts).into_iter().map(|(step, fact)| (ids[step.index()], fact)).collect();
+        }
+        renumber_keys(&mut self.requested, ids);
+        renumber_keys(&mut self.edited, ids);
+        renumber_keys(&mut self.private_bytes, ids);
+    }
+
     /// The slots to store: these secrets, and one for each fact.
     pub fn stored_with(&self, secrets: &SecretSlots) -> SecretSlots {
         let Self { parallelism, decided, requested, group_reads, edited, private_bytes } = self;

@@ -1,6 +1,7 @@
 //! Applying a forma.
 
 use super::Formae;
+use super::plan::unchanged_stacks::{Narrowed, narrow};
 use super::stacks::origin::Origin;
 use super::start::show_or_start;
 use crate::forma::PlannedForma;
@@ -75,8 +76,10 @@ impl Formae {
         request: &ApplyForma,
     ) -> Result<AppliedForma, ControlError> {
         let project = self.authoriser.project_to_write(principal, request.project_id.as_ref(), APPLY).await?;
+        let Narrowed { request, unchanged } = narrow(self, principal, &project, request, Intent::Run).await?;
+        let request = &*request;
         let clearance = &self.planner.authorise(principal, &project, Purpose::Apply, &request.forma).await?;
-        let assessed = self.assess_forma(clearance, &project, request, Intent::Run).await?;
+        let assessed = self.assess_forma(clearance, &project, request, unchanged, Intent::Run).await?;
         let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
         // Watch the operation, in order to restore the previous state if it fails and the request asks for
         // that.

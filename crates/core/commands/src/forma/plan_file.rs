@@ -8,6 +8,7 @@ use super::Formae;
 use super::destroy::saved_destroy::{SavedDestroy, declared_roots};
 use super::lookups::SavedRead;
 use super::plan::shared_targets::shared_targets;
+use super::plan::unchanged_stacks::{Narrowed, narrow};
 use super::stacks::NamedStack;
 use super::stacks::origin::{Origin, Owners};
 use super::start::{labels_of, show_or_start};
@@ -107,6 +108,9 @@ struct SealedPart {
     /// The reads of data sources that it repeats.
     #[serde(default)]
     reads: Vec<SavedRead>,
+    /// The answers that its lookups of its own stacks had before the plan.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    earlier_outputs: Vec<formwork_forma_model::Lookup>,
     /// The request of a destroy, which needs no other inputs but `after_operation` and `confirmations`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     destroy: Option<SavedDestroy>,
@@ -150,10 +154,14 @@ impl Formae {
     ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
         Box::pin(async move {
             let project = formwork_access::authorise::project_of(principal, request.project_id.as_ref())?;
+            let after_operation = SavedAt::latest_operation(&*self.reader, &project).await?;
+            let mut earlier_outputs = self.saved_lookups.own_outputs(&project, &request.forma).await?;
+            let Narrowed { request, unchanged } = narrow(self, principal, &project, request, intent).await?;
+            let request = &*request;
+            earlier_outputs.retain(|earlier| request.forma.lookups.iter().any(|own| own.asks_as(earlier)));
             let clearance =
                 &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
-            let after_operation = SavedAt::latest_operation(&*self.reader, &project).await?;
-            let preview = self.assess_forma(clearance, &project, request, intent).await?.preview();
+            let preview = self.assess_forma(clearance, &project, request, unchanged, intent).await?.preview();
             if !ModuleDecisions::are_all_planned(&preview.prepared, &request.options.decisions) {
                 return Err(ControlError::validation(
                     "A saved plan cannot include decisions about `unknown_outcomes`: give them when you apply it.",
@@ -199,6 +207,7 @@ impl Formae {
                     .saved_lookups
                     .reads_to_repeat(clearance, request, &planned.plan, &planned.changes)
                     .await?,
+                earlier_outputs,
                 destroy: None,
                 sealed_plan,
             };
@@ -339,7 +348,9 @@ impl Formae {
                 rows.extend(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?);
             }
             inputs.check_rows_unchanged(&public.plan, &rows)?;
-            self.saved_lookups.check_lookups_unchanged(&public.plan, &public.lookups).await?;
+            self.saved_lookups
+                .check_lookups_unchanged(&public.plan, &public.lookups, &rest.earlier_outputs)
+                .await?;
             self.saved_lookups
                 .check_answers_unchanged(clearance, &project, &rest.reads, request.simulate)
                 .await?;

@@ -83,6 +83,9 @@ pub struct PreparedPlan {
     pub file_changes: Vec<ObjectChange>,
     /// The parts of stacks that it confirms, if it needs no operation.
     pub confirms: PartsByStack,
+    /// For a merged forma: the whole plan, with only the stacks that this one leaves out as unchanged. Their reads and the
+    /// versions of their providers are recorded as by an apply without changes.
+    pub unchanged: Option<Box<Self>>,
     /// The facts about its source that the history keeps.
     pub notes: Notes,
     /// The places that planning has checked, or that a saved plan was made for.
@@ -135,6 +138,7 @@ impl PreparedPlan {
             declared_stacks: BTreeSet::new(),
             file_changes: Vec::new(),
             confirms: PartsByStack::new(),
+            unchanged: None,
             notes: Notes::default(),
             known_places: Places::default(),
             adopt_unchanged: BTreeSet::new(),

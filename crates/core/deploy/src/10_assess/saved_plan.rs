@@ -110,6 +110,8 @@ impl Assessor {
             overwrite_consent: _,
             remains: _,
             stack_secrets: _,
+            // Other applies may read those stacks before it runs.
+            unchanged: _,
             // Such plans are not saved.
             is_incomplete: _,
             state_edit: _,

@@ -6,6 +6,7 @@ mod provenance;
 mod read_log;
 mod side_records;
 mod stranded;
+mod unchanged_stacks;
 
 use crate::assess::assessment::GuardFacts;
 use crate::assess::locks::LockChecker;
@@ -96,7 +97,7 @@ impl Starter {
     ) -> Result<Started, ControlError> {
         let _stage = Stage::for_plan("start", assessed.plan());
         let _phase = progress::enter(Phase::Starting);
-        let AssessedPlan { prepared, request, mut assessment } = assessed;
+        let AssessedPlan { mut prepared, request, mut assessment } = assessed;
         let clearance = request.clearance;
         if request.intent != Intent::Run || !clearance.is_for_change() {
             return Err(ControlError::new(WireCode::InternalError, "A preview cannot start an operation."));
@@ -107,6 +108,7 @@ impl Starter {
             return Ok(Started { operation: None, shown });
         }
         let facts = assessment.facts;
+        self.record_unchanged_stacks(clearance, &mut prepared).await?;
         // A plan without changes starts no operation, but what planning has learnt is still recorded.
         if !prepared.needs_operation(self.conventions) {
             let records = self.side_records(&prepared, &facts, None).await?;

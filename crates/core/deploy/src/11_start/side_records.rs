@@ -39,15 +39,24 @@ impl Starter {
         for (target, record) in &facts.displacements {
             places.extend(record.writes(&plan.project, target));
         }
+        Ok(SideRecords { places, ..self.stack_notes(prepared, beginning).await? })
+    }
+
+    /// The side records of a plan that are only notes about its stacks.
+    pub(super) async fn stack_notes(
+        &self,
+        prepared: &PreparedPlan,
+        beginning: Option<Beginning<'_>>,
+    ) -> Result<SideRecords, ControlError> {
         let mut notes = self.read_log_writes(prepared, beginning).await?;
-        for (stack, write) in self.versions.writes(plan, &prepared.rows).await? {
+        for (stack, write) in self.versions.writes(&prepared.plan, &prepared.rows).await? {
             // Another operation that is running takes its versions from the record.
             if beginning.is_some() || self.reader.lease(&stack).await?.is_none() {
                 notes.push((stack, write));
             }
         }
         notes.extend(self.file_writes(prepared).await?);
-        Ok(SideRecords { places, notes })
+        Ok(SideRecords { places: Vec::new(), notes })
     }
 
     /// The plan's [file changes](PreparedPlan::file_changes) that still apply.

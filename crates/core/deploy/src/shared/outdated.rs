@@ -11,7 +11,7 @@ pub fn outdated(subject: &str) -> ControlError {
 }
 
 /// The id of the record that a write depends on, with its expected version: `None` if it must not exist.
-pub(crate) fn expected_version(write: &ObjectWrite) -> Option<(&str, Option<u64>)> {
+pub fn expected_version(write: &ObjectWrite) -> Option<(&str, Option<u64>)> {
     match write {
         ObjectWrite::Insert(object) => Some((&object.id, None)),
         ObjectWrite::Update(change) if change.expected_version.is_some() => {

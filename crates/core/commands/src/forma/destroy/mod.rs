@@ -430,6 +430,11 @@ impl Formae {
                 ..self.planner.plan_destroy(&project, &all, &to_delete).await?
             };
             prepared.secrets.extend(credentials);
+            let plan = Arc::make_mut(&mut prepared.plan);
+            self.stacks.order_as_applied(request.what.forma(), plan, &mut prepared.handover).await?;
+            if prepared.plan.order.is_some() {
+                prepared.hash = prepared.plan.hash();
+            }
             Box::pin(self.pipeline.preparer.complete_hooks(clearance, &mut prepared, &all)).await?;
             if let Some(forma) = request.what.whole_forma() {
                 let run = FormaRun { forma, origin, project_id: request.project_id.as_ref(), destroys: true };

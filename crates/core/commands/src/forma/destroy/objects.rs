@@ -43,7 +43,7 @@ impl Formae {
             let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
             let clearance = &self.planner.authorise(principal, project, purpose, &request.forma).await?;
             check_no_dependents(clearance, call, &self.stacks.stack_rows(project).await?)?;
-            let assessed = self.assess_forma(clearance, project, &request, intent).await?;
+            let assessed = self.assess_forma(clearance, project, &request, None, intent).await?;
             check_nothing_else_changes(&assessed, call)?;
             let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
             applied.planned.drift.clear();

@@ -1,11 +1,11 @@
-//! Rejects a saved plan that would change an existing object if outputs that it looked up have changed since.
+//! Rejects a saved plan if outputs that it looked up have changed since. That of a single forma may still create objects.
 
 use super::{DataLookups, OutputLookups, WantedOutputs};
 use crate::conventions::FormationNames;
 use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::{Action, Json, Plan, ProjectId, WireCode};
 use formwork_deploy::pipeline::Pipeline;
-use formwork_forma_model::{Lookup, LookupKind};
+use formwork_forma_model::{Forma, Lookup, LookupKind};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_store_core::{HistoryKey, Reader};
@@ -36,8 +36,28 @@ impl SavedLookups {
         }
     }
 
+    /// The present answers to a merged forma's lookups of its own stacks, with null where there is none. The forma has the
+    /// planned answers, so only these can show that somebody else has changed an output.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub(in crate::forma) async fn own_outputs(
+        &self,
+        project: &ProjectId,
+        forma: &Forma,
+    ) -> Result<Vec<Lookup>, ControlError> {
+        let mut answers = Vec::new();
+        for lookup in &forma.lookups {
+            if lookup.kind == LookupKind::Stack && forma.part_of(&lookup.name).is_some() {
+                let values = self.present_outputs(project, lookup).await?.unwrap_or_default();
+                answers.push(Lookup { values, ..lookup.clone() });
+            }
+        }
+        Ok(answers)
+    }
+
     /// Compares the outputs that a saved plan has looked up with the present ones. The caller learns only whether they
-    /// differ, and so needs no permission to read them.
+    /// differ, and so needs no permission to read them. `earlier` has the plan's [own outputs](Self::own_outputs).
     ///
     /// # Errors
     /// `PLAN_OUTDATED`; `OPERATION_IN_PROGRESS` if it is too early to tell.
@@ -45,15 +65,18 @@ impl SavedLookups {
         &self,
         plan: &Plan,
         lookups: &[Lookup],
+        earlier: &[Lookup],
     ) -> Result<(), ControlError> {
         let mut actions = plan.steps.iter().map(|step| &step.action);
         let changes_existing_object = actions
             .any(|action| *action == Action::Forget || action.has_effect() && *action != Action::Create);
-        if !changes_existing_object {
+        if !changes_existing_object && plan.order.is_none() {
             return Ok(());
         }
         for lookup in lookups.iter().filter(|lookup| lookup.kind != LookupKind::Data) {
-            if self.present_outputs(&plan.project, lookup).await?.as_ref() != Some(&lookup.values) {
+            let present = self.present_outputs(&plan.project, lookup).await?.unwrap_or_default();
+            let expected = earlier.iter().find(|earlier| earlier.asks_as(lookup)).unwrap_or(lookup);
+            if present != expected.values {
                 self.check_source_idle(&plan.project, lookup).await?;
                 let message =
                     format!("The plan was made with {lookup}, which have changed since. Plan again.");

@@ -141,6 +141,9 @@ impl FormaPlanner {
         let choices = command.choices();
         // The guards must see the excluded rows too.
         input.rows.extend(input.exclusion.into_rows());
+        if matches!(command, Command::Restore(survey) if survey.has_stack_order()) {
+            self.stacks.order_as_applied(None, &mut output.plan, &mut output.handover).await?;
+        }
         let is_undo = matches!(command, Command::Restore(_) | Command::RollBack(_));
         let marked = created::marked_rows(&*self.reader, &output.plan, &input.rows).await?;
         created::put_back(&mut output.plan, &input.rows, &self.catalog, &|row| {

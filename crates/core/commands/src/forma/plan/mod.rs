@@ -42,6 +42,7 @@ mod source_rows;
 mod stored_credentials;
 mod stored_variables;
 pub(super) mod targets;
+pub(super) mod unchanged_stacks;
 pub(super) mod validate;
 mod whole_numbers;
 
@@ -79,6 +80,7 @@ use futures_util::future::BoxFuture;
 use source_rows::SourceRows;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use unchanged_stacks::{Narrowed, UnchangedStacks, narrow};
 
 /// A forma's plan, with the details that are shown to the user.
 #[derive(Clone, Debug)]
@@ -256,9 +258,13 @@ impl Formae {
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
+            let Narrowed { request, unchanged } =
+                narrow(self, principal, &project, request, Intent::Preview).await?;
+            let request = &*request;
             let clearance =
                 &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
-            let preview = self.assess_forma(clearance, &project, request, Intent::Preview).await?.preview();
+            let preview =
+                self.assess_forma(clearance, &project, request, unchanged, Intent::Preview).await?.preview();
             let snapshot = plan_snapshot(&self.pipeline, &self.catalog, request, &preview.prepared).await?;
             Ok(PlannedForma {
                 lookups: request.forma.lookups.clone(),
@@ -269,16 +275,18 @@ impl Formae {
         })
     }
 
-    /// Plans a forma, and assesses its plan.
+    /// Plans a forma, and assesses its plan. `unchanged` has the stacks that were [left out](narrow) of it.
     pub(super) async fn assess_forma<'a>(
         &self,
         clearance: &'a Clearance,
         project: &ProjectId,
         request: &'a ApplyForma,
+        unchanged: Option<Box<UnchangedStacks>>,
         intent: Intent,
     ) -> Result<AssessedPlan<'a>, ControlError> {
         self.projects.check_project_exists(project).await?;
-        let (mut prepared, checks) = self.applies.prepare_with_rotations(clearance, project, request).await?;
+        let (mut prepared, mut checks) =
+            self.applies.prepare_with_rotations(clearance, project, request).await?;
         prepared.declared_stacks = super::upstream::declared_stacks(&request.forma, &prepared.plan);
         // The notes are the source lines and variables for the history. Only a run records the authors of
         // policies.
@@ -302,6 +310,9 @@ impl Formae {
             if prepared.plan.is_no_op() {
                 prepared.confirms = super::stacks::confirmed_parts::of(request, &prepared.plan);
             }
+        }
+        if let Some(unchanged) = unchanged {
+            unchanged.add_to(&mut prepared, &mut checks);
         }
         // If the request asks for a restore after a failure, prepare what that needs.
         Box::pin(self.restorer.arm(clearance, &mut prepared, &request.options, intent)).await?;

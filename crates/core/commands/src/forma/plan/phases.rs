@@ -21,7 +21,7 @@ use crate::forma::objects::requests;
 use crate::forma::secrets::secret_settings;
 use crate::forma::stacks::settings::{self, SettingChange};
 use crate::forma::stacks::stack_alias::{self, StackRename, StackRenamer};
-use crate::forma::stacks::{NamedStack, RecordChanges, paused};
+use crate::forma::stacks::{NamedStack, RecordChanges, paused, upstreams};
 use crate::forma::state::reaped::ReapedTargets;
 use crate::forma::{ApplyForma, FormaPlanner, FormaStacks, lookups};
 use crate::planning::admit_declarations;
@@ -323,6 +323,7 @@ impl ApplyPlanner {
             patch_marks::mark(input, plan);
         }
         requests::hand_over(&input.desired, plan, &mut state.output.handover)?;
+        upstreams::order_as_declared(&request.forma, plan, &mut state.output.handover);
         Ok(Planned { state, findings })
     }
 

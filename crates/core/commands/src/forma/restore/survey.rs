@@ -418,6 +418,11 @@ impl ApplyProgress {
 }
 
 impl Survey {
+    /// Whether the stacks of the apply had an order, which its restore then has too.
+    pub(in crate::forma) fn has_stack_order(&self) -> bool {
+        self.plan.order.is_some()
+    }
+
     /// Whether a resource is a generator that the apply has given a new value.
     pub(super) fn has_drawn(&self, change: &ChangedResource) -> bool {
         !change.has_failed && change.write.and_then(|step| self.plan.step(step)).is_some_and(draws_again)

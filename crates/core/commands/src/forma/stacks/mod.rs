@@ -17,6 +17,7 @@ pub mod settings;
 pub(super) mod stack_alias;
 mod unconfirmed_outputs;
 mod unconfirmed_safeguards;
+pub(super) mod upstreams;
 
 use super::FormaStacks;
 use super::effects::Author;
@@ -122,6 +123,9 @@ pub struct StackDoc {
     pub(super) unconfirmed_lookups: Vec<formwork_forma_model::Lookup>,
     #[serde(default, skip_serializing_if = "super::upstream::TakenValues::is_empty")]
     pub(super) taken: super::upstream::TakenValues,
+    /// The stacks that it comes after by a declared dependency, as of its last apply together with them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) after: BTreeSet<String>,
     /// The rows whose writes had replaced something when a restore or a rollback was to undo them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) undo_marks: super::undo::created::UndoMarks,
@@ -180,6 +184,7 @@ impl StackDoc {
             unconfirmed_lookups: before.unconfirmed_lookups,
             taken: before.taken,
             root_states: before.root_states,
+            after: before.after,
             undo_marks: before.undo_marks,
             safeguards: match mode {
                 Mode::Reconcile => stack.safeguards,
@@ -425,6 +430,7 @@ impl FormaStacks {
             }
             if records_origin {
                 origin.record(&mut after);
+                upstreams::record(forma, &mut after);
                 after.source_inputs = self.inputs_digest(forma.inputs_of(label));
                 after.lookups = super::lookups::kept(forma, label);
                 if forma.resources.iter().any(|resource| *resource.stack == **label) {
@@ -443,6 +449,7 @@ impl FormaStacks {
                 && before.source_inputs == after.source_inputs
                 && before.resources_file == after.resources_file;
             let is_same_otherwise = before.lookups == after.lookups
+                && before.after == after.after
                 && before.root_states == after.root_states
                 && before.unconfirmed_safeguards == after.unconfirmed_safeguards;
             if record.is_some() && changes.is_empty() && is_same_origin && is_same_otherwise {

@@ -6,7 +6,7 @@
 
 use super::behind::Upstreams;
 use crate::forma::plan::stack_labels;
-use crate::forma::stacks::{StackDoc, StackRecord, policies};
+use crate::forma::stacks::{StackDoc, StackRecord, policies, upstreams};
 use crate::forma::{ApplyForma, FormaStacks, lookups};
 use formwork_core_model::{Action, Mode, Plan, RowId, StackId};
 use formwork_deploy::prepare::PreparedPlan;
@@ -69,7 +69,7 @@ pub(in crate::forma) async fn catch_up(
 ) -> Result<(), ControlError> {
     let reader = &*stacks.reader;
     let project = &prepared.plan.project;
-    for label in all_labels(&request.forma) {
+    for label in stack_labels(&request.forma) {
         let Some(stored) = stacks.known_stack(project, &label).await?.record else { continue };
         let writes = prepared.records.iter_mut().filter_map(|write| match write {
             ObjectWrite::Update(change) => Some(change),
@@ -111,6 +111,7 @@ async fn caught_up(
     let changes: Vec<_> =
         plan.steps.iter().filter(|step| step.stack == stored.id && step.action != Action::NoOp).collect();
     if is_whole {
+        upstreams::record(forma, &mut doc);
         let answers: Vec<Lookup> =
             lookups::kept(forma, &doc.label).into_iter().filter(is_of_outputs).collect();
         if !doc.lookups.iter().filter(|lookup| is_of_outputs(lookup)).eq(&answers) {
