@@ -3,6 +3,7 @@
 
 use crate::discovery_coverage::{TargetCoverage, check_patterns, keep_default_marks, selected};
 use crate::health::HealthMonitor;
+use crate::managed_secrets::ManagedSecrets;
 use crate::nested_roots::NestedRoots;
 use formwork_access::actors::system_principal;
 use formwork_access::projects::ProjectRecords;
@@ -168,13 +169,14 @@ impl Discovery {
                 });
             }
             let mut all = DiscoveryReport::default();
+            let mut secrets = ManagedSecrets::default();
             for target in targets {
                 if target.is_reaped() {
                     all.leave_out(target, Failure::new(WireCode::TargetReaped, ReapedTargets::REASON));
                 } else if self.catalog.lacks_plugin_for(target) {
                     all.leave_out(target, Failure::new(WireCode::PluginUnavailable, "no plugin serves it"));
                 } else {
-                    self.discover_at(principal, &project, target, patterns, &mut all).await?;
+                    self.discover_at(principal, &project, target, patterns, &mut secrets, &mut all).await?;
                 }
             }
             Ok(all)
@@ -204,6 +206,7 @@ impl Discovery {
                 targets.retain(|row| {
                     row.current.is_some() && row.as_target().is_discoverable() && !row.is_reaped()
                 });
+                let mut secrets = ManagedSecrets::default();
                 for target in targets {
                     // A changed target has a new generation, and so no timer: it is scanned soon.
                     let key = (target.id.clone(), target.generation);
@@ -212,8 +215,14 @@ impl Discovery {
                         timers.0.get(&key).copied().unwrap_or(now.plus(FIRST_SCAN_DELAY.min(interval)));
                     if due <= now {
                         let principal = system_principal(DISCOVERY_ACTOR, &project);
-                        let scan =
-                            self.discover_at(&principal, &project, &target, &[], all.get_or_insert_default());
+                        let scan = self.discover_at(
+                            &principal,
+                            &project,
+                            &target,
+                            &[],
+                            &mut secrets,
+                            all.get_or_insert_default(),
+                        );
                         if let Err(error) = VersionChoice::default().scope(scan).await {
                             let error = &error as &dyn std::error::Error;
                             tracing::warn!(%project, target = %target.label, error, "discovery failed");
@@ -235,13 +244,14 @@ impl Discovery {
         project: &ProjectId,
         target: &Row,
         patterns: &[String],
+        secrets: &mut ManagedSecrets,
         all: &mut DiscoveryReport,
     ) -> Result<(), ControlError> {
         let effect = Effect::UseTarget(target.label.to_string());
         let clearance =
             &self.pipeline.authoriser.authorise(principal, project, Purpose::Apply, effect.into()).await?;
         let earlier = self.earlier_docs(project, target).await?;
-        let mut request = self.discover_request(clearance, project, target, &earlier).await?;
+        let mut request = self.discover_request(clearance, project, target, &earlier, secrets).await?;
         // The request has chosen the provider's version, and with it the types.
         let types = selected(self.catalog.types_at(target), patterns);
         request.types.clone_from(&types.listed);
@@ -325,16 +335,15 @@ impl Discovery {
         project: &ProjectId,
         target: &Row,
         earlier: &[UnmanagedDoc],
+        secrets: &mut ManagedSecrets,
     ) -> Result<DiscoverRequest, ControlError> {
         let mut labels: BTreeMap<_, _> = earlier
             .iter()
             .map(|doc| ((doc.type_name.clone(), doc.native_id.clone()), doc.label.clone()))
             .collect();
         let mut managed = BTreeSet::new();
-        let rows = self.pipeline.locator.rows_of(project).await?;
-        let is_on_target =
-            |row: &&Row| row.target().is_some_and(|name| name.as_str() == target.label.as_str());
-        for row in rows.iter().filter(is_on_target) {
+        let rows = self.pipeline.locator.rows_at(project, target).await?;
+        for row in &rows {
             for (type_name, native_id) in row.objects() {
                 let object = (type_name.clone(), native_id.clone());
                 labels.insert(object.clone(), row.label.to_string());
@@ -342,13 +351,13 @@ impl Discovery {
             }
         }
         // Versions may spell an object's id differently, so those of the target's stacks serve if no lock file names one.
-        self.pipeline
-            .versions
-            .adopt(rows.iter().filter(is_on_target).map(|row| row.stack.clone()).collect())
-            .await?;
+        self.pipeline.versions.adopt(rows.iter().map(|row| row.stack.clone()).collect()).await?;
+        secrets.update(&*self.reader, &self.pipeline.locator, project, self.catalog.hints()).await?;
         // Load the former secret paths after the rows: if an object has just left the rows, its record exists by then.
         let mut secret_paths = former_secrets::load(&*self.reader, project).await?;
-        former_secrets::add_managed(&mut secret_paths, &rows, self.catalog.hints());
+        for (type_name, digests) in &secrets.digests {
+            secret_paths.add_digests(type_name, &Vec::from_iter(digests.iter().cloned()));
+        }
         Ok(DiscoverRequest {
             project: project.clone(),
             actor: principal.actor.clone(),

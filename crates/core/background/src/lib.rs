@@ -5,11 +5,13 @@
 
 #![allow(missing_docs, reason = "most public items only serve the other crates of the use cases")]
 
+mod activity;
 pub mod discovery;
 pub mod discovery_coverage;
 pub mod health;
 pub mod instance;
 pub mod job_leases;
+mod managed_secrets;
 mod nested_roots;
 mod new_drift;
 pub mod policy_schedule;

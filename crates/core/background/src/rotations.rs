@@ -1,11 +1,12 @@
 //! Rotates the generators that are due, and finishes the rotations that have not yet updated every resource.
 
+use crate::activity::Activity;
 use crate::stack_policies::PolicyAction;
 use formwork_access::actors::{ROTATOR, system_principal};
 use formwork_access::projects::ProjectRecords;
 use formwork_commands::forma::stacks::StackRecord;
 use formwork_commands::forma::{FormaStacks, Formae, Rotate};
-use formwork_core_model::generator::{generation, is_generator};
+use formwork_core_model::generator::{KEY_PAIR, PASSWORD, generation, is_generator};
 use formwork_core_model::{ErrorCode, OperationId, ProjectId, Row, RowId, StackId, Timestamp, WireCode};
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_engine::Clock;
@@ -30,8 +31,8 @@ const REMINDER_MILLIS: u64 = 24 * 3_600_000;
 /// A server's memory of the generators. It starts empty, so a restarted server checks each at once.
 #[derive(Debug, Default)]
 pub struct RotationTimers {
-    /// The number of each project's latest operation, once no operation may still change a watched stack.
-    projects: BTreeMap<ProjectId, u64>,
+    /// The operations of each project when its stacks were last looked at.
+    projects: BTreeMap<ProjectId, Activity>,
     stacks: BTreeMap<StackId, WatchedStack>,
 }
 
@@ -43,14 +44,6 @@ struct WatchedStack {
     generators: BTreeMap<RowId, WatchedGenerator>,
     /// Whether a failure to read it has been logged.
     is_unreadable: bool,
-}
-
-/// The result of looking at a stack.
-enum Look {
-    Unchanged,
-    Changed,
-    /// Its last operation still runs, so it is left for a later call.
-    Busy,
 }
 
 #[derive(Debug)]
@@ -106,7 +99,8 @@ impl RotationSchedules {
             let mut actions = Vec::new();
             let mut existing = BTreeSet::new();
             for project in self.projects.ids().await? {
-                let stacks = self.stacks.readable_stacks(&project).await?;
+                let stacks =
+                    self.stacks.readable_with_types(&project, vec![PASSWORD.into(), KEY_PAIR.into()]).await?;
                 // A failure in one project must not stop the others, nor the generators that are known.
                 if let Err(error) = self.watch(&project, &stacks, timers).await {
                     let error = &error as &dyn std::error::Error;
@@ -134,60 +128,49 @@ impl RotationSchedules {
         })
     }
 
-    /// Reads the generators of the stacks that have had an operation. An idle project costs one query.
+    /// Reads the generators of those of these stacks that have had an operation. An idle project reads no stack.
     async fn watch(
         &self,
         project: &ProjectId,
         stacks: &[StackRecord],
         timers: &mut RotationTimers,
     ) -> Result<(), ControlError> {
-        let latest =
-            formwork_deploy::shared::request::options::SavedAt::latest_operation(&*self.reader, project)
-                .await?;
-        if timers.projects.get(project) == Some(&latest) {
+        if stacks.is_empty() {
             return Ok(());
         }
-        let mut is_idle = true;
-        let mut has_changed = false;
+        let activity = Activity::of(&*self.reader, project).await?;
+        let has_changed = timers.projects.get(project) != Some(&activity);
         for stack in stacks {
             let watched = timers.stacks.entry(stack.id.clone()).or_default();
-            match self.watch_stack(&stack.id, watched).await {
-                Ok(Look::Unchanged) => {}
-                Ok(Look::Changed) => has_changed = true,
-                Ok(Look::Busy) => is_idle = false,
-                // A damaged row stops the schedules of its own stack only, until it is repaired.
-                Err(error) => {
-                    if !std::mem::replace(&mut watched.is_unreadable, true) {
-                        let error = &error as &dyn std::error::Error;
-                        tracing::warn!(%project, stack = stack.doc.label, error, "cannot read a stack's generators");
-                    }
-                    is_idle = false;
-                }
+            if has_changed {
+                // A resource of any stack may have been bound while a rotation ran.
+                watched.generators.values_mut().for_each(|generator| generator.is_settled = false);
+            } else if watched.operations.is_some() && !watched.is_unreadable {
+                continue;
+            }
+            // A damaged row stops the schedules of its own stack only, until it is repaired.
+            if let Err(error) = self.watch_stack(&stack.id, watched).await
+                && !std::mem::replace(&mut watched.is_unreadable, true)
+            {
+                let error = &error as &dyn std::error::Error;
+                tracing::warn!(%project, stack = stack.doc.label, error, "cannot read a stack's generators");
             }
         }
-        if has_changed {
-            // A resource of any stack may have been bound while a rotation ran.
-            for stack in stacks {
-                for generator in timers.stacks.entry(stack.id.clone()).or_default().generators.values_mut() {
-                    generator.is_settled = false;
-                }
-            }
-        }
-        if is_idle {
-            timers.projects.insert(project.clone(), latest);
-        }
+        timers.projects.insert(project.clone(), activity);
         Ok(())
     }
 
-    /// Reads the generators of a stack, if an operation has ended there since they were last read.
-    async fn watch_stack(&self, stack: &StackId, watched: &mut WatchedStack) -> Result<Look, ControlError> {
+    /// Reads the generators of a stack, if an operation has ended there since they were last read. While its last operation
+    /// runs, it is left for a later call.
+    async fn watch_stack(&self, stack: &StackId, watched: &mut WatchedStack) -> Result<(), ControlError> {
         let total = self.reader.operations(stack, 0, 0).await?.total;
         if watched.operations == Some(total) {
-            return Ok(Look::Unchanged);
+            watched.is_unreadable = false;
+            return Ok(());
         }
         let last = self.reader.operations(stack, 1, total.saturating_sub(1)).await?.items.pop();
         if last.is_some_and(|last| last.finished_at.is_none()) {
-            return Ok(Look::Busy);
+            return Ok(());
         }
         let rows = self.reader.rows(stack).await?;
         let mut earlier = std::mem::take(&mut watched.generators);
@@ -203,7 +186,7 @@ impl RotationSchedules {
         }
         watched.operations = Some(total);
         watched.is_unreadable = false;
-        Ok(Look::Changed)
+        Ok(())
     }
 
     /// Does the work of one generator's schedule, if it has any, and returns the operation.

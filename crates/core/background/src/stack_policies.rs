@@ -93,9 +93,9 @@ impl StackPolicies {
             let mut existing = BTreeSet::new();
             for project in self.projects.ids().await? {
                 let mut named = None;
-                for stack in self.stacks.readable_stacks(&project).await? {
+                for stack in self.stacks.readable_with_policies(&project).await? {
                     existing.insert(stack.id.clone());
-                    if stack.doc.policies.is_empty() || stack.doc.policies_paused {
+                    if stack.doc.policies_paused {
                         continue;
                     }
                     if named.is_none() {

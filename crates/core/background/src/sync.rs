@@ -48,6 +48,8 @@ const TURNS_OF_MODULES: u32 = 2;
 const CHUNK_SIZE: usize = 128;
 /// How many objects of a target are read first. If all of these fail, the rest are not read.
 const PROBE_SIZE: usize = 4;
+/// How many stacks are read at a time to find the objects that are due.
+const STACKS_PER_READ: usize = 50;
 /// The maximum number of objects in one scheduled round.
 const MAX_PER_ROUND: usize = 2_000;
 
@@ -181,9 +183,10 @@ impl Syncer {
             }
             let mut all = Vec::new();
             let mut candidates = Vec::new();
+            let only = timers.due_stacks(cadence, now);
             for project in self.projects.ids().await? {
                 let principal = system_principal(SYNC_ACTOR, &project);
-                match self.objects_of(&principal, &project).await {
+                match self.objects_of(&principal, &project, only.as_ref()).await {
                     Ok((stacks, found)) => {
                         candidates.extend(found);
                         all.push((principal, project, stacks));
@@ -193,7 +196,12 @@ impl Syncer {
             }
             let due: BTreeSet<RowId> =
                 timers.due(&candidates, cadence, now, MAX_PER_ROUND).rows.into_iter().collect();
-            drop(candidates);
+            candidates.retain(|candidate| due.contains(&candidate.row));
+            let due_stacks: BTreeSet<StackId> =
+                candidates.into_iter().map(|candidate| candidate.stack).collect();
+            for (.., stacks) in &mut all {
+                stacks.retain(|stack| due_stacks.contains(&stack.id));
+            }
             if due.is_empty() {
                 return Ok(None);
             }
@@ -219,17 +227,20 @@ impl Syncer {
         })
     }
 
-    /// The stacks of a project, and their objects that can be synced.
+    /// The stacks of a project, or `only` some, and their objects that can be synced.
     async fn objects_of(
         &self,
         principal: &Principal,
         project: &ProjectId,
+        only: Option<&BTreeSet<StackId>>,
     ) -> Result<(Vec<StackRef>, Vec<Candidate>), ControlError> {
-        let stacks = self.watched.readable(principal, project).await?;
+        let mut stacks = self.watched.readable(principal, project).await?;
+        stacks.retain(|stack| only.is_none_or(|only| only.contains(&stack.id)));
         let reaped = self.stacks.reaped(project).await?;
         let mut candidates = Vec::new();
-        for stack in &stacks {
-            let mut rows = self.reader.rows(&stack.id).await?;
+        for batch in stacks.chunks(STACKS_PER_READ) {
+            let ids: Vec<StackId> = batch.iter().map(|stack| stack.id.clone()).collect();
+            let mut rows = self.reader.rows_of_stacks(&ids).await?;
             rows.retain(|row| !reaped.hides(row));
             candidates.extend(rows.iter().filter_map(|row| self.candidate(row)));
         }
@@ -244,6 +255,7 @@ impl Syncer {
         }
         Some(Candidate {
             row: row.id.clone(),
+            stack: row.stack.clone(),
             type_name: object.type_name.clone(),
             seen: object.observed.as_ref().map(|(_, at)| *at),
         })
@@ -283,7 +295,10 @@ impl Syncer {
         for target in &sync.targets {
             let of_target = all.reached.iter().filter(|(name, _)| name.as_str() == target.label.as_str());
             let seen = of_target.map(|(_, seen)| *seen).max().unwrap_or_default();
-            self.health.sample(project, target, seen).await?;
+            // Without a sample, only a damaged record is repaired. A round of the schedule leaves that to the target's turn.
+            if seen != Reachability::Unknown || principal.actor.as_str() != SYNC_ACTOR {
+                self.health.sample(project, target, seen).await?;
+            }
         }
         Ok(all.sorted())
     }

@@ -1,8 +1,8 @@
 //! Computes when objects are due for a sync, from when they were last read and the time. No I/O.
 
-use formwork_core_model::{RowId, Timestamp, TypeName};
+use formwork_core_model::{RowId, StackId, Timestamp, TypeName};
 use formwork_rules::{Backoff, Wildcards};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The retry delays after a read of an object fails.
 const BACKOFF: Backoff = Backoff::from_millis(10_000, 3_600_000);
@@ -37,6 +37,7 @@ impl Cadence {
 #[derive(Clone, Debug)]
 pub(crate) struct Candidate {
     pub(crate) row: RowId,
+    pub(crate) stack: StackId,
     pub(crate) type_name: TypeName,
     /// When it was last read, according to the state.
     pub(crate) seen: Option<Timestamp>,
@@ -60,6 +61,10 @@ pub struct SyncTimers {
     backoffs: BTreeMap<RowId, (Timestamp, u32)>,
     /// When to check for due rows again.
     next: Option<Timestamp>,
+    /// When all stacks were last read. That finds the rows that are new.
+    surveyed_at: Option<Timestamp>,
+    /// When the first row of each stack is due.
+    stacks: BTreeMap<StackId, Timestamp>,
 }
 
 impl SyncTimers {
@@ -68,7 +73,18 @@ impl SyncTimers {
         self.next.is_none_or(|next| next <= now)
     }
 
-    /// The rows that are due, up to `most`. Also prunes the entries of rows that are not candidates.
+    /// The stacks that have a due row; `None` if it is time to read all stacks.
+    pub(crate) fn due_stacks(&self, cadence: &Cadence, now: Timestamp) -> Option<BTreeSet<StackId>> {
+        let intervals = cadence.by_type.iter().filter_map(|(_, interval)| *interval).chain(cadence.others);
+        let period = intervals.map(|interval| interval - interval / 10).fold(LONGEST_WAIT, u64::min);
+        if now >= self.surveyed_at?.plus(period) {
+            return None;
+        }
+        Some(self.stacks.iter().filter(|(_, at)| **at <= now).map(|(stack, _)| stack.clone()).collect())
+    }
+
+    /// The rows that are due, up to `most`. `candidates` are those of the [due stacks](Self::due_stacks). If those are all,
+    /// the entries of other rows are pruned.
     pub(crate) fn due(
         &mut self,
         candidates: &[Candidate],
@@ -77,30 +93,35 @@ impl SyncTimers {
         most: usize,
     ) -> DueRows {
         let mut due = Vec::new();
-        let mut next = now.plus(LONGEST_WAIT);
+        if self.due_stacks(cadence, now).is_none() {
+            self.surveyed_at = Some(now);
+            self.stacks.clear();
+            self.keep_only(candidates);
+        }
+        self.stacks.retain(|_, at| *at > now);
         for candidate in candidates {
             let Some(interval) = cadence.of(&candidate.type_name) else { continue };
             if candidate.seen.is_none() {
                 // The write that created it returned its state, so count that as a read.
                 self.looked_at.entry(candidate.row.clone()).or_insert(now);
             }
-            let (at, seen) = self.due_and_last_read(candidate, interval);
+            let (mut at, seen) = self.due_and_last_read(candidate, interval);
             if at <= now {
-                due.push((seen, &candidate.row));
+                due.push((seen, &candidate.row, &candidate.stack));
                 // It is read in this round, and is due again after its interval, less the jitter.
-                next = next.min(now.plus(interval - interval / 10));
-            } else {
-                next = next.min(at);
+                at = now.plus(interval - interval / 10);
             }
+            let first = self.stacks.entry(candidate.stack.clone()).or_insert(at);
+            *first = at.min(*first);
         }
         due.sort();
-        if due.len() > most {
-            next = now;
+        for (.., stack) in due.iter().skip(most) {
+            self.stacks.insert((*stack).clone(), now);
         }
-        let rows: Vec<RowId> = due.into_iter().take(most).map(|(_, row)| row.clone()).collect();
-        let next = next.max(now.plus(SHORTEST_WAIT));
+        let rows: Vec<RowId> = due.into_iter().take(most).map(|(_, row, _)| row.clone()).collect();
+        let survey = self.surveyed_at.unwrap_or(now).plus(LONGEST_WAIT);
+        let next = self.stacks.values().copied().fold(survey, Timestamp::min).max(now.plus(SHORTEST_WAIT));
         self.next = Some(next);
-        self.keep_only(candidates);
         DueRows { rows, next }
     }
 
@@ -108,8 +129,9 @@ impl SyncTimers {
     fn due_and_last_read(&self, candidate: &Candidate, interval: u64) -> (Timestamp, Option<Timestamp>) {
         let seen = candidate.seen.max(self.looked_at.get(&candidate.row).copied());
         let early = interval / 10;
-        // The jitter only shortens the interval, so no object is read less often than configured.
-        let sooner = if early == 0 { 0 } else { spread(&candidate.row) % early };
+        // The jitter only shortens the interval, so no object is read less often than configured. It is the same for a
+        // whole stack, whose objects one list call may confirm.
+        let sooner = if early == 0 { 0 } else { spread(&candidate.stack) % early };
         let regular = seen.map_or(Timestamp(i64::MIN), |seen| seen.plus(interval - sooner));
         let retry_at = self.backoffs.get(&candidate.row).map(|(until, _)| *until);
         (retry_at.map_or(regular, |until| until.max(regular)), seen)
@@ -133,17 +155,16 @@ impl SyncTimers {
         if self.looked_at.len() + self.backoffs.len() <= candidates.len() {
             return;
         }
-        let current: std::collections::BTreeSet<&RowId> =
-            candidates.iter().map(|candidate| &candidate.row).collect();
+        let current: BTreeSet<&RowId> = candidates.iter().map(|candidate| &candidate.row).collect();
         self.looked_at.retain(|row, _| current.contains(row));
         self.backoffs.retain(|row, _| current.contains(row));
     }
 }
 
-/// A stable hash of a row's id (FNV-1a), used as jitter.
-fn spread(row: &RowId) -> u64 {
+/// A stable hash of a stack's id (FNV-1a), used as jitter.
+fn spread(stack: &StackId) -> u64 {
     let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
-    row.as_str().bytes().fold(0xcbf2_9ce4_8422_2325, mix)
+    stack.as_str().bytes().fold(0xcbf2_9ce4_8422_2325, mix)
 }
 
 #[cfg(test)]
@@ -155,7 +176,12 @@ mod tests {
 
     fn candidate(row: &str, type_name: &str, minutes_ago: Option<u64>) -> Candidate {
         let ago = |minutes: u64| Timestamp(NOON.0 - i64::try_from(minutes * MINUTE).expect("small"));
-        Candidate { row: row.into(), type_name: type_name.into(), seen: minutes_ago.map(ago) }
+        Candidate {
+            row: row.into(),
+            stack: row.into(),
+            type_name: type_name.into(),
+            seen: minutes_ago.map(ago),
+        }
     }
 
     fn every(minutes: u64) -> Cadence {
@@ -195,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn each_object_has_a_moment_of_its_own_that_never_changes_and_is_never_late() {
+    fn each_stack_has_a_moment_of_its_own_that_never_changes_and_is_never_late() {
         let all: Vec<_> = (0..1000).map(|at| candidate(&format!("r{at}"), "T", Some(0))).collect();
         let due_by =
             |millis: u64| SyncTimers::default().due(&all, &every(10), NOON.plus(millis), 1000).rows.len();
@@ -211,6 +237,18 @@ mod tests {
         let cadence = Cadence { others: Some(10_000), by_type: Vec::new() };
         let due = SyncTimers::default().due(&[candidate("r", "T", Some(10))], &cadence, NOON, 10);
         assert_eq!((rows(&due), due.next), (vec!["r"], NOON.plus(9_000)));
+    }
+
+    #[test]
+    fn between_two_reads_of_all_stacks_only_the_due_ones_are_read() {
+        let all: Vec<_> = (0..3).map(|at| candidate(&format!("r{at}"), "T", Some(10 + at))).collect();
+        let mut timers = SyncTimers::default();
+        assert_eq!(timers.due_stacks(&every(5), NOON), None);
+        let next = timers.due(&all, &every(5), NOON, 2).next;
+        assert_eq!(timers.due_stacks(&every(5), next), Some(["r0".into()].into()));
+        let due = timers.due(&all[..1], &every(5), next, 2);
+        assert_eq!((rows(&due), due.next), (vec!["r0"], NOON.plus(LONGEST_WAIT)));
+        assert_eq!(timers.due_stacks(&every(5), due.next), None);
     }
 
     #[test]
@@ -255,7 +293,7 @@ mod tests {
         timers.answered(&"r".into(), NOON);
         assert_eq!(timers.due(&all, &every(5), NOON.plus(4 * MINUTE), 10).rows, []);
         assert_eq!(rows(&timers.due(&all, &every(5), NOON.plus(5 * MINUTE), 10)), ["r"]);
-        timers.due(&[], &every(5), NOON, 10);
+        timers.due(&[], &every(5), NOON.plus(6 * MINUTE), 10);
         assert_eq!((timers.looked_at.len(), timers.backoffs.len()), (0, 0));
     }
 }

@@ -4,8 +4,8 @@
 use crate::forma::generators::lost_objects;
 use crate::forma::stacks::policies::users_of;
 use crate::forma::stacks::settings::SettingChange;
-use crate::forma::stacks::{StackDoc, all_stacks, stack_ids};
-use crate::formation::{FormationStatus, live_formations};
+use crate::forma::stacks::{STACK, StackDoc, StackRecord, all_stacks, stack_ids, stacks_with};
+use crate::formation::{FormationRecord, FormationStatus, live_formations, live_names};
 use async_trait::async_trait;
 use formwork_access::authorise;
 use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId, Step};
@@ -17,7 +17,7 @@ use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{ObjectWrite, Reader, Record as _};
+use formwork_store_core::{KeyRange, ObjectWrite, Reader, Record as _, STACK_LABEL_KEY, StackFacet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -57,20 +57,23 @@ impl StackConventions for FrontEndConventions {
     async fn environments_by_name(
         &self,
         reader: &dyn Reader,
-        project: &ProjectId,
+        stacks: BTreeMap<StackId, String>,
     ) -> Result<BTreeMap<String, EnvironmentName>, ControlError> {
-        let mut environments = BTreeMap::new();
-        for record in live_formations(reader, project).await? {
-            if let Some(environment) = record.doc.environment {
-                environments.insert(record.doc.name, environment);
+        let ids: Vec<String> = stacks.keys().map(ToString::to_string).collect();
+        let mut of_formations = BTreeMap::new();
+        let mut of_stacks = BTreeMap::new();
+        for object in reader.objects_by_id(&ids).await?.into_values() {
+            if object.type_name == STACK {
+                let doc = StackDoc::decode(object)?.doc;
+                of_stacks.extend(doc.source_environment.map(|environment| (doc.label, environment)));
+            } else {
+                let doc = FormationRecord::decode(object)?.doc;
+                of_formations.extend(doc.environment.map(|environment| (doc.name, environment)));
             }
         }
-        for record in all_stacks(reader, project).await? {
-            if let Some(environment) = record.doc.source_environment {
-                environments.insert(record.doc.label, environment);
-            }
-        }
-        Ok(environments)
+        // A stack comes before a formation of the same name.
+        of_formations.append(&mut of_stacks);
+        Ok(of_formations)
     }
 
     async fn stack_names(
@@ -78,14 +81,52 @@ impl StackConventions for FrontEndConventions {
         reader: &dyn Reader,
         project: &ProjectId,
     ) -> Result<BTreeMap<StackId, String>, ControlError> {
+        let mut names = self.formation_names(reader, project).await?;
+        let labels = reader.key_range(KeyRange::all(project, STACK, STACK_LABEL_KEY)).await?;
+        names.extend(labels.into_iter().map(|(label, id)| (id.into(), label)));
+        Ok(names)
+    }
+
+    async fn formation_names(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeMap<StackId, String>, ControlError> {
+        let names = reader.key_range(live_names(project)).await?;
+        Ok(names.into_iter().map(|(name, id)| (id.into(), name)).collect())
+    }
+
+    async fn names_of(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+        stacks: BTreeSet<StackId>,
+    ) -> Result<BTreeMap<StackId, String>, ControlError> {
         let mut names = BTreeMap::new();
-        for record in all_stacks(reader, project).await? {
+        if !stacks.iter().all(is_forma_stack) {
+            names = self.formation_names(reader, project).await?;
+            names.retain(|id, _| stacks.contains(id));
+        }
+        let ids: Vec<String> =
+            stacks.iter().filter(|id| is_forma_stack(id)).map(ToString::to_string).collect();
+        for object in reader.objects_by_id(&ids).await?.into_values() {
+            let record = StackRecord::decode(object)?;
             names.insert(record.id, record.doc.label);
         }
-        for record in live_formations(reader, project).await? {
-            names.insert(record.id, record.doc.name);
-        }
         Ok(names)
+    }
+
+    async fn stacks_called(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+        names: BTreeSet<String>,
+    ) -> Result<BTreeMap<StackId, String>, ControlError> {
+        let mut found = self.formation_names(reader, project).await?;
+        found.retain(|_, name| names.contains(name));
+        let ids = names.iter().map(|name| stack_id(project, name)).collect();
+        found.append(&mut self.names_of(reader, project, ids).await?);
+        Ok(found)
     }
 
     async fn stack_label(
@@ -116,7 +157,7 @@ impl StackConventions for FrontEndConventions {
         if changed.is_empty() {
             return Ok(Vec::new());
         }
-        let stacks = all_stacks(reader, &plan.project).await?;
+        let stacks = stacks_with(reader, &plan.project, StackFacet::HasPolicies).await?;
 
         Ok(changed.iter().flat_map(|change| users_of(&change.name, &stacks)).map(str::to_owned).collect())
     }

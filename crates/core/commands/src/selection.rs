@@ -10,12 +10,12 @@ use crate::formation::{FormationRecord, live_formations};
 use formwork_access::authorise;
 use formwork_access::operations::stacks_of;
 use formwork_access::stacks::{LIST, stack_request};
-use formwork_core_model::{OperationRecord, ProjectId, Row, StackId, is_target_stack};
+use formwork_core_model::{OperationRecord, ProjectId, StackId, is_target_stack};
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_identity::{ClientReport, EnvironmentSelection, Principal};
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
-use formwork_store_core::Reader;
+use formwork_store_core::{Reader, UseFilter};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The project and the environment that a stack, a formation, an operation or a review belongs to.
@@ -134,12 +134,13 @@ pub async fn targets_of_others(
     let Some(selection) = principal.via.selection.as_deref() else { return Ok(BTreeSet::new()) };
     let mut own = BTreeSet::new();
     let mut others = BTreeSet::new();
-    for stack in all_stacks(reader, project).await? {
-        let rows = reader.rows(&stack.id).await?;
-        let targets = rows.iter().filter(|row| row.is_live()).filter_map(Row::target);
-        let is_own = stack.doc.owner().is_in(selection) || is_named(selection, &[], &stack.doc.label);
-        let used = if is_own { &mut own } else { &mut others };
-        used.extend(targets.map(ToString::to_string));
+    let mut stacks = all_stacks(reader, project).await?;
+    let ids = stacks.iter().map(|stack| stack.id.clone()).collect();
+    stacks.retain(|stack| stack.doc.owner().is_in(selection) || is_named(selection, &[], &stack.doc.label));
+    let selected: BTreeSet<&StackId> = stacks.iter().map(|stack| &stack.id).collect();
+    for used in reader.target_uses(project, UseFilter::Stacks(ids)).await? {
+        let targets = if selected.contains(&used.stack) { &mut own } else { &mut others };
+        targets.insert(used.at.target.to_string());
     }
     Ok(&others - &own)
 }

@@ -91,6 +91,19 @@ impl ScopeRecord {
         Ok(Self::parse(reader.object(&record_id(target)).await?)?)
     }
 
+    /// Reads the stored records of several targets at once, in their order. A damaged one affects only itself.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn read_several(
+        reader: &dyn Reader,
+        targets: &[&Row],
+    ) -> Result<Vec<Result<Self, UnreadableRecord>>, StoreError> {
+        let ids: Vec<String> = targets.iter().map(|target| record_id(&target.id)).collect();
+        let found = reader.objects_by_id(&ids).await?;
+        Ok(ids.iter().map(|id| Self::parse(found.get(id).cloned())).collect())
+    }
+
     /// Reads a target's record, and resolves its pending scope against the target's present configuration.
     ///
     /// # Errors

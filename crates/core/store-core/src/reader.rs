@@ -8,7 +8,7 @@ use crate::{
 use async_trait::async_trait;
 use formwork_core_model::{
     Event, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed,
-    SlotId, StackId,
+    SlotId, StackId, TargetName, TypeName,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -74,6 +74,19 @@ pub struct KeyRange {
     pub limit: usize,
 }
 
+impl KeyRange {
+    /// All values of a key.
+    pub fn all(project: &ProjectId, type_name: &str, key: &str) -> Self {
+        Self {
+            project: project.clone(),
+            type_name: type_name.to_owned(),
+            key: key.to_owned(),
+            from: String::new(),
+            limit: usize::MAX,
+        }
+    }
+}
+
 /// An operation that is not finished.
 #[derive(Debug)]
 pub struct OpenOperation {
@@ -107,12 +120,18 @@ pub trait Reader: Send + Sync + 'static {
     /// The rows of a stack, tombstones included, by position and then id.
     async fn rows(&self, stack: &StackId) -> Result<Vec<Row>, StoreError>;
 
-    /// The rows of several stacks, tombstones included, by stack, position and id.
+    /// The rows of several stacks, tombstones included: in the order of `stacks`, then by position and id.
     async fn rows_of_stacks(&self, stacks: &[StackId]) -> Result<Vec<Row>, StoreError>;
 
     /// The types that the stacks and formations of a project have at targets, sorted. No row is read.
     async fn target_uses(&self, project: &ProjectId, filter: UseFilter)
     -> Result<Vec<TargetUse>, StoreError>;
+
+    /// The types in the index of targets, of all projects, sorted. That costs one step of the index for each.
+    async fn used_types(&self) -> Result<Vec<TypeName>, StoreError>;
+
+    /// The names of the targets in that index, likewise.
+    async fn used_targets(&self) -> Result<Vec<TargetName>, StoreError>;
 
     /// One row.
     async fn row(&self, id: &RowId) -> Result<Option<Row>, StoreError>;

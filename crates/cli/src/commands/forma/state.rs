@@ -32,7 +32,16 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
                 let formation = formation_name::require(session, name, project).await?;
                 entries(session, project, Some(&formation.id), None).await?
             } else {
-                let mut entries = entries(session, project, None, None).await?;
+                let mut entries =
+                    match fetch(session, [("project_id", project), ("stack", stack.as_deref())]).await {
+                        // An older server lists only all stacks.
+                        Err(CommandError::Refused { error, .. })
+                            if error.body.known_meta().unknown_fields.is_some() =>
+                        {
+                            entries(session, project, None, None).await?
+                        }
+                        found => found?,
+                    };
                 // Machine output includes the resources of formations (deployed templates) only with `--formations`.
                 if *formations || scope.output.output_consumer == Consumer::Human {
                     let all = of_formations(session, project, stack.as_deref()).await?;
@@ -199,7 +208,14 @@ async fn entries(
             "the resource's name is empty; `state list` shows the names".to_owned(),
         ));
     }
-    let query = [("project_id", project), ("address", address), ("formation_id", formation_id)];
+    fetch(session, [("project_id", project), ("address", address), ("formation_id", formation_id)]).await
+}
+
+/// Fetches state entries with those parameters that have a value.
+async fn fetch<const N: usize>(
+    session: &Session,
+    query: [(&str, Option<&str>); N],
+) -> Result<Vec<(StateEntry, Value)>, CommandError> {
     let query: Vec<_> = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
     match send_request(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await? {
         Value::Array(entries) => entries.into_iter().map(|json| Ok((decode(&json)?, json))).collect(),

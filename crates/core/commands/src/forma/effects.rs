@@ -6,6 +6,7 @@ use super::stacks::StackDoc;
 use super::stacks::guests::version_for_guests;
 use super::stacks::policies::{POLICY_ID_PREFIX, PolicyDoc, effective};
 use super::stacks::settings::SettingChange;
+use super::stacks::stacks_with;
 use super::{FormaPlanner, FormaStacks};
 use formwork_access::actors::{EXPIRER, RECONCILER};
 use formwork_core_model::{Json, Mode, ProjectId, Row, StackId, is_target_stack, same};
@@ -14,8 +15,7 @@ use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::{Forma, PolicyView, is_forma_stack, stack_id};
 use formwork_identity::{IdentityError, Principal, Role};
 use formwork_services::error::ControlError;
-use formwork_services::query::Query;
-use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Record as _, encode_over};
+use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Record as _, StackFacet, encode_over};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -102,7 +102,7 @@ impl FormaStacks {
             return Ok(());
         }
         let stored = self.policies_in(project).await?;
-        let stacks = self.stack_records(project, &Query::default(), "stack").await?;
+        let stacks = stacks_with(&*self.reader, project, StackFacet::HasPolicies).await?;
         let mut named = self.named_policies(project).await?;
         let mut effects = Effects::default();
         for (label, after) in edits.named {
@@ -209,7 +209,7 @@ impl FormaStacks {
         records: &mut [ObjectWrite],
     ) -> Result<(), ControlError> {
         let named = self.policies_in(project).await?;
-        let stacks = self.stack_records(project, &Query::default(), "stack").await?;
+        let stacks = stacks_with(&*self.reader, project, StackFacet::HasPolicies).await?;
         for write in records {
             let (ObjectWrite::Insert(NewObject { id, doc, .. })
             | ObjectWrite::Update(ObjectChange { id, doc, .. })) = write

@@ -43,7 +43,7 @@ pub(crate) use plan::{PLACEHOLDER_ID, UNNAMED};
 pub use purge::{Purge, PurgedFormation};
 pub use record::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, TYPE as FORMATION, live_formations,
-    live_in, live_link,
+    live_in, live_link, live_names,
 };
 pub use retry::FailedDeploy;
 pub use returns::Lineage;

@@ -15,7 +15,7 @@ use formwork_iam::Srn;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
 use formwork_store_core::{
-    Link, ListQuery, ObjectWrite, Original, Reader, Record, StoredObject, StoredRecord, UniqueKey,
+    KeyRange, Link, ListQuery, ObjectWrite, Original, Reader, Record, StoredObject, StoredRecord, UniqueKey,
     UnreadableRecord,
 };
 use serde::{Deserialize, Serialize};
@@ -192,12 +192,20 @@ impl Record for FormationDoc {
         if self.status == FormationStatus::Deleted {
             return Vec::new();
         }
-        vec![UniqueKey { key: "name".to_owned(), value: self.name.clone() }]
+        vec![UniqueKey { key: NAME_KEY.to_owned(), value: self.name.clone() }]
     }
 
     fn links(&self) -> Vec<Link> {
         if self.status == FormationStatus::Deleted { Vec::new() } else { vec![live_link()] }
     }
+}
+
+/// The unique key of a formation that is not deleted.
+const NAME_KEY: &str = "name";
+
+/// The range of the names of a project's formations that are not deleted.
+pub fn live_names(project: &ProjectId) -> KeyRange {
+    KeyRange::all(project, FormationDoc::TYPE, NAME_KEY)
 }
 
 /// The link that lists the formations that are not deleted.

@@ -155,6 +155,11 @@ impl TargetAddress {
         resolved
     }
 
+    /// The [resolved](Self::resolved) address, if it is another one.
+    pub(super) fn behind_links(&self) -> Option<Self> {
+        Some(self.resolved()).filter(|resolved| resolved != self)
+    }
+
     /// [`reaches`](Self::reaches), also through links.
     pub(super) fn leads_to(&self, stored: &Self) -> bool {
         self.reaches(stored)

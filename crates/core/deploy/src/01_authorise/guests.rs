@@ -38,9 +38,11 @@ struct Arrival<'p> {
     from: Option<&'p str>,
 }
 
-/// Reads the guests of a project.
-pub(super) async fn guests(reader: &dyn Reader, project: &ProjectId) -> Result<Guests, ControlError> {
-    Ok(guests_in(&guest_records(reader, project).await?))
+/// Reads which of these stacks are guests.
+pub(super) async fn guests_among(reader: &dyn Reader, stacks: &[&StackId]) -> Result<Guests, ControlError> {
+    let ids: Vec<String> = stacks.iter().copied().map(record_id).collect();
+    let records = reader.objects_by_id(&ids).await?.into_values().map(GuestDoc::decode);
+    Ok(guests_in(&records.collect::<Result<Vec<_>, _>>()?))
 }
 
 async fn guest_records(
@@ -122,7 +124,8 @@ impl Clearance {
         if !guests.values().any(|targets| targets.contains(target)) {
             return Ok(false);
         }
-        let usage = self.usage.get_or_try_init(|| self.authoriser.usage(&self.project)).await?;
+        let mut usage = self.usage.lock().await;
+        self.authoriser.find_usage(&self.project, &mut usage, [target.to_owned()].into()).await?;
         Ok(usage.guests.contains_key(target) && !usage.users.contains_key(target))
     }
 }

@@ -32,7 +32,6 @@ pub use visibility::HIDDEN_RESOURCE;
 use crate::authorise::host::HostChecker;
 use crate::shared::conventions::StackConventions;
 use crate::shared::stand_ins::is_stand_in;
-use address::TargetAddress;
 use formwork_access::authorise::{Permit, Permits, audit_record, forbidden_all};
 use formwork_access::stacks::{
     APPLY, CHANGE_TARGET, DESTROY, READ_SECRETS, STACK_SRN_TYPE, TARGET_SRN_TYPE, stack_request,
@@ -50,7 +49,6 @@ use rules::{EffectChecker, MissingPermission, may_all};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use targets::TargetUsage;
-use tokio::sync::OnceCell;
 
 /// The most missing permissions that one refusal lists and audits, and the most references in one audit entry.
 const MAX_LISTED: usize = 20;
@@ -61,7 +59,7 @@ pub struct Clearance {
     project: ProjectId,
     purpose: Purpose,
     authoriser: Arc<EffectAuthoriser>,
-    usage: OnceCell<TargetUsage>,
+    usage: tokio::sync::Mutex<TargetUsage>,
     covered: Mutex<CoveredEffects>,
     /// For a formation: the decision on the request as a whole, and the id or name that a denial is audited with.
     formation_permit: Option<(Permit, String)>,
@@ -139,7 +137,7 @@ impl EffectAuthoriser {
             project: project.clone(),
             purpose,
             authoriser: Arc::clone(self),
-            usage: OnceCell::new(),
+            usage: tokio::sync::Mutex::default(),
             covered: Mutex::default(),
             formation_permit: None,
         };
@@ -398,13 +396,12 @@ impl Clearance {
         let mut targets = BTreeMap::new();
         let unused = TargetUsage::default();
         let mut usage = &unused;
+        let mut found;
         if effects.iter().any(|effect| is_about_target(effect)) && !may_all(self, &self.project, &[APPLY]) {
-            usage = self.usage.get_or_try_init(|| self.authoriser.usage(&self.project)).await?;
+            found = self.usage.lock().await;
             // The targets are read each time, so one that appeared meanwhile counts as somebody else's.
-            let matters = |label: &str, address: &TargetAddress| {
-                effects.iter().any(|effect| concerns(effect, label, address))
-            };
-            targets = self.authoriser.shared_targets(&self.project, usage, &matters).await?;
+            targets = self.authoriser.shared_targets(&self.project, &mut found, &effects).await?;
+            usage = &found;
         }
         // A preview is checked twice: for itself, and for the apply that would follow it.
         let now =
@@ -459,14 +456,4 @@ fn is_about_target(effect: &Effect) -> bool {
             | Effect::Place { .. }
             | Effect::Perhaps(_)
     )
-}
-
-/// Whether the decision on an effect may depend on who configured a stored target.
-fn concerns(effect: &Effect, label: &str, stored: &TargetAddress) -> bool {
-    match effect {
-        Effect::UseTarget(name) | Effect::ChangeTarget(name) => name == label,
-        Effect::Place { address, .. } => address.leads_to(stored),
-        Effect::Perhaps(effect) => concerns(effect, label, stored),
-        _ => false,
-    }
 }

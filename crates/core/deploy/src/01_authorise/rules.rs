@@ -311,7 +311,7 @@ impl<'a> EffectChecker<'a> {
     /// A link in a stored target's path may have been pointed at somebody else's directory since it was stored.
     fn missing_to_follow_links(self, label: &str) -> Option<MissingPermission> {
         let stored = &self.targets.get(label)?.address;
-        let resolved = Some(stored.resolved()).filter(|resolved| resolved != stored)?;
+        let resolved = stored.behind_links()?;
         self.missing_for_address(label, &resolved, Some(stored))
     }
 
@@ -338,7 +338,7 @@ impl<'a> EffectChecker<'a> {
             return Some(MissingPermission::new(USE_TARGET, TARGET_SRN_TYPE, label, reason));
         }
         let action = Purpose::Apply.formation_action(true);
-        let mut formations = self.usage.of_formations.iter().filter(|(_, other)| is_reached(other));
+        let mut formations = self.usage.of_formations.iter().flatten().filter(|(_, other)| is_reached(other));
         let (id, _) = formations.find(|(id, _)| !self.may(action, FORMATION_SRN_TYPE, id.as_str()))?;
         Some(MissingPermission::new(
             action,

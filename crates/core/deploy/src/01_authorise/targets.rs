@@ -2,31 +2,34 @@
 //! that last configured it. Guests do not count.
 
 use super::address::TargetAddress;
-use super::guests::guests;
+use super::guests::guests_among;
 use super::keeper::TargetOwner;
+use super::list::Effect;
 use crate::authorise::EffectAuthoriser;
 use crate::shared::targets::is_target_named;
-use formwork_core_model::target::config_path;
+use formwork_core_model::target::{config_path, is_target};
 use formwork_core_model::{
     Action, Patch, Plan, ProjectId, Row, StackId, Step, is_target_stack, sha256_hex, target_stack,
 };
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
-use formwork_store_core::{ObjectWrite, Record as _};
+use formwork_store_core::{ObjectWrite, Record as _, TypeAtTarget, UseFilter};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many operations are searched for the owner of a target that has no owner record.
 const MAX_SEARCHED_OPERATIONS: usize = 64;
 
-/// The use that a project's stacks and formations make of targets. Finding it costs one read for each of them.
+/// The use that a project's stacks and formations make of the targets that a request has asked about so far.
 #[derive(Debug, Default)]
 pub(super) struct TargetUsage {
-    /// For each shared target, the stacks that have, or may have, an object there, apart from its guests.
+    /// The labels of the shared targets that were looked up.
+    known: BTreeSet<String>,
+    /// For each of them, the stacks that have, or may have, an object there, apart from its guests.
     pub(super) users: BTreeMap<String, BTreeSet<String>>,
-    /// For each shared target, its guests.
+    /// For each of them, its guests.
     pub(super) guests: BTreeMap<String, BTreeSet<String>>,
-    /// The addresses of the targets that formations declare for themselves.
-    pub(super) of_formations: Vec<(StackId, TargetAddress)>,
+    /// The addresses of the targets that formations declare for themselves, once an address had to be compared.
+    pub(super) of_formations: Option<Vec<(StackId, TargetAddress)>>,
 }
 
 /// A stored, shared target.
@@ -38,46 +41,88 @@ pub(super) struct SharedTarget {
 }
 
 impl EffectAuthoriser {
-    /// Reads all stacks and formations of a project, to find which targets each one uses.
-    pub(super) async fn usage(&self, project: &ProjectId) -> Result<TargetUsage, ControlError> {
-        let mut usage = TargetUsage::default();
-        let guests = guests(&*self.reader, project).await?;
-        for (stack, name) in self.conventions.stack_names(&*self.reader, project).await? {
-            let rows = self.reader.rows(&stack).await?;
-            if !self.conventions.shares_targets(&stack) {
-                usage
-                    .of_formations
-                    .extend(self.addresses(&rows).map(|(_, address)| (stack.clone(), address)));
-                continue;
-            }
-            let objects = rows.iter().flat_map(|row| row.current.iter().chain(&row.deposed));
-            let intents = rows.iter().filter_map(|row| Some(&row.intent.as_ref()?.target.name));
-            let used: BTreeSet<_> = objects.map(|object| &object.target.name).chain(intents).collect();
-            for target in used {
-                let is_guest = guests.get(&stack).is_some_and(|targets| targets.contains(target.as_str()));
-                let stacks = if is_guest { &mut usage.guests } else { &mut usage.users };
-                stacks.entry(target.to_string()).or_default().insert(name.clone());
-            }
-        }
-        Ok(usage)
-    }
-
-    /// The shared targets of a project, by label. Owners are looked up for the unused ones that `matters` selects.
+    /// The shared targets of a project, by label. `usage` gets all that the decisions on `effects` depend on, and owners are
+    /// looked up for the unused targets that they concern.
     pub(super) async fn shared_targets(
         &self,
         project: &ProjectId,
-        usage: &TargetUsage,
-        matters: &(dyn Fn(&str, &TargetAddress) -> bool + Sync),
+        usage: &mut TargetUsage,
+        effects: &[&Effect],
     ) -> Result<BTreeMap<String, SharedTarget>, ControlError> {
         let rows = self.reader.rows(&target_stack(project)).await?;
-        let stored: Vec<_> = self.addresses(&rows).collect();
+        let stored: BTreeMap<_, _> = self.addresses(&rows).collect();
+        let mut labels = BTreeSet::new();
+        let mut addresses = Vec::new();
+        for effect in effects {
+            note_subjects(effect, &stored, &mut labels, &mut addresses);
+        }
+        let reached = stored.iter().filter(|(_, other)| addresses.iter().any(|own| own.leads_to(other)));
+        labels.extend(reached.map(|(label, _)| label.clone()));
+        self.find_usage(project, usage, labels).await?;
+        if !addresses.is_empty() && usage.of_formations.is_none() {
+            usage.of_formations = Some(self.addresses_of_formations(project).await?);
+        }
         let mut targets = BTreeMap::new();
         for (label, address) in stored {
-            let is_asked = !usage.users.contains_key(&label) && matters(&label, &address);
+            let is_asked = !usage.users.contains_key(&label)
+                && effects.iter().any(|effect| concerns(effect, &label, &address));
             let keeper = if is_asked { self.target_owner(project, &label).await? } else { None };
             targets.insert(label, SharedTarget { address, keeper });
         }
         Ok(targets)
+    }
+
+    /// Adds the stacks at the shared targets with these labels to `usage`, unless it has them.
+    pub(super) async fn find_usage(
+        &self,
+        project: &ProjectId,
+        usage: &mut TargetUsage,
+        mut labels: BTreeSet<String>,
+    ) -> Result<(), ControlError> {
+        labels.retain(|label| !usage.known.contains(label));
+        if labels.is_empty() {
+            return Ok(());
+        }
+        let filter = UseFilter::Targets(labels.iter().map(|label| label.as_str().into()).collect());
+        let mut found = BTreeSet::new();
+        for used in self.reader.target_uses(project, filter).await? {
+            let Some(name) = used.label.clone() else { continue };
+            let mut entries = vec![used.at.clone()];
+            if used.is_unknown() {
+                entries =
+                    self.reader.rows(&used.stack).await?.iter().flat_map(TypeAtTarget::of_row).collect();
+            }
+            for at in entries.into_iter().filter(|at| labels.contains(at.target.as_str())) {
+                found.insert((used.stack.clone(), name.clone(), at.target));
+            }
+        }
+        let stacks: Vec<&StackId> = found.iter().map(|(stack, ..)| stack).collect();
+        let guests = guests_among(&*self.reader, &stacks).await?;
+        for (stack, name, target) in found {
+            let is_guest = guests.get(&stack).is_some_and(|targets| targets.contains(target.as_str()));
+            let stacks = if is_guest { &mut usage.guests } else { &mut usage.users };
+            stacks.entry(target.to_string()).or_default().insert(name);
+        }
+        usage.known.append(&mut labels);
+        Ok(())
+    }
+
+    /// The addresses of the targets that a project's formations declare. Only those that have one are read.
+    async fn addresses_of_formations(
+        &self,
+        project: &ProjectId,
+    ) -> Result<Vec<(StackId, TargetAddress)>, ControlError> {
+        let formations = self.conventions.formation_names(&*self.reader, project).await?;
+        let mut uses =
+            self.reader.target_uses(project, UseFilter::Stacks(formations.into_keys().collect())).await?;
+        uses.retain(|used| is_target(&used.at.type_name) || used.is_unknown());
+        let stacks: Vec<StackId> = uses.into_iter().map(|used| used.stack).collect();
+        let rows = self.reader.rows_of_stacks(&stacks).await?;
+        let mut found = Vec::new();
+        for own in rows.chunk_by(|one, other| one.stack == other.stack) {
+            found.extend(self.addresses(own).map(|(_, address)| (own[0].stack.clone(), address)));
+        }
+        Ok(found)
     }
 
     /// The label and the address of each stored target among these state records.
@@ -111,6 +156,35 @@ impl EffectAuthoriser {
             }
         }
         Ok(None)
+    }
+}
+
+/// Notes the labels of the targets that an effect names, and the addresses that it compares with those of other targets.
+fn note_subjects(
+    effect: &Effect,
+    stored: &BTreeMap<String, TargetAddress>,
+    labels: &mut BTreeSet<String>,
+    addresses: &mut Vec<TargetAddress>,
+) {
+    match effect {
+        Effect::UseTarget(label) | Effect::ChangeTarget(label) => {
+            labels.insert(label.clone());
+            addresses.extend(stored.get(label).and_then(TargetAddress::behind_links));
+        }
+        Effect::MoveSecrets(label) | Effect::AffectGuests(label) => _ = labels.insert(label.clone()),
+        Effect::Place { address, .. } => addresses.push(address.clone()),
+        Effect::Perhaps(effect) => note_subjects(effect, stored, labels, addresses),
+        _ => {}
+    }
+}
+
+/// Whether the decision on an effect may depend on who configured a stored target.
+fn concerns(effect: &Effect, label: &str, stored: &TargetAddress) -> bool {
+    match effect {
+        Effect::UseTarget(name) | Effect::ChangeTarget(name) => name == label,
+        Effect::Place { address, .. } => address.leads_to(stored),
+        Effect::Perhaps(effect) => concerns(effect, label, stored),
+        _ => false,
     }
 }
 

@@ -12,7 +12,7 @@ use formwork_identity::Principal;
 use formwork_rules::Law;
 use formwork_services::error::ControlError;
 use formwork_store_core::UnreadableRecord;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Stands in a message for a resource that the caller may not see.
@@ -60,19 +60,19 @@ impl Clearance {
         })
     }
 
-    /// The stacks and formations of the project whose resources messages may not name.
-    pub(crate) async fn hidden_stacks(&self) -> Result<BTreeSet<StackId>, ControlError> {
+    /// Those of some stacks and formations, each with its name, whose resources messages may not name.
+    pub(crate) fn hidden_among(&self, names: &BTreeMap<StackId, String>) -> BTreeSet<StackId> {
         if self.is_unlimited() || !Law::Effects.is_enforced() {
-            return Ok(BTreeSet::new());
+            return BTreeSet::new();
         }
-        let conventions = self.authoriser.conventions;
-        let mut names = conventions.stack_names(&*self.authoriser.reader, &self.project).await?;
-        names.retain(|id, name| {
-            let is_visible =
-                if conventions.shares_targets(id) { self.sees_stack(name) } else { self.sees_formation(id) };
-            !is_visible
-        });
-        Ok(names.into_keys().collect())
+        let is_visible = |id: &StackId, name: &str| {
+            if self.authoriser.conventions.shares_targets(id) {
+                self.sees_stack(name)
+            } else {
+                self.sees_formation(id)
+            }
+        };
+        names.iter().filter(|(id, name)| !is_visible(id, name)).map(|(id, _)| id.clone()).collect()
     }
 
     /// Whether messages may name the resources of a formation.
@@ -90,10 +90,11 @@ impl Clearance {
 
     /// Replaces an owner's name with [`HIDDEN_RESOURCE`] wherever the caller may not see the owner's stack.
     pub(crate) async fn hide_owner_names(&self, owners: &mut [Vec<OtherOwner>]) -> Result<(), ControlError> {
-        if owners.iter().all(Vec::is_empty) {
+        if owners.iter().all(Vec::is_empty) || self.is_unlimited() {
             return Ok(());
         }
-        let hidden = self.hidden_stacks().await?;
+        let names = self.authoriser.conventions.stack_names(&*self.authoriser.reader, &self.project).await?;
+        let hidden = self.hidden_among(&names);
         if hidden.is_empty() {
             return Ok(());
         }

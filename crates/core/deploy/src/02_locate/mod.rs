@@ -10,13 +10,15 @@ pub mod scopes;
 
 use crate::shared::conventions::StackConventions;
 use formwork_core_model::{
-    Catalog as _, InstanceKey, NativeId, ProjectId, ResourceKind, Row, TargetRev, TypeName,
+    Catalog as _, InstanceKey, NativeId, ProjectId, ResourceKind, Row, StackId, TargetName, TargetRev,
+    TypeName,
 };
 use formwork_engine::{Engine, ObserveRequest, Share};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{OwnedObject, Reader, Store};
+use formwork_store_core::{OwnedObject, Reader, Store, UseFilter};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Finds the rows of an object or a target, and the cluster, server or account that a target leads to.
@@ -63,23 +65,30 @@ impl Locator {
         self.catalog.kind_of(&row.type_name) == ResourceKind::DataSource
     }
 
+    /// The stacks that have, or may have, an object at one of these shared targets, ordered by label.
+    pub async fn stacks_at(
+        &self,
+        project: &ProjectId,
+        targets: Vec<TargetName>,
+    ) -> Result<Vec<StackId>, ControlError> {
+        let uses = self.reader.target_uses(project, UseFilter::Targets(targets)).await?;
+        let by_label: BTreeMap<_, _> =
+            uses.into_iter().filter_map(|used| Some((used.label?, used.stack))).collect();
+        Ok(by_label.into_values().collect())
+    }
+
     /// The rows of all stacks that are deployed to a shared target.
     pub async fn rows_at(&self, project: &ProjectId, target: &Row) -> Result<Vec<Row>, ControlError> {
-        let is_there = |row: &Row| row.target().is_some_and(|name| name.as_str() == target.label.as_str());
-        let mut rows = Vec::new();
-        for stack in self.conventions.stacks_sharing_targets(&*self.reader, project).await? {
-            rows.extend(self.reader.rows(&stack).await?.into_iter().filter(is_there));
-        }
+        let stacks = self.stacks_at(project, vec![target.label.as_str().into()]).await?;
+        let mut rows = self.reader.rows_of_stacks(&stacks).await?;
+        rows.retain(|row| row.target().is_some_and(|name| name.as_str() == target.label.as_str()));
         Ok(rows)
     }
 
     /// The rows of the stacks that share a project's targets.
     pub async fn rows_of(&self, project: &ProjectId) -> Result<Vec<Row>, ControlError> {
-        let mut rows = Vec::new();
-        for stack in self.conventions.stacks_sharing_targets(&*self.reader, project).await? {
-            rows.extend(self.reader.rows(&stack).await?);
-        }
-        Ok(rows)
+        let stacks = self.conventions.stacks_sharing_targets(&*self.reader, project).await?;
+        Ok(self.reader.rows_of_stacks(&stacks).await?)
     }
 
     /// The rows of all stacks that manage an object.

@@ -399,18 +399,14 @@ impl Locator {
         target: &Row,
     ) -> Result<Vec<Row>, ControlError> {
         let stacks = if is_target_stack(&target.stack) {
-            self.conventions.stacks_sharing_targets(&*self.reader, project).await?
+            self.stacks_at(project, vec![target.label.as_str().into()]).await?
         } else {
             vec![target.stack.clone()]
         };
-        let mut found = Vec::new();
-        for stack in &stacks {
-            let mut rows = self.reader.rows(stack).await?;
-            rows.retain(|row| {
-                targets_of(row).any(|name| name == target.label.as_str()) && !self.is_data_source(row)
-            });
-            found.append(&mut rows);
-        }
+        let mut found = self.reader.rows_of_stacks(&stacks).await?;
+        found.retain(|row| {
+            targets_of(row).any(|name| name == target.label.as_str()) && !self.is_data_source(row)
+        });
         Ok(found)
     }
 

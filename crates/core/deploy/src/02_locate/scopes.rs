@@ -49,6 +49,8 @@ pub struct Scopes<'a> {
     clearance: Option<&'a Clearance>,
     projects: BTreeMap<StackId, Option<ProjectId>>,
     targets: BTreeMap<(StackId, TargetName), Option<Row>>,
+    /// The rows of each project's shared targets.
+    shared: BTreeMap<ProjectId, Vec<Row>>,
     by_target: BTreeMap<RowId, BTreeSet<Scope>>,
     /// The scopes that plugins reported for targets without a record.
     unrecorded: Vec<(ProjectId, Row, Scope)>,
@@ -67,6 +69,7 @@ impl<'a> Scopes<'a> {
             clearance: None,
             projects,
             targets,
+            shared: BTreeMap::new(),
             by_target: scopes,
             unrecorded: Vec::new(),
             new_targets: Vec::new(),
@@ -332,6 +335,28 @@ impl<'a> Scopes<'a> {
         Ok(())
     }
 
+    /// Reads the shared targets of a project, unless that was done.
+    async fn load_shared(&mut self, project: &ProjectId) -> Result<(), ControlError> {
+        if !self.shared.contains_key(project) {
+            self.shared.insert(project.clone(), self.locator.reader.rows(&target_stack(project)).await?);
+        }
+        Ok(())
+    }
+
+    /// Reads the recorded scopes of all shared targets at once, and uses only those for them.
+    pub(crate) async fn use_all_records(&mut self, project: &ProjectId) -> Result<(), ControlError> {
+        self.load_shared(project).await?;
+        let targets: Vec<&Row> = self.shared[project].iter().filter(|row| row.current.is_some()).collect();
+        let records = ScopeRecord::read_several(&*self.locator.reader, &targets).await?;
+        for (target, record) in targets.into_iter().zip(records) {
+            // A damaged record is an error only once its target is compared.
+            if let Ok(record) = record {
+                self.by_target.entry(target.id.clone()).or_insert_with(|| BTreeSet::from_iter(record.scope));
+            }
+        }
+        Ok(())
+    }
+
     /// The project of a stack, cached.
     async fn project_of(&mut self, stack: &StackId) -> Result<Option<ProjectId>, ControlError> {
         if !self.projects.contains_key(stack) {
@@ -348,15 +373,14 @@ impl<'a> Scopes<'a> {
     ) -> Result<Option<Row>, ControlError> {
         let key = (stack.clone(), target.clone());
         if !target.as_str().is_empty() && !self.targets.contains_key(&key) {
-            let reader = &self.locator.reader;
             let shares_targets = self.locator.conventions.shares_targets(stack);
-            let mut rows = if shares_targets { Vec::new() } else { reader.rows(stack).await? };
+            let own = if shares_targets { Vec::new() } else { self.locator.reader.rows(stack).await? };
+            self.load_shared(project).await?;
             let shared = target_stack(project);
-            rows.extend(reader.rows(&shared).await?);
-            let new =
-                self.new_targets.iter().filter(|endpoint| shares_targets && endpoint.row.stack == shared);
-            rows.extend(new.map(|endpoint| endpoint.row.clone()));
-            let row = rows.into_iter().find(|row| is_target_named(row, target.as_str()));
+            let new = self.new_targets.iter().map(|endpoint| &endpoint.row);
+            let new = new.filter(|row| shares_targets && row.stack == shared);
+            let mut rows = own.iter().chain(&self.shared[project]).chain(new);
+            let row = rows.find(|row| is_target_named(row, target.as_str())).cloned();
             self.targets.insert(key.clone(), row);
         }
         Ok(self.targets.get(&key).cloned().flatten())

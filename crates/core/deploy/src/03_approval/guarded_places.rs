@@ -7,16 +7,25 @@
 use super::{PlaceDescription, Requirements};
 use crate::approval::Approvals;
 use crate::shared::targets::is_target_named;
-use formwork_core_model::{Catalog as _, ProjectId, Row, StackId, target_stack};
+use formwork_core_model::{Catalog as _, ProjectId, ResourceKind, Row, StackId, TargetName, target_stack};
 use formwork_engine::ScopeRecord;
 use formwork_services::error::ControlError;
 use formwork_services::host::host_config::Config;
-use formwork_store_core::{DomainError, StoreError};
+use formwork_store_core::{TargetUse, TypeAtTarget, UseFilter};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
 /// The names of stacks without a requirement, by the label of a target that they share.
 pub(crate) type SharedTargets = BTreeMap<String, BTreeSet<String>>;
+
+/// How many of the stacks that share a target are wanted. Each costs one read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Sharers {
+    /// At least one.
+    First,
+    All,
+}
 
 /// The stored facts about the places of one stack. They end with its requirement.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -57,10 +66,17 @@ pub(crate) struct GuardedPlace {
     /// Whether only the stack's own objects there are guarded.
     pub(crate) is_narrow: bool,
     /// The stack's resources there, if its requirement guards them even where it does not guard the place.
-    pub(crate) rows: Vec<Row>,
+    pub(crate) objects: Option<GuardedObjects>,
 }
 
-/// The stacks and targets of a project that has requirements.
+/// The resources of a guarded stack at one target. Few plans come near them, so they are read on first use.
+pub(crate) struct GuardedObjects {
+    stack: StackId,
+    target: String,
+    rows: OnceLock<Vec<Row>>,
+}
+
+/// The guarded stacks and the targets of a project that has requirements.
 pub(crate) struct PlaceInventory {
     pub(crate) names: BTreeMap<StackId, String>,
     /// The rows of the project's own targets.
@@ -69,33 +85,35 @@ pub(crate) struct PlaceInventory {
 }
 
 impl Approvals {
-    /// Finds the places of a project's guarded stacks. That costs one read for each of them.
+    /// Finds the places of a project's guarded stacks. Only those of formations need their rows.
     pub(crate) async fn place_inventory(
         &self,
         project: &ProjectId,
         required: &Requirements,
     ) -> Result<PlaceInventory, ControlError> {
-        let names = self.conventions.stack_names(&*self.reader, project).await?;
+        let guardians = required.stacks.keys().cloned().collect();
+        let names = self.conventions.stacks_called(&*self.reader, project, guardians).await?;
         let targets = self.reader.rows(&target_stack(project)).await?;
+        let mut used = self.targets_of_stacks(project, names.keys().cloned().collect(), &targets).await?;
+        // A stack and a formation may have one name.
+        let mut by_name: BTreeMap<&String, Vec<&StackId>> = BTreeMap::new();
+        for (stack, name) in &names {
+            by_name.entry(name).or_default().push(stack);
+        }
         let mut places = Vec::new();
         for (guardian, requirement) in &required.stacks {
             let is_narrow = requirement.is_narrow();
             let known = places.len();
-            // A stack and a formation may have one name.
-            for (stack, _) in names.iter().filter(|(_, name)| *name == guardian) {
-                let rows = self.reader.rows(stack).await?;
-                for (label, residents) in self.rows_by_target(&rows) {
-                    let Some(target) = self.stack_target(label, &rows, &targets).await? else { continue };
-                    let rows = match requirement.covers {
-                        Some(_) => residents.into_iter().cloned().collect(),
-                        None => Vec::new(),
-                    };
+            for stack in by_name.remove(guardian).unwrap_or_default() {
+                for (label, target) in used.remove(stack).unwrap_or_default() {
+                    let objects =
+                        GuardedObjects { stack: stack.clone(), target: label, rows: OnceLock::new() };
                     places.push(GuardedPlace {
                         guardian: guardian.clone(),
                         stack: Some(stack.clone()),
                         target,
                         is_narrow,
-                        rows,
+                        objects: requirement.covers.is_some().then_some(objects),
                     });
                 }
             }
@@ -109,7 +127,7 @@ impl Approvals {
                         stack: None,
                         target,
                         is_narrow,
-                        rows: Vec::new(),
+                        objects: None,
                     });
                 }
             }
@@ -117,18 +135,58 @@ impl Approvals {
         Ok(PlaceInventory { names, targets, places })
     }
 
-    /// The rows that have, or may have, an object at each target.
-    fn rows_by_target<'r>(&self, rows: &'r [Row]) -> BTreeMap<&'r str, Vec<&'r Row>> {
-        let mut by_target: BTreeMap<&str, Vec<&Row>> = BTreeMap::new();
+    /// The targets at which each of these stacks has, or may have, an object, by label. `of_project` are the shared ones.
+    async fn targets_of_stacks(
+        &self,
+        project: &ProjectId,
+        stacks: Vec<StackId>,
+        of_project: &[Row],
+    ) -> Result<BTreeMap<StackId, BTreeMap<String, StackTarget>>, ControlError> {
+        let (unindexed, mut uses): (Vec<_>, Vec<_>) =
+            (self.reader.target_uses(project, UseFilter::Stacks(stacks)).await?)
+                .into_iter()
+                .partition(|used| used.is_unknown() || !self.conventions.shares_targets(&used.stack));
+        let unindexed: BTreeSet<StackId> = unindexed.into_iter().map(|used| used.stack).collect();
+        uses.retain(|used| self.locator.catalog.kind_of(&used.at.type_name) != ResourceKind::DataSource);
+        let mut labels: BTreeSet<(StackId, TargetName)> =
+            uses.into_iter().map(|used| (used.stack, used.at.target)).collect();
+        let rows = self.reader.rows_of_stacks(&Vec::from_iter(unindexed)).await?;
         for row in rows.iter().filter(|row| !self.locator.is_data_source(row)) {
-            let mut labels = BTreeSet::new();
-            labels.extend(row.current.iter().chain(&row.deposed).map(|object| object.target.name.as_str()));
-            labels.extend(row.intent.iter().map(|intent| intent.target.name.as_str()));
-            for label in labels {
-                by_target.entry(label).or_default().push(row);
-            }
+            labels.extend(TypeAtTarget::of_row(row).into_iter().map(|at| (row.stack.clone(), at.target)));
         }
-        by_target
+        // A formation declares its targets among its own rows.
+        let mut found = Vec::new();
+        for (stack, label) in labels {
+            let own = rows.iter().filter(|row| row.stack == stack);
+            let row = own.chain(of_project).find(|row| is_target_named(row, label.as_str()));
+            found.extend(row.map(|row| (stack, row)));
+        }
+        let targets: Vec<&Row> = found.iter().map(|(_, row)| *row).collect();
+        let records = ScopeRecord::read_several(&*self.reader, &targets).await?;
+        let mut by_stack: BTreeMap<StackId, BTreeMap<String, StackTarget>> = BTreeMap::new();
+        for ((stack, row), record) in found.into_iter().zip(records) {
+            let label = (row.stack != stack).then(|| row.label.to_string());
+            let target = StackTarget { label, place: self.place_of(row, record.ok()) };
+            by_stack.entry(stack).or_default().insert(row.label.to_string(), target);
+        }
+        Ok(by_stack)
+    }
+
+    /// The rows that have, or may have, one of the guarded objects of a place.
+    pub(crate) async fn guarded_rows<'g>(
+        &self,
+        guarded: &'g GuardedPlace,
+    ) -> Result<&'g [Row], ControlError> {
+        let Some(objects) = &guarded.objects else { return Ok(&[]) };
+        if let Some(rows) = objects.rows.get() {
+            return Ok(rows);
+        }
+        let is_there = |at: &TypeAtTarget| at.target.as_str() == objects.target;
+        let mut rows = self.reader.rows(&objects.stack).await?;
+        rows.retain(|row| {
+            !self.locator.is_data_source(row) && TypeAtTarget::of_row(row).iter().any(is_there)
+        });
+        Ok(objects.rows.get_or_init(|| rows))
     }
 
     /// The target that a label means in a stack. A formation declares its targets among its `own` rows. Other stacks
@@ -148,35 +206,51 @@ impl Approvals {
 
     /// The place of a stored target, with its recorded scope.
     pub(crate) async fn stored_place(&self, target: &Row) -> Result<PlaceDescription, ControlError> {
-        let Some(object) = &target.current else { return Ok(PlaceDescription::default()) };
-        let mut place = PlaceDescription::of(&Config::stored(&object.sent), self.locator.catalog.hints());
-        place.scope = match ScopeRecord::read_effective(&*self.reader, target).await {
-            // A damaged scope record must not block the takeover that repairs it. The address is still compared.
-            Err(StoreError::Object(DomainError::Unreadable(_))) => None,
-            record => record?.scope.map(|scope| scope.to_string()),
-        };
-        Ok(place)
+        let record = ScopeRecord::read_several(&*self.reader, &[target]).await?.pop();
+        Ok(self.place_of(target, record.and_then(Result::ok)))
     }
 
-    /// The labels of the shared targets, each with the stacks that make it so. That costs one read for each stack
-    /// without a requirement.
+    /// The place of a stored target. `record` is `None` if it is damaged, which must not block the takeover that repairs it.
+    /// The address is still compared.
+    fn place_of(&self, target: &Row, record: Option<ScopeRecord>) -> PlaceDescription {
+        let Some(object) = &target.current else { return PlaceDescription::default() };
+        let mut place = PlaceDescription::of(&Config::stored(&object.sent), self.locator.catalog.hints());
+        place.scope =
+            record.and_then(|record| record.resolve_pending(target).scope).map(|scope| scope.to_string());
+        place
+    }
+
+    /// The labels of the shared targets among those of the guarded places, each with stacks that make it so.
     pub(crate) async fn shared_targets(
         &self,
+        project: &ProjectId,
         inventory: &PlaceInventory,
         required: &Requirements,
+        sharers: Sharers,
     ) -> Result<SharedTargets, ControlError> {
+        let labels: BTreeSet<&String> =
+            inventory.places.iter().filter_map(|guarded| guarded.target.label.as_ref()).collect();
+        let filter = UseFilter::Targets(labels.iter().map(|label| label.as_str().into()).collect());
         let mut shared = SharedTargets::new();
-        for (stack, name) in &inventory.names {
-            if required.stacks.contains_key(name) || !self.conventions.shares_targets(stack) {
+        let mut read = BTreeSet::new();
+        for TargetUse { stack, label, at } in self.reader.target_uses(project, filter).await? {
+            let Some(name) = label.filter(|name| !required.stacks.contains_key(name)) else { continue };
+            if sharers == Sharers::First && shared.contains_key(at.target.as_str())
+                || !read.insert(stack.clone())
+            {
                 continue;
             }
             let admitted: BTreeSet<&String> =
-                required.places.values().filter_map(|record| record.admitted.get(stack)).flatten().collect();
-            for object in self.reader.rows(stack).await?.into_iter().filter_map(|row| row.current) {
+                required.places.values().filter_map(|record| record.admitted.get(&stack)).flatten().collect();
+            // The index also has objects that may not exist.
+            for object in self.reader.rows(&stack).await?.into_iter().filter_map(|row| row.current) {
                 // A lookup needs no approval, so a type that may be one does not count.
                 let rules = self.locator.catalog.get(&object.type_name);
                 let target = object.target.name.to_string();
-                if rules.is_some_and(|rules| !rules.abilities().data_source) && !admitted.contains(&target) {
+                if rules.is_some_and(|rules| !rules.abilities().data_source)
+                    && labels.contains(&target)
+                    && !admitted.contains(&target)
+                {
                     shared.entry(target).or_default().insert(name.clone());
                 }
             }
@@ -191,12 +265,9 @@ impl Approvals {
         required: &Requirements,
         stack: &str,
     ) -> Result<SharedTargets, ControlError> {
-        let inventory = self.place_inventory(project, required).await?;
-        let own = inventory.places.iter().filter(|guarded| guarded.guardian == stack && !guarded.is_narrow);
-        let labels: BTreeSet<&String> = own.filter_map(|guarded| guarded.target.label.as_ref()).collect();
-        let mut shared = self.shared_targets(&inventory, required).await?;
-        shared.retain(|label, _| labels.contains(label));
-        Ok(shared)
+        let mut inventory = self.place_inventory(project, required).await?;
+        inventory.places.retain(|guarded| guarded.guardian == stack && !guarded.is_narrow);
+        self.shared_targets(project, &inventory, required, Sharers::All).await
     }
 }
 

@@ -10,7 +10,7 @@ mod requirements;
 mod review;
 mod tally;
 
-pub(crate) use guarded_places::{GuardedPlace, PlaceInventory, PlaceRecord, SharedTargets};
+pub(crate) use guarded_places::{GuardedPlace, PlaceInventory, PlaceRecord, SharedTargets, Sharers};
 pub use objects::RefusedChange;
 pub(crate) use place::{PlaceDescription, Roots};
 pub use requirements::{Coverage, Requirement, Requirements};
@@ -87,12 +87,11 @@ impl Approvals {
 
     /// Whether a project has a stack or a formation of this name.
     pub async fn has_stack(&self, project: &ProjectId, name: &str) -> Result<bool, ControlError> {
-        Ok(self
+        Ok(!self
             .conventions
-            .stack_names(&*self.reader, project)
+            .stacks_called(&*self.reader, project, [name.to_owned()].into())
             .await?
-            .values()
-            .any(|existing| existing == name))
+            .is_empty())
     }
 
     /// The requirements of the stacks that a plan changes, or whose targets or policies it changes. `redirected` has
@@ -114,8 +113,11 @@ impl Approvals {
             of_targets.map(|step| step.label.as_str()).chain(redirected.iter().map(String::as_str)).collect();
         // A change of a target affects every guarded stack that has a resource there.
         if !targets.is_empty() {
+            let names = targets.iter().map(|label| (*label).into()).collect();
+            let near = BTreeSet::from_iter(self.locator.stacks_at(&plan.project, names).await?);
             for name in guarded.keys() {
-                let rows = self.reader.rows(&self.conventions.stack_id(&plan.project, name)).await?;
+                let stack = self.conventions.stack_id(&plan.project, name);
+                let rows = if near.contains(&stack) { self.reader.rows(&stack).await? } else { Vec::new() };
                 if rows.iter().filter_map(|row| row.target()).any(|target| targets.contains(target.as_str()))
                 {
                     affected.insert(name.clone());

@@ -109,7 +109,11 @@ impl Approvals {
             if required.stacks.is_empty() || !authorise::sees(principal, &project) {
                 continue;
             }
-            let name = self.conventions.stack_names(&*self.reader, &project).await?.remove(&stack);
+            let name = self
+                .conventions
+                .names_of(&*self.reader, &project, [stack.clone()].into())
+                .await?
+                .remove(&stack);
             if let Some(name) = name.filter(|name| required.stacks.contains_key(name)) {
                 return Ok(Some((project, name)));
             }
@@ -141,10 +145,8 @@ impl Approvals {
         if required.stacks.is_empty() {
             return Ok(objects);
         }
-        for (stack, name) in self.conventions.stack_names(&*self.reader, project).await? {
-            if !required.stacks.contains_key(&name) {
-                continue;
-            }
+        let guardians = required.stacks.keys().cloned().collect();
+        for (stack, name) in self.conventions.stacks_called(&*self.reader, project, guardians).await? {
             for object in self.reader.rows(&stack).await?.into_iter().filter_map(|row| row.current) {
                 if !self.locator.catalog.is_outside(&object.type_name) {
                     objects.insert(object.native_id.to_string(), name.clone());

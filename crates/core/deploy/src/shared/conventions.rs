@@ -35,18 +35,41 @@ pub trait StackConventions: Sync {
         project: &ProjectId,
     ) -> Result<BTreeMap<StackId, EnvironmentName>, ControlError>;
 
-    /// The environments of all stacks and formations that have one, by name.
+    /// The environments of these stacks and formations, as far as they have one, by name.
     async fn environments_by_name(
         &self,
         reader: &dyn Reader,
-        project: &ProjectId,
+        stacks: BTreeMap<StackId, String>,
     ) -> Result<BTreeMap<String, EnvironmentName>, ControlError>;
 
-    /// The names of all stacks of a project, formations included.
+    /// The names of all stacks of a project, formations included. No record is read, but the list grows with the project.
     async fn stack_names(
         &self,
         reader: &dyn Reader,
         project: &ProjectId,
+    ) -> Result<BTreeMap<StackId, String>, ControlError>;
+
+    /// The names of a project's formations.
+    async fn formation_names(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeMap<StackId, String>, ControlError>;
+
+    /// The names of those of these stacks and formations that exist.
+    async fn names_of(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+        stacks: BTreeSet<StackId>,
+    ) -> Result<BTreeMap<StackId, String>, ControlError>;
+
+    /// The stacks and formations that have one of these names.
+    async fn stacks_called(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+        names: BTreeSet<String>,
     ) -> Result<BTreeMap<StackId, String>, ControlError>;
 
     /// The label of a forma's stack; `None` for any other.

@@ -8,7 +8,7 @@ use crate::{
 use async_trait::async_trait;
 use formwork_core_model::{
     Event, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed,
-    SlotId, StackId,
+    SlotId, StackId, TargetName, TypeName,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,9 +30,10 @@ impl<S: Snapshots> Reader for S {
     }
 
     async fn rows_of_stacks(&self, stacks: &[StackId]) -> Result<Vec<Row>, StoreError> {
-        let Some(stacks) = distinct(stacks) else { return Ok(Vec::new()) };
-        let mut rows = self.read(move |tables| tables.rows_of_stacks(&stacks)).await?;
-        rows.sort_unstable_by(|a, b| (&a.stack, a.position, &a.id).cmp(&(&b.stack, b.position, &b.id)));
+        let Some(wanted) = distinct(stacks) else { return Ok(Vec::new()) };
+        let mut rows = self.read(move |tables| tables.rows_of_stacks(&wanted)).await?;
+        let places: BTreeMap<&StackId, usize> = stacks.iter().zip(0..).collect();
+        rows.sort_by_cached_key(|row| (places.get(&row.stack).copied(), row.position, row.id.clone()));
         Ok(rows)
     }
 
@@ -46,6 +47,14 @@ impl<S: Snapshots> Reader for S {
         }
         let project = project.clone();
         self.read(move |tables| tables.target_uses(&project, &filter)).await
+    }
+
+    async fn used_types(&self) -> Result<Vec<TypeName>, StoreError> {
+        self.read(|tables| tables.used_types()).await
+    }
+
+    async fn used_targets(&self) -> Result<Vec<TargetName>, StoreError> {
+        self.read(|tables| tables.used_targets()).await
     }
 
     async fn row(&self, id: &RowId) -> Result<Option<Row>, StoreError> {

@@ -10,7 +10,8 @@ use crate::{
 };
 use formwork_core_model::{
     ClientToken, Event, Fence, IntentKind, JournalEntry, Json, Label, OperationId, OperationRecord, OwnerId,
-    Plan, PlanHash, ProjectId, Row, RowId, RowStatus, Sealed, SlotId, StackId, Timestamp,
+    Plan, PlanHash, ProjectId, Row, RowId, RowStatus, Sealed, SlotId, StackId, TargetName, Timestamp,
+    TypeName,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -288,6 +289,10 @@ pub trait IndexTables {
     fn remove_use(&mut self, stack: &StackId, at: &TypeAtTarget) -> StoreResult<()>;
     /// Returns entries of the index of targets, sorted.
     fn target_uses(&mut self, project: &ProjectId, filter: &UseFilter) -> StoreResult<Vec<TargetUse>>;
+    /// Returns the types in that index, sorted.
+    fn used_types(&mut self) -> StoreResult<Vec<TypeName>>;
+    /// Returns the names of the targets in that index, sorted.
+    fn used_targets(&mut self) -> StoreResult<Vec<TargetName>>;
     /// Returns `(value, id)` for a range of a unique key, sorted.
     fn key_range(&mut self, range: &KeyRange) -> StoreResult<Vec<(String, String)>>;
     /// Returns those of the objects that exist, in any order.

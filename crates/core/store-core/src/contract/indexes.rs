@@ -47,6 +47,8 @@ pub async fn a_stack_uses_a_target_until_its_last_row_leaves(world: &dyn World) 
 
     settle(store, "3", "a", vec![deleted(at("r", "a", "x")), at("s", "a", "x"), at("t", "a", "z")]).await;
     assert_eq!(uses(store, UseFilter::Stacks(vec!["a".into()])).await, ["a@x", "a@z"]);
+    assert_eq!(store.reader().used_targets().await.unwrap(), ["x".into(), "z".into()]);
+    assert_eq!(store.reader().used_types().await.unwrap(), ["type".into()]);
 
     let guard = begun(store, begin("4", &["a", "b"])).await;
     store.commit(&guard, Unit { rows: vec![at("s", "b", "x")], ..Unit::default() }).await.unwrap();
@@ -82,13 +84,8 @@ pub async fn the_values_of_a_key_come_in_order(world: &dyn World) {
         add_stack(store, project, label, json!({})).await;
     }
     for (from, limit, expected) in [("", 2, ["B", "a"]), ("c", usize::MAX, ["c", "d"])] {
-        let range = KeyRange {
-            project: "proj".into(),
-            type_name: STACK_TYPE.to_owned(),
-            key: STACK_LABEL_KEY.to_owned(),
-            from: from.to_owned(),
-            limit,
-        };
+        let all = KeyRange::all(&"proj".into(), STACK_TYPE, STACK_LABEL_KEY);
+        let range = KeyRange { from: from.to_owned(), limit, ..all };
         let found = store.reader().key_range(range).await.unwrap();
         assert_eq!(found, expected.map(|label| (label.to_owned(), label.to_owned())));
     }
@@ -110,7 +107,7 @@ pub async fn a_read_of_several_gives_the_same_as_single_reads(world: &dyn World)
     let mut names: Vec<String> = (0..600).map(|number| number.to_string()).collect();
     names.extend(["b", "a", "a"].map(str::to_owned));
     let stacks: Vec<StackId> = names.iter().map(|name| name.as_str().into()).collect();
-    let singly = [reader.rows(&"a".into()).await.unwrap(), reader.rows(&"b".into()).await.unwrap()];
+    let singly = [reader.rows(&"b".into()).await.unwrap(), reader.rows(&"a".into()).await.unwrap()];
     assert_eq!(reader.rows_of_stacks(&stacks).await.unwrap(), singly.concat());
     assert_eq!(Vec::from_iter(reader.objects_by_id(&names).await.unwrap().into_keys()), ["a"]);
 

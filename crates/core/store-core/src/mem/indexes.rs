@@ -6,8 +6,10 @@ use crate::backend::{RowTables as _, StoreResult};
 use crate::{
     HistoryKey, KeyRange, STACK_LABEL_KEY, StoredObject, TargetUse, TypeAtTarget, UniqueKey, UseFilter,
 };
-use formwork_core_model::{Event, OperationId, OperationRecord, ProjectId, Row, StackId};
-use std::collections::BTreeMap;
+use formwork_core_model::{
+    Event, OperationId, OperationRecord, ProjectId, Row, StackId, TargetName, TypeName,
+};
+use std::collections::{BTreeMap, BTreeSet};
 
 impl IndexTables for MemTables<'_> {
     fn add_use(&mut self, stack: &StackId, at: &TypeAtTarget) -> StoreResult<()> {
@@ -45,6 +47,16 @@ impl IndexTables for MemTables<'_> {
             }
         }
         Ok(found)
+    }
+
+    fn used_types(&mut self) -> StoreResult<Vec<TypeName>> {
+        let types = self.state.stack_targets.iter().map(|((_, at), _)| &at.type_name);
+        Ok(BTreeSet::from_iter(types).into_iter().cloned().collect())
+    }
+
+    fn used_targets(&mut self) -> StoreResult<Vec<TargetName>> {
+        let targets = self.state.stack_targets.iter().map(|((_, at), _)| &at.target);
+        Ok(BTreeSet::from_iter(targets).into_iter().cloned().collect())
     }
 
     fn key_range(&mut self, range: &KeyRange) -> StoreResult<Vec<(String, String)>> {

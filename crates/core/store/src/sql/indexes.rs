@@ -9,7 +9,9 @@ use crate::{
     HistoryKey, KeyRange, Link, STACK_LABEL_KEY, STACK_TYPE, StoreError, StoredObject, TargetUse,
     TypeAtTarget, UseFilter, index_links,
 };
-use formwork_core_model::{Event, OperationId, OperationRecord, ProjectId, Row, StackId};
+use formwork_core_model::{
+    Event, OperationId, OperationRecord, ProjectId, Row, StackId, TargetName, TypeName,
+};
 use formwork_store_core::backend::{IndexTables, StoreResult};
 use std::collections::BTreeMap;
 
@@ -41,6 +43,17 @@ impl SqlTables<'_> {
             found.extend(self.all(&sql, &params, &mut read)?);
         }
         Ok(found)
+    }
+
+    /// The distinct values of a column of `stack_targets`. Unlike `DISTINCT`, this jumps from each value to the next.
+    fn distinct_uses<T: for<'t> From<&'t str>>(&mut self, column: &str) -> StoreResult<Vec<T>> {
+        let sql = format!(
+            "WITH RECURSIVE found (name) AS (SELECT MIN({column}) FROM stack_targets UNION ALL \
+             SELECT (SELECT MIN(s.{column}) FROM stack_targets s WHERE s.{column} > found.name) \
+             FROM found WHERE found.name IS NOT NULL) \
+             SELECT name FROM found WHERE name IS NOT NULL ORDER BY name"
+        );
+        self.all(&sql, &[], |row| Ok(row.text(0)?.into()))
     }
 
     /// Fills the index of targets from the rows of a store that had none.
@@ -147,6 +160,14 @@ impl IndexTables for SqlTables<'_> {
         })?;
         found.sort_unstable();
         Ok(found)
+    }
+
+    fn used_types(&mut self) -> StoreResult<Vec<TypeName>> {
+        self.distinct_uses("type")
+    }
+
+    fn used_targets(&mut self) -> StoreResult<Vec<TargetName>> {
+        self.distinct_uses("target")
     }
 
     fn key_range(&mut self, range: &KeyRange) -> StoreResult<Vec<(String, String)>> {

@@ -37,6 +37,8 @@ const FORMATION: Parameter = Parameter {
 
 const STACK: Parameter = Parameter { name: "stack", kind: "string", doc: "The stack's label. Required." };
 
+const ONLY_STACK: Parameter = Parameter { doc: "Only the resources of the stack with this label.", ..STACK };
+
 const OUTPUT: Parameter = Parameter { name: "name", kind: "string", doc: "The output's name. Required." };
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -44,7 +46,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Method::GET, "/state", "listState", "List the resources in the state", get(list))
             .tag("formae")
             .permission("stacks:ListStacks")
-            .query([PROJECT, ADDRESS, FORMATION])
+            .query([PROJECT, ADDRESS, FORMATION, ONLY_STACK])
             .answers(200, list_of("StateEntry"))
             .refuses(&[400, 401, 403, 404]),
         Endpoint::new(
@@ -111,7 +113,12 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     let address = query.text(ADDRESS.name);
     let found = match query.text(FORMATION.name) {
         Some(id) => app.control.inventory().formation_state(&principal, &id.into(), address).await?,
-        None => app.control.state().entries(&principal, project.as_ref(), address).await?,
+        None => {
+            app.control
+                .state()
+                .entries_in(&principal, project.as_ref(), query.text(ONLY_STACK.name), address)
+                .await?
+        }
     };
     json(StatusCode::OK, &found.into_iter().map(entry).collect::<Vec<_>>())
 }

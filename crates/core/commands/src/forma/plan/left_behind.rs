@@ -12,7 +12,6 @@ use formwork_core_model::{
 use formwork_forma_model::{Forma, Stack};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
-use formwork_services::query::Query;
 use formwork_services::services::Services;
 use formwork_store_core::Reader;
 use std::collections::BTreeSet;
@@ -167,17 +166,23 @@ impl LeftoverFinder {
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let forma = run.forma;
         let Some(inputs) = &forma.inputs else { return Ok(Vec::new()) };
-        let records = self.stacks.stack_records(&plan.project, &Query::default(), "stack").await?;
+        let mut named = declared.clone();
+        named.extend(forma.known_stacks.iter().map(|stack| stack.label.to_string()));
+        let mut records = run.origin.applied_stacks(&*self.reader, &plan.project).await?;
+        records.retain(|record| !named.contains(&record.doc.label));
+        if records.is_empty() {
+            return Ok(Vec::new());
+        }
+        let labels = forma.stacks.iter().map(|stack| &*stack.label).collect();
+        let existing = self.stacks.stacks_named(&plan.project, labels).await?;
         let is_new = |stack: &&Stack| {
-            records.iter().all(|record| record.doc.label != *stack.label)
+            existing.iter().all(|record| record.doc.label != *stack.label)
                 && forma.resources.iter().any(|resource| resource.stack == stack.label)
         };
         let new: Vec<&Stack> = forma.stacks.iter().filter(is_new).collect();
-        let mut named = declared.clone();
-        named.extend(forma.known_stacks.iter().map(|stack| stack.label.to_string()));
         let digest = self.stacks.inputs_digest(Some(inputs));
         let mut warnings = Vec::new();
-        for record in records.iter().filter(|record| run.origin.has_applied(&record.doc)) {
+        for record in &records {
             let label = record.doc.label.as_str();
             // A new stack that may be this one under another label.
             let similar = new.iter().copied().find(|stack| {
@@ -186,8 +191,7 @@ impl LeftoverFinder {
                     .as_deref()
                     .map_or_else(|| inputs.could_rename(&stack.label, label), |alias| alias == label)
             });
-            if named.contains(label)
-                || (similar.is_none() && record.doc.source_inputs != digest)
+            if (similar.is_none() && record.doc.source_inputs != digest)
                 || !authorise::may(principal, &stack_request("stacks:ListStacks", &plan.project, label))
             {
                 continue;

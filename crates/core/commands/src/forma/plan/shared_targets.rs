@@ -4,7 +4,7 @@
 //! would use those.
 
 use crate::forma::Origin;
-use crate::forma::stacks::{StackRecord, all_stacks};
+use crate::forma::stacks::{StackRecord, records_among};
 use formwork_core_model::target::TargetEffect;
 use formwork_core_model::{
     Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Plan, REAPED, ResourceKind, Row, Step,
@@ -13,7 +13,7 @@ use formwork_core_model::{
 use formwork_deploy::authorise::Clearance;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
+use formwork_store_core::{Reader, UseFilter};
 
 /// A finding for each target that a plan changes although another environment has resources there.
 pub(in crate::forma) async fn shared_targets(
@@ -28,7 +28,10 @@ pub(in crate::forma) async fn shared_targets(
     if changed.is_empty() {
         return Ok(Vec::new());
     }
-    let mut stacks = all_stacks(reader, &plan.project).await?;
+    let targets = changed.iter().map(|step| step.label.as_str().into()).collect();
+    let uses = reader.target_uses(&plan.project, UseFilter::Targets(targets)).await?;
+    let records = records_among(reader, &uses).await?.into_iter().map(StackRecord::decode);
+    let mut stacks = records.collect::<Result<Vec<_>, _>>()?;
     stacks.retain(|stack| origin.is_of_other_environment(&stack.doc));
     // A message names a stack that the caller may see, if there is one.
     stacks.sort_by_cached_key(|stack| (!clearance.sees_stack(&stack.doc.label), stack.doc.label.clone()));

@@ -16,7 +16,6 @@ use formwork_deploy::shared::steps::key_of;
 use formwork_forma_model::{Forma, VariableView, stack_id};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
-use formwork_services::query::Query;
 use formwork_store_core::{HistoryKey, Reader};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -141,14 +140,14 @@ impl NumberCheck<'_> {
             {
                 continue;
             }
-            for record in self.stacks.stack_records(&plan.project, &Query::default(), "stack").await? {
+            for record in origin.applied_stacks(&*self.reader, &plan.project).await? {
                 let old = &record.doc.label;
                 let suspects: Vec<_> = self
                     .numbers
                     .iter()
                     .filter(|number| number.may_explain(old, &stack.label, None))
                     .collect();
-                if suspects.is_empty() || !origin.has_applied(&record.doc) {
+                if suspects.is_empty() {
                     continue;
                 }
                 let loss = format!("The stack `{}` would be created beside `{old}`", stack.label);

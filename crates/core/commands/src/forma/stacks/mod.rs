@@ -27,12 +27,12 @@ use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_core_model::{
     Action, Desired, Digest, Json, Mode, Plan, ProjectId, Row, RowRef, StackId, TARGET_STACK, Timestamp,
-    digest_of, is_target_stack, target_stack,
+    TypeName, digest_of, is_target_stack, target_stack,
 };
 use formwork_deploy::shared::history::interrupted_renames::InterruptedRenames;
 use formwork_engine::progress::Phase;
 use formwork_engine::{Ending, progress};
-use formwork_forma_model::{Forma, Safeguards, SourceInputs, Stack, stack_id};
+use formwork_forma_model::{Forma, Safeguards, SourceInputs, Stack, is_forma_stack, stack_id};
 use formwork_identity::Principal;
 use formwork_planner::ReferenceNames;
 use formwork_services::error::ControlError;
@@ -41,7 +41,7 @@ use formwork_services::records::damaged::reported;
 use formwork_services::request::environment::EnvironmentName;
 use formwork_store_core::{
     Link, ListQuery, ObjectChange, ObjectWrite, Original, Reader, Record, STACK_LABEL_KEY, STACK_TYPE,
-    StackFacet, StoreError, StoredObject, StoredRecord, UniqueKey, UnreadableRecord,
+    StackFacet, StoreError, StoredObject, StoredRecord, TargetUse, UniqueKey, UnreadableRecord, UseFilter,
 };
 use guests::GuestVersion;
 use serde::{Deserialize, Serialize};
@@ -311,23 +311,36 @@ impl FormaStacks {
 
     /// The stacks of a project that can be read, ordered by label. The others are logged, so that background work goes on.
     pub async fn readable_stacks(&self, project: &ProjectId) -> Result<Vec<StackRecord>, ControlError> {
-        let objects = self.reader.objects(&stacks_of(project)).await?.items;
-        let mut records: Vec<_> = objects.into_iter().map(StackRecord::decode).filter_map(reported).collect();
-        records.sort_by(|left, right| left.doc.label.cmp(&right.doc.label));
-        Ok(records)
+        Ok(readable(self.reader.objects(&stacks_of(project)).await?.items))
+    }
+
+    /// Those of them that have policies.
+    pub async fn readable_with_policies(
+        &self,
+        project: &ProjectId,
+    ) -> Result<Vec<StackRecord>, ControlError> {
+        Ok(readable(self.reader.objects(&StackFacet::HasPolicies.query(project)).await?.items))
+    }
+
+    /// Those of them that have, or may have, a resource of one of these types.
+    pub async fn readable_with_types(
+        &self,
+        project: &ProjectId,
+        types: Vec<TypeName>,
+    ) -> Result<Vec<StackRecord>, ControlError> {
+        let uses = self.reader.target_uses(project, UseFilter::Types(types)).await?;
+        Ok(readable(records_among(&*self.reader, &uses).await?))
     }
 
     /// The records of those of these labels that exist.
-    async fn stacks_named(
+    pub(super) async fn stacks_named(
         &self,
         project: &ProjectId,
         labels: Vec<&str>,
     ) -> Result<Vec<StackRecord>, ControlError> {
-        let mut records = Vec::new();
-        for label in BTreeSet::from_iter(labels) {
-            records.extend(self.known_stack(project, label).await?.record);
-        }
-        Ok(records)
+        let ids: Vec<String> = labels.into_iter().map(|label| stack_id(project, label).to_string()).collect();
+        let objects = self.reader.objects_by_id(&ids).await?.into_values();
+        Ok(objects.map(StackRecord::decode).collect::<Result<_, _>>()?)
     }
 
     /// The desired stacks, and the existing stacks that a forma declares or gives outputs without resources.
@@ -475,16 +488,7 @@ impl FormaStacks {
         field: &str,
     ) -> Result<Vec<StackRecord>, ControlError> {
         let stacks = self.stack_records(project, query, field).await?;
-        let may =
-            |label: &str| authorise::may(principal, &stack_request("stacks:ListStacks", project, label));
-        let in_query = query.only(field).unwrap_or_default();
-        let mut visible = Vec::new();
-        for stack in stacks {
-            if may(&stack.doc.label) && covers_stack(principal, &stack.doc, &in_query)? {
-                visible.push(stack);
-            }
-        }
-        Ok(visible)
+        listable(principal, project, stacks, &query.only(field).unwrap_or_default())
     }
 
     /// The label of a stack or the name of a formation; the id if it has no record.
@@ -498,20 +502,50 @@ impl FormaStacks {
         Ok(name.to_owned())
     }
 
+    /// The label of each of these stacks with its rows, which are read at once.
+    pub async fn with_rows(&self, stacks: Vec<StackRecord>) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
+        let ids: Vec<StackId> = stacks.iter().map(|stack| stack.id.clone()).collect();
+        let mut rows = self.reader.rows_of_stacks(&ids).await?.into_iter().peekable();
+        let mut all = Vec::new();
+        for stack in stacks {
+            let own = std::iter::from_fn(|| rows.next_if(|row| row.stack == stack.id)).collect();
+            all.push((stack.doc.label, own));
+        }
+        Ok(all)
+    }
+
     /// The rows of all of a project's stacks, by label.
     pub(super) async fn stack_rows(
         &self,
         project: &ProjectId,
     ) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
         let _phase = progress::enter(Phase::LoadingState);
-        let mut all = Vec::new();
         // Dependents of a destroyed resource may be in any stack.
-        for stack in self.stack_records(project, &Query::default(), "stack").await? {
-            all.push((stack.doc.label, self.reader.rows(&stack.id).await?));
-        }
+        let mut all = self.with_rows(self.stack_records(project, &Query::default(), "stack").await?).await?;
         all.push((TARGET_STACK.to_owned(), self.reader.rows(&target_stack(project)).await?));
         Ok(all)
     }
+}
+
+/// Keeps the stacks that the caller may list, in the environment that it has selected. `named` are those that its request
+/// names.
+///
+/// # Errors
+/// `VALIDATION_FAILED` if one of those belongs to another environment.
+pub fn listable(
+    principal: &Principal,
+    project: &ProjectId,
+    stacks: Vec<StackRecord>,
+    named: &[&str],
+) -> Result<Vec<StackRecord>, ControlError> {
+    let may = |label: &str| authorise::may(principal, &stack_request("stacks:ListStacks", project, label));
+    let mut visible = Vec::new();
+    for stack in stacks {
+        if may(&stack.doc.label) && covers_stack(principal, &stack.doc, named)? {
+            visible.push(stack);
+        }
+    }
+    Ok(visible)
 }
 
 /// The write that deletes a stack's record, if the ending operation leaves the stack empty.
@@ -572,6 +606,23 @@ pub(crate) async fn stacks_with(
     let mut records = StackDoc::list(reader, &facet.query(project)).await?.map(StackRecord::from).items;
     records.sort_by(|left, right| left.doc.label.cmp(&right.doc.label));
     Ok(records)
+}
+
+/// The undecoded records of the stacks among some entries of the index of targets.
+pub(crate) async fn records_among(
+    reader: &dyn Reader,
+    uses: &[TargetUse],
+) -> Result<Vec<StoredObject>, StoreError> {
+    let ids: Vec<String> =
+        uses.iter().filter(|used| is_forma_stack(&used.stack)).map(|used| used.stack.to_string()).collect();
+    Ok(reader.objects_by_id(&ids).await?.into_values().collect())
+}
+
+/// The records that can be decoded, ordered by label. The others are logged.
+fn readable(objects: Vec<StoredObject>) -> Vec<StackRecord> {
+    let mut records: Vec<_> = objects.into_iter().map(StackRecord::decode).filter_map(reported).collect();
+    records.sort_by(|left, right| left.doc.label.cmp(&right.doc.label));
+    records
 }
 
 fn stacks_of(project: &ProjectId) -> ListQuery {

@@ -2,8 +2,8 @@
 //!
 //! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`] names.
 
-use super::StackDoc;
 use super::policies::rewrite;
+use super::{StackDoc, StackRecord, stacks_with};
 use crate::forma::ApplyForma;
 use crate::forma::plan::phases::ApplyPlanner;
 use formwork_core_model::{
@@ -13,7 +13,7 @@ use formwork_deploy::shared::request::options::{RequestOptions, RequestSource};
 use formwork_forma_model::{Forma, Part, PartOwner};
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
-use formwork_store_core::ObjectChange;
+use formwork_store_core::{ObjectChange, Reader, StackFacet};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -271,6 +271,18 @@ impl Origin {
     /// Whether a stack was last applied from this file. Without a project, the path is absolute and decides alone.
     pub(in crate::forma) fn has_applied(&self, stack: &StackDoc) -> bool {
         self.is_from(stack.source_file.as_deref(), stack)
+    }
+
+    /// The stacks that it [has applied](Self::has_applied), ordered by label.
+    pub(in crate::forma) async fn applied_stacks(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<Vec<StackRecord>, ControlError> {
+        let Some(file) = &self.file else { return Ok(Vec::new()) };
+        let mut records = stacks_with(reader, project, StackFacet::File(file)).await?;
+        records.retain(|record| self.has_applied(&record.doc));
+        Ok(records)
     }
 
     /// Whether a stack's resources were last declared by this file.

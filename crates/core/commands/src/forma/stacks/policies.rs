@@ -4,15 +4,15 @@
 
 use super::guests::GuestVersion;
 use super::settings::SettingChange;
+use super::stacks_with;
 use super::{NamedStack, RecordChanges, StackRecord};
 use crate::forma::effects::Author;
 use crate::forma::{ApplyForma, FormaStacks};
 use formwork_core_model::{Json, Plan, ProjectId, sha256_hex};
 use formwork_forma_model::{Forma, PolicyView};
 use formwork_services::error::ControlError;
-use formwork_services::query::Query;
 use formwork_store_core::{
-    Link, NewObject, ObjectChange, ObjectWrite, Reader, Record, StoreError, UniqueKey,
+    Link, NewObject, ObjectChange, ObjectWrite, Reader, Record, StackFacet, StoreError, UniqueKey,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,7 +89,7 @@ impl FormaStacks {
             let Some(mut change) = SettingChange::policy(None, values, &BTreeMap::new(), place) else {
                 continue;
             };
-            let stacks = self.stack_records(project, &Query::default(), "stack").await?;
+            let stacks = stacks_with(&*self.reader, project, StackFacet::HasPolicies).await?;
             change.name_users(&users_of(&policy.label, &stacks).collect::<Vec<_>>());
             settings.push(change);
             writes.push(after.write(&id, Some(project), record.as_ref().map(|record| &record.original)));
@@ -111,7 +111,7 @@ impl FormaStacks {
         if forma.policies.is_empty() {
             return Ok(RecordChanges::default());
         }
-        let stacks = self.stack_records(project, &Query::default(), "stack").await?;
+        let stacks = stacks_with(&*self.reader, project, StackFacet::HasPolicies).await?;
         let used: BTreeSet<&str> = stacks
             .iter()
             .filter(|stack| remains(&stack.doc.label))

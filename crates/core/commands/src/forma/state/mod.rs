@@ -17,6 +17,7 @@ use super::stacks::origin::Origin;
 use super::stacks::settings::planned_stack;
 use super::start::show_or_start;
 use crate::forma::AppliedForma;
+use crate::forma::stacks::{StackRecord, listable};
 use address::{Address, find};
 use formwork_access::authorise;
 use formwork_access::stacks::{DESTROY, PLAN, stack_request};
@@ -185,11 +186,16 @@ impl State {
         principal: &Principal,
         project: &ProjectId,
     ) -> Result<Vec<ListedRow>, ControlError> {
+        let stacks = self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await?;
+        self.live_rows(stacks).await
+    }
+
+    /// The live rows of some stacks, by stack, label and type.
+    async fn live_rows(&self, stacks: Vec<StackRecord>) -> Result<Vec<ListedRow>, ControlError> {
         let mut all = Vec::new();
-        for record in self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await? {
-            let mut rows = self.reader.rows(&record.id).await?;
+        for (label, mut rows) in self.stacks.with_rows(stacks).await? {
             rows.sort_by(|left, right| (&left.label, &left.type_name).cmp(&(&right.label, &right.type_name)));
-            all.extend(rows.into_iter().filter(Row::is_live).map(|row| (record.doc.label.clone(), row)));
+            all.extend(rows.into_iter().filter(Row::is_live).map(|row| (label.clone(), row)));
         }
         Ok(all)
     }
@@ -235,9 +241,29 @@ impl State {
         project: Option<&'a ProjectId>,
         address: Option<&'a str>,
     ) -> BoxFuture<'a, Result<Vec<StateEntry>, ControlError>> {
+        self.entries_in(principal, project, None, address)
+    }
+
+    /// Like [`entries`](Self::entries). If `stack` is given, no other stack is read.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn entries_in<'a>(
+        &'a self,
+        principal: &'a Principal,
+        project: Option<&'a ProjectId>,
+        stack: Option<&'a str>,
+        address: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<StateEntry>, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
-            let mut rows = self.listed_rows(principal, &project).await?;
+            let mut rows = match stack {
+                Some(label) => {
+                    let named = self.stacks.stacks_named(&project, vec![label]).await?;
+                    self.live_rows(listable(principal, &project, named, &[])?).await?
+                }
+                None => self.listed_rows(principal, &project).await?,
+            };
             let may_plan = |stack: &str| authorise::may(principal, &stack_request(PLAN, &project, stack));
             let Some(name) = address else {
                 let mut entries = Vec::with_capacity(rows.len());

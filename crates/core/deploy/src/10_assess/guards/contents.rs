@@ -20,10 +20,11 @@ use crate::locate::places::Places;
 use crate::locate::scopes::{Location, ScopeSource, Scopes};
 use crate::prepare::PreparedPlan;
 use formwork_core_model::{
-    Catalog as _, DeletionPolicy, Diagnostics, ProjectId, Row, RowId, StackId, TargetName,
+    Catalog as _, DeletionPolicy, Diagnostics, Plan, ProjectId, Row, RowId, StackId, TargetName, target_stack,
 };
 use formwork_rules::Law;
 use formwork_services::error::ControlError;
+use formwork_store_core::UseFilter;
 use inventory::{Deletion, ObjectState};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -79,11 +80,13 @@ impl Assessor {
         if deletions.is_empty() || !Law::Contents.is_enforced() {
             return Ok((found, contents));
         }
-        let stack_names = self.conventions.stack_names(&*self.reader, project).await?;
-        let hidden = clearance.hidden_stacks().await?;
-        let reach = clearance.reach().await?;
-        let others = self.rows_outside(prepared, &stack_names).await?;
+        let mut scopes = Scopes::new(&self.locator, ScopeSource::Records);
+        let near = self.stacks_near(&mut scopes, project, &deletions).await?;
+        let others = self.rows_outside(prepared, &near).await?;
         let rows: Vec<&Row> = prepared.rows.iter().chain(&others).collect();
+        let stack_names = self.names_in(plan, &rows).await?;
+        let hidden = clearance.hidden_among(&stack_names);
+        let reach = clearance.reach().await?;
         let residents = inventory::residents(prepared, &rows, &*self.catalog);
 
         // Group the deletes by target and plugin, so that each group needs one call.
@@ -95,7 +98,6 @@ impl Assessor {
                 .or_default()
                 .push(deletion);
         }
-        let mut scopes = Scopes::new(&self.locator, ScopeSource::Records);
         let mut reported = Scopes::new(&self.locator, ScopeSource::Plugins);
         for deletions in by_target.into_values() {
             let site = self.site(&mut scopes, project, deletions, &residents).await?;
@@ -156,19 +158,71 @@ impl Assessor {
         Ok((found, contents))
     }
 
-    /// The rows of the project that the plan was not made from. A destroy has only the rows that it deletes.
+    /// The stacks and formations that may have a resident for one of the deletes: an object of the same plugin, at a target
+    /// that is not known to have another scope.
+    async fn stacks_near(
+        &self,
+        scopes: &mut Scopes<'_>,
+        project: &ProjectId,
+        deletions: &[Deletion<'_>],
+    ) -> Result<BTreeSet<StackId>, ControlError> {
+        let mut sites = BTreeMap::new();
+        for deletion in deletions {
+            let location = deletion.location(project);
+            sites.insert(self.target_key(location.stack, location.target), location);
+        }
+        scopes.use_all_records(project).await?;
+        let shared = target_stack(project);
+        let mut near = Vec::new();
+        for target in self.reader.used_targets().await? {
+            let location = Location { project, stack: &shared, target: &target };
+            let mut is_apart = true;
+            for site in sites.values() {
+                // A damaged scope fails only the plans that have a resident at its target.
+                is_apart &= matches!(compare(scopes, location, *site).await, Ok(SameScope::No));
+            }
+            if !is_apart && !target.as_str().is_empty() {
+                near.push(target);
+            }
+        }
+        let mut uses = self.reader.target_uses(project, UseFilter::Targets(near)).await?;
+        uses.retain(|used| self.conventions.shares_targets(&used.stack));
+        // A formation has targets of its own, which only its rows show.
+        let formations = self.conventions.formation_names(&*self.reader, project).await?;
+        uses.extend(
+            self.reader.target_uses(project, UseFilter::Stacks(formations.into_keys().collect())).await?,
+        );
+        let plugins: BTreeSet<_> =
+            deletions.iter().map(|deletion| self.plugin_key(&deletion.object.type_name)).collect();
+        uses.retain(|used| {
+            used.is_unknown()
+                || !used.at.target.as_str().is_empty()
+                    && plugins.contains(&self.plugin_key(&used.at.type_name))
+        });
+        Ok(uses.into_iter().map(|used| used.stack).collect())
+    }
+
+    /// The rows of some stacks that the plan was not made from. A destroy has only the rows that it deletes.
     pub(super) async fn rows_outside(
         &self,
         prepared: &PreparedPlan,
-        stacks: &BTreeMap<StackId, String>,
+        stacks: &BTreeSet<StackId>,
     ) -> Result<Vec<Row>, ControlError> {
         let loaded: BTreeSet<&RowId> = prepared.rows.iter().map(|row| &row.id).collect();
-        let mut others = Vec::new();
-        for stack in stacks.keys() {
-            let rows = self.reader.rows(stack).await?;
-            others.extend(rows.into_iter().filter(|row| !loaded.contains(&row.id)));
-        }
+        let mut others = self.reader.rows_of_stacks(&Vec::from_iter(stacks.iter().cloned())).await?;
+        others.retain(|row| !loaded.contains(&row.id));
         Ok(others)
+    }
+
+    /// The names of the stacks and formations of a plan and of some rows, as far as they exist.
+    pub(super) async fn names_in(
+        &self,
+        plan: &Plan,
+        rows: &[&Row],
+    ) -> Result<BTreeMap<StackId, String>, ControlError> {
+        let planned = plan.stacks.iter().map(|stack| &stack.id);
+        let stacks = rows.iter().map(|row| &row.stack).chain(planned).cloned().collect();
+        self.conventions.names_of(&*self.reader, &plan.project, stacks).await
     }
 
     /// Pairs the deletes at one target with the residents that could go with them: those of the same plugin that are

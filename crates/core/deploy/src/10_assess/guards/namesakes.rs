@@ -72,7 +72,7 @@ pub(super) async fn check(
         return Ok(());
     }
     let stacks = assessor.conventions.stack_names(&*assessor.reader, &plan.project).await?;
-    let hidden = clearance.hidden_stacks().await?;
+    let hidden = clearance.hidden_among(&stacks);
     for namesake in &namesakes {
         let Some(step) = plan.step(namesake.step) else { continue };
         if hidden.contains(&namesake.stack) {

@@ -3,7 +3,7 @@
 use super::RuleRunner;
 use super::subjects::JudgedChange;
 use crate::approval::Requirements;
-use formwork_core_model::ProjectId;
+use formwork_core_model::{ProjectId, StackId};
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,7 +36,30 @@ impl Circumstances {
 impl RuleRunner {
     /// The present circumstances of a project, without those of a request.
     pub async fn circumstances(&self, project: &ProjectId) -> Result<Circumstances, ControlError> {
-        let environments = self.conventions.environments_by_name(&*self.reader, project).await?;
+        self.circumstances_of(project, self.conventions.stack_names(&*self.reader, project).await?).await
+    }
+
+    /// The same, as far as they concern the stacks of a plan's changes.
+    pub(super) async fn circumstances_for(
+        &self,
+        project: &ProjectId,
+        subjects: &[JudgedChange<'_>],
+        renames: &[(String, String)],
+    ) -> Result<Circumstances, ControlError> {
+        let mut names: BTreeSet<String> = renames.iter().map(|(old, _)| old.clone()).collect();
+        for JudgedChange { change, .. } in subjects {
+            names.extend(change.stack.iter().chain(&change.former_stack).cloned());
+        }
+        self.circumstances_of(project, self.conventions.stacks_called(&*self.reader, project, names).await?)
+            .await
+    }
+
+    async fn circumstances_of(
+        &self,
+        project: &ProjectId,
+        stacks: BTreeMap<StackId, String>,
+    ) -> Result<Circumstances, ControlError> {
+        let environments = self.conventions.environments_by_name(&*self.reader, stacks).await?;
         let guarded = Requirements::load(&*self.reader, project).await?.stacks.into_keys().collect();
         Ok(Circumstances { environments, guarded, selected_environment: None, is_emergency: false })
     }

@@ -112,15 +112,16 @@ impl RuleRunner {
         if stored.is_empty() && sent.is_empty() {
             return Ok(RuleResults::default());
         }
-        let mut circumstances = self.circumstances(&prepared.plan.project).await?;
+        let known = self.known_types();
+        // The changes of the plan, in the form that rules get.
+        let mut subjects = subjects::subjects(self.conventions, &known, &prepared.plan, Some(prepared));
+        let renames = self.conventions.renamed_stacks(&prepared.plan);
+        let mut circumstances = self.circumstances_for(&prepared.plan.project, &subjects, &renames).await?;
         let planned_for = || prepared.notes.planned_from.as_ref()?.environment.clone();
         circumstances.selected_environment =
             options.environment.as_ref().map(ToString::to_string).or_else(planned_for);
         circumstances.is_emergency = is_emergency;
-        let known = self.known_types();
-        // The changes of the plan, in the form that rules get.
-        let mut subjects = subjects::subjects(self.conventions, &known, &prepared.plan, Some(prepared));
-        circumstances.add_to(&mut subjects, &self.conventions.renamed_stacks(&prepared.plan));
+        circumstances.add_to(&mut subjects, &renames);
         let inputs = RuleInputs { subjects: &subjects, notes: &prepared.notes, known: &known };
         let mut all_found = Diagnostics::default();
         let mut rule_count = 0;

@@ -59,9 +59,18 @@ pub async fn load(reader: &dyn Reader, project: &ProjectId) -> Result<FormerSecr
 /// Adds the digests of the secrets of managed objects, which discovery finds as unmanaged once they are renamed
 /// outside.
 pub fn add_managed(all: &mut FormerSecrets, rows: &[Row], hints: &PluginHints) {
-    for object in rows.iter().flat_map(|row| row.deposed.iter().chain(&row.current)) {
-        all.add_digests(&object.type_name, &secret_digests(object, hints));
+    for (type_name, digests) in managed_digests(rows, hints) {
+        all.add_digests(type_name, &digests);
     }
+}
+
+/// The digests that [`add_managed`] adds, for each object with its type.
+pub fn managed_digests<'r>(
+    rows: &'r [Row],
+    hints: &'r PluginHints,
+) -> impl Iterator<Item = (&'r TypeName, Vec<(Path, Digest)>)> {
+    let objects = rows.iter().flat_map(|row| row.deposed.iter().chain(&row.current));
+    objects.map(move |object| (&object.type_name, secret_digests(object, hints)))
 }
 
 /// The digests of an object's secrets, with their paths. Content that can be given in several properties is listed

@@ -15,6 +15,7 @@ use formwork_core_model::group::module_call_type;
 use formwork_core_model::{ActorId, Catalog as _, Json, Object, Path, ProjectId, Row, TypeName};
 use formwork_planner::ObjectName;
 use formwork_plugin::{AttributeRole, ObjectIdentity, ResourceProperties};
+use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
@@ -62,9 +63,9 @@ pub(super) struct OwnObjects<'a> {
 }
 
 impl<'a> OwnObjects<'a> {
-    pub(super) fn of(assessor: &'a Assessor, guarded: &'a GuardedPlace) -> Self {
-        let rows: Vec<&Row> = guarded.rows.iter().collect();
-        Self::new(assessor, &guarded.target.place, &rows)
+    pub(super) async fn of(assessor: &'a Assessor, guarded: &'a GuardedPlace) -> Result<Self, ControlError> {
+        let rows: Vec<&Row> = assessor.approvals.guarded_rows(guarded).await?.iter().collect();
+        Ok(Self::new(assessor, &guarded.target.place, &rows))
     }
 
     /// The objects of some rows at a place.

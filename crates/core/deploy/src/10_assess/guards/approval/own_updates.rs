@@ -49,7 +49,7 @@ pub(super) async fn split<'a>(
         };
         if let Some(used) = use_by_guardian(context, inventory, &change, &updates).await? {
             change.reason = format!("One of its resources uses {used}.");
-        } else if let Some(reason) = contact_with_guarded_objects(context, &change).await {
+        } else if let Some(reason) = contact_with_guarded_objects(context, &change).await? {
             change.reason = reason;
         } else if !theirs.allows_own_updates() {
             change.reason.push_str(
@@ -72,11 +72,12 @@ pub(super) async fn split<'a>(
 async fn contact_with_guarded_objects(
     context: &GuardContext<'_>,
     change: &GuardedChange<'_>,
-) -> Option<String> {
-    if change.guarded.rows.is_empty() {
-        return None;
+) -> Result<Option<String>, ControlError> {
+    if change.guarded.objects.is_none() {
+        return Ok(None);
     }
-    OwnObjects::of(context.assessor, change.guarded).reached_by(&context.plan.project, change.located).await
+    let own = OwnObjects::of(context.assessor, change.guarded).await?;
+    Ok(own.reached_by(&context.plan.project, change.located).await)
 }
 
 /// The updates that a plan makes through a target; `None` if it does anything else there.

@@ -4,7 +4,9 @@ use super::destinations::{Destination, Destinations};
 use super::own_objects::OwnObjects;
 use super::own_updates;
 use super::touched::{TouchedObject, TouchedObjects, UsedTarget};
-use crate::approval::{GuardedPlace, PlaceInventory, RefusedChange, Requirements, Roots, SharedTargets};
+use crate::approval::{
+    GuardedPlace, PlaceInventory, RefusedChange, Requirements, Roots, SharedTargets, Sharers,
+};
 use crate::assess::assessment::GuardFacts;
 use crate::assess::{Assessor, GuardContext};
 use crate::locate::roots::Root;
@@ -67,9 +69,9 @@ pub(super) async fn guardians(
         || !shrinking.is_empty()
         || changes.iter().any(|change| !change.guarded.is_narrow && change.guarded.target.label.is_some())
     {
-        shared = approvals.shared_targets(&inventory, required).await?;
+        shared = approvals.shared_targets(&plan.project, &inventory, required, Sharers::First).await?;
     }
-    let changes = covered_changes(context.assessor, &plan.project, changes, &shared).await;
+    let changes = covered_changes(context.assessor, &plan.project, changes, &shared).await?;
     let [changes, exempt] = Box::pin(own_updates::split(context, &inventory, required, changes)).await?;
     for change in exempt.iter().filter(|change| change.located.destination.is_of_project) {
         facts.targets_of_own_updates.insert(change.located.target.label.to_string());
@@ -85,10 +87,10 @@ pub(super) async fn guardians(
     if is_run {
         let mut others: Vec<&GuardedPlace> = inventory.places.iter().collect();
         others.retain(|guarded| {
-            (guarded.is_whole(&shared) || !guarded.rows.is_empty())
+            (guarded.is_whole(&shared) || guarded.objects.is_some())
                 && changes.iter().all(|change| change.guarded.guardian != guarded.guardian)
         });
-        close_other_places(context, &located_targets, &others, &exempt, &shared, facts).await;
+        close_other_places(context, &located_targets, &others, &exempt, &shared, facts).await?;
     }
     let mut guardians = BTreeMap::new();
     for GuardedChange { guarded, located, reason } in changes {
@@ -110,19 +112,19 @@ pub(super) async fn covered_changes<'a>(
     project: &ProjectId,
     changes: Vec<GuardedChange<'a>>,
     shared: &SharedTargets,
-) -> Vec<GuardedChange<'a>> {
+) -> Result<Vec<GuardedChange<'a>>, ControlError> {
     let mut covered = Vec::new();
     for change in changes {
         if change.guarded.is_whole(shared) {
             covered.push(change);
-        } else if !change.guarded.rows.is_empty()
+        } else if change.guarded.objects.is_some()
             && let Some(reason) =
-                OwnObjects::of(assessor, change.guarded).reached_by(project, change.located).await
+                OwnObjects::of(assessor, change.guarded).await?.reached_by(project, change.located).await
         {
             covered.push(GuardedChange { reason, ..change });
         }
     }
-    covered
+    Ok(covered)
 }
 
 /// Makes the run refuse the guarded places that the plan was not found to change. A symbolic link may change meanwhile,
@@ -134,7 +136,7 @@ async fn close_other_places(
     exempt: &[GuardedChange<'_>],
     shared: &SharedTargets,
     facts: &mut GuardFacts,
-) {
+) -> Result<(), ControlError> {
     for located in located_targets {
         let LocatedTarget { target, destination, .. } = located;
         for guarded in others {
@@ -148,7 +150,7 @@ async fn close_other_places(
                 && let Some(scope) = guarded.target.place.distinguishing_scope()
             {
                 if !guarded.is_whole(shared) {
-                    let own = OwnObjects::of(context.assessor, guarded);
+                    let own = OwnObjects::of(context.assessor, guarded).await?;
                     if own.reached_by(&context.plan.project, located).await.is_none() {
                         continue;
                     }
@@ -163,6 +165,7 @@ async fn close_other_places(
             }
         }
     }
+    Ok(())
 }
 
 /// Describes a guarded scope that the engine must not change, with the audit record to store if it has to refuse.

@@ -4,7 +4,7 @@
 use super::destinations::Destination;
 use super::places::{LocatedTarget, covered_changes, guarded_changes};
 use super::touched::TouchedObjects;
-use crate::approval::Requirements;
+use crate::approval::{Requirements, Sharers};
 use crate::assess::Assessor;
 use formwork_core_model::ProjectId;
 use formwork_services::error::ControlError;
@@ -21,9 +21,9 @@ impl Assessor {
         let required = Requirements::load(&*self.reader, project).await?;
         let mut inventory = self.approvals.place_inventory(project, &required).await?;
         inventory.places.retain(|guarded| guarded.guardian == guardian);
-        let shared = self.approvals.shared_targets(&inventory, &required).await?;
+        let shared = self.approvals.shared_targets(project, &inventory, &required, Sharers::First).await?;
         let mut restricted = BTreeSet::new();
-        for (stack, name) in &inventory.names {
+        for (stack, name) in &self.conventions.stack_names(&*self.reader, project).await? {
             if name == guardian {
                 continue;
             }
@@ -55,7 +55,7 @@ impl Assessor {
                 });
             }
             let changes = guarded_changes(self, &inventory, &located_targets);
-            if !covered_changes(self, project, changes, &shared).await.is_empty() {
+            if !covered_changes(self, project, changes, &shared).await?.is_empty() {
                 restricted.insert(name.clone());
             }
         }

@@ -21,6 +21,7 @@ use formwork_engine::{Reach, Registry, addresses_differ};
 use formwork_plugin::ResourcePlugin;
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
+use formwork_store_core::UseFilter;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -69,8 +70,8 @@ impl Assessor {
     }
 
     /// The errors for plain creates that would overwrite an object of a group, unless
-    /// [`shared_with_groups`](Self::shared_with_groups) has looked for them. This reads all rows, so call it only for a
-    /// project that has a group.
+    /// [`shared_with_groups`](Self::shared_with_groups) has looked for them. This reads the rows of all providers, so call it
+    /// only for a project that has a group.
     pub(in crate::assess::guards) async fn overwritten_in_groups(
         &self,
         clearance: &Clearance,
@@ -81,6 +82,31 @@ impl Assessor {
         } else {
             self.compare_with_groups(clearance, prepared).await
         }
+    }
+
+    /// Whether a resource of a type that is no group may have an object that a group has too.
+    fn may_have_object_of_group(&self, type_name: &TypeName) -> bool {
+        // The abilities of a broken or missing plugin are unknown.
+        let rules = self.catalog.get(type_name);
+        rules.is_none_or(|rules| rules.unavailable().is_some() || rules.abilities().plans)
+    }
+
+    /// The stacks and formations that have a group, or a resource to compare with one; `None` if neither the project nor
+    /// the plan has a group.
+    async fn stacks_to_compare(&self, plan: &Plan) -> Result<Option<BTreeSet<StackId>>, ControlError> {
+        let (groups, mut others): (Vec<_>, Vec<_>) =
+            self.reader.used_types().await?.into_iter().partition(|name| self.registry.is_group(name));
+        let mut uses = self.reader.target_uses(&plan.project, UseFilter::Types(groups)).await?;
+        if uses.is_empty() && !plan.steps.iter().any(|step| self.registry.is_group(&step.type_name)) {
+            return Ok(None);
+        }
+        others.retain(|name| self.may_have_object_of_group(name));
+        uses.extend(self.reader.target_uses(&plan.project, UseFilter::Types(others)).await?);
+        let mut stacks: BTreeSet<StackId> = uses.into_iter().map(|used| used.stack).collect();
+        // The index also has the rows that a deleted formation has left.
+        let formations = self.conventions.formation_names(&*self.reader, &plan.project).await?;
+        stacks.retain(|stack| self.conventions.shares_targets(stack) || formations.contains_key(stack));
+        Ok(Some(stacks))
     }
 
     /// Has each plugin with groups identify the stored and the planned objects, and reports at most one conflict for
@@ -94,8 +120,8 @@ impl Assessor {
         let project = &plan.project;
         let deletes = deletes(plan);
         let first_delete = deletes.values().min_by_key(|step| step.id);
-        let stack_names = self.conventions.stack_names(&*self.reader, project).await?;
-        let others = self.rows_outside(prepared, &stack_names).await?;
+        let Some(stacks) = self.stacks_to_compare(plan).await? else { return Ok(Vec::new()) };
+        let others = self.rows_outside(prepared, &stacks).await?;
         let rows: Vec<&Row> = prepared.rows.iter().chain(&others).collect();
 
         let stored_types = rows.iter().filter_map(|row| Some(&row.current.as_ref()?.type_name));
@@ -109,7 +135,8 @@ impl Assessor {
 
         let shared_targets = self.reader.rows(&target_stack(project)).await?;
         let targets: Vec<&Row> = rows.iter().copied().chain(&shared_targets).collect();
-        let hidden = clearance.hidden_stacks().await?;
+        let stack_names = self.names_in(plan, &rows).await?;
+        let hidden = clearance.hidden_among(&stack_names);
         let reach = clearance.reach().await?;
         let mut scopes = Scopes::new(&self.locator, ScopeSource::Records);
         let mut found = Vec::new();
@@ -121,9 +148,7 @@ impl Assessor {
                 if group_types.contains(type_name) {
                     return self.registry.plugin(type_name).is_some_and(|other| Arc::ptr_eq(&other, &plugin));
                 }
-                // The abilities of a broken or missing plugin are unknown.
-                let rules = self.catalog.get(type_name);
-                rules.is_none_or(|rules| rules.unavailable().is_some() || rules.abilities().plans)
+                self.may_have_object_of_group(type_name)
             };
             let stored = rows.iter().filter_map(|row| {
                 let type_name = &row.current.as_ref()?.type_name;

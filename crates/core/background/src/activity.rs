@@ -1,0 +1,25 @@
+//! Tells a long-running job whether rows may have changed since it read them. Only operations change rows.
+
+use formwork_core_model::{OperationId, ProjectId};
+use formwork_store_core::{Reader, StoreError};
+use std::collections::BTreeSet;
+
+/// The operations of a project at one moment. Two are equal if none has begun or ended between them.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Activity {
+    /// The number of the latest one; 0 if there is none.
+    pub(crate) latest: u64,
+    /// Those that are not finished.
+    pub(crate) open: BTreeSet<OperationId>,
+}
+
+impl Activity {
+    pub(crate) async fn of(reader: &dyn Reader, project: &ProjectId) -> Result<Self, StoreError> {
+        let latest =
+            reader.latest_operations(project, None, 1).await?.first().map_or(0, |(number, _)| *number);
+        let mut open = reader.open_operations().await?;
+        // One that cannot be read may be of any project.
+        open.retain(|operation| !matches!(&operation.record, Ok(record) if record.project != *project));
+        Ok(Self { latest, open: open.into_iter().map(|operation| operation.id).collect() })
+    }
+}
