@@ -186,6 +186,7 @@ impl Forma {
     }
 
     /// The declarations of one part, as a forma with that part only. Their paths stay those of the whole.
+    #[must_use]
     pub fn alone(&self, part: &Part) -> Self {
         let named = |label: &Arc<str>| {
             let known = self.known_stacks.iter().find(|known| known.label == *label);
