@@ -2,10 +2,10 @@
 
 use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{
-    ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, PlannedForma, Proposal, RequestOptions,
-    RequestSource, Review, Submission,
+    ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, PlannedForma, Proposal, Provenance,
+    RequestOptions, RequestSource, Review, Submission,
 };
-use formwork_core_model::{ErrorCode, Json};
+use formwork_core_model::{ErrorCode, Json, mask};
 use formwork_forma_model::{Forma, Waiting, wire};
 use serde_json::json;
 
@@ -54,6 +54,13 @@ async fn apply(world: &World, request: ApplyForma) -> PlannedForma {
         world.succeeds(operation).await;
     }
     applied.planned
+}
+
+/// Applies some files together, and returns what the history keeps about that.
+async fn provenance(world: &World, files: Vec<File>) -> Provenance {
+    let applied = world.control.formae().apply(&world.admin, together(world, files, &[])).await.unwrap();
+    let record = world.control.operations().record(&world.admin, &applied.operation.unwrap()).await.unwrap();
+    world.control.history().provenance(&world.admin, &record).await.unwrap().unwrap()
 }
 
 async fn submit(world: &World, request: ApplyForma) -> Review {
@@ -131,11 +138,25 @@ async fn the_history_names_the_file_of_a_variable_only_where_the_files_differ() 
     for (name, declared) in &mut files {
         declared["Properties"] = json!({ "large": { "Value": *name == "a.pkl" }, "live": { "Value": true } });
     }
-    let applied = world.control.formae().apply(&world.admin, together(&world, files, &[])).await.unwrap();
-    let record = world.control.operations().record(&world.admin, &applied.operation.unwrap()).await.unwrap();
-    let about = world.control.history().provenance(&world.admin, &record).await.unwrap().unwrap();
+    let about = provenance(&world, files).await;
     assert_eq!(json!(about.variables), json!({ "a.pkl:large": true, "b.pkl:large": false, "live": true }));
     assert_eq!(json!(about.files), json!({ "a": "a.pkl", "b": "b.pkl" }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_history_shows_no_variable_that_is_a_secret_of_an_unchanged_stack() {
+    let world = world().await;
+    let mut files = both();
+    for (_, declared) in &mut files {
+        declared["Properties"] = json!({ "password": { "Value": "swordfish" } });
+    }
+    files[0].1["Properties"]["region"] = json!({ "Value": "north" });
+    files[0].1["Resources"][0]["Properties"]["value"] =
+        json!({ "$value": "swordfish", "$visibility": "Opaque", "$strategy": "Update" });
+    apply(&world, together(&world, files.clone(), &[])).await;
+    files[1].1["Resources"][0]["Properties"]["value"] = json!("changed");
+    let variables = provenance(&world, files).await.variables;
+    assert_eq!(json!(variables), json!({ "password": mask() }));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,10 +1,12 @@
 //! Builds the notes that the history stores with a forma's plan: the source lines of properties, and the variables.
 
 use formwork_core_model::group::CallView;
-use formwork_core_model::{Expr, ExprLeaf, Json, Mode, OnFailure, Path, Plan, Secret, Step, is_target_stack};
+use formwork_core_model::{
+    Expr, ExprLeaf, Json, Mode, OnFailure, Path, Plan, ProjectId, Secret, Step, is_target_stack,
+};
 use formwork_deploy::shared::history::{Notes, shown_variables};
 use formwork_deploy::shared::steps::changes_state;
-use formwork_forma_model::{DesireRequest, Forma, VariableView, desired, properties_path, stack_id};
+use formwork_forma_model::{DesireRequest, Forma, Part, VariableView, desired, properties_path, stack_id};
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -18,7 +20,12 @@ pub(in crate::forma) fn notes(catalog: &TypeCatalog, forma: &Forma, plan: &Plan)
         }
     }
     let waiting = forma.composition().waiting_files();
-    Notes { variables: variables(catalog, forma, plan), files, waiting, ..lines(forma, plan) }
+    Notes {
+        variables: variables(catalog, forma, &plan.project, |_| true),
+        files,
+        waiting,
+        ..lines(forma, plan)
+    }
 }
 
 /// Only the lines of the properties, which rules need in a preview too.
@@ -45,8 +52,12 @@ pub(in crate::forma) fn lines(forma: &Forma, plan: &Plan) -> Notes {
 
 /// The variables by their flags, without the values of sensitive ones. One that has several values in the files of a
 /// merged forma is named `FILE:FLAG` for each.
-fn named_variables(forma: &Forma) -> Vec<(String, Option<Json>)> {
-    let of_parts = forma.parts.iter().map(|part| (part.source.as_str(), &part.properties));
+fn named_variables(forma: &Forma, is_applied: impl Fn(&Part) -> bool) -> Vec<(String, Option<Json>)> {
+    let of_parts = forma
+        .parts
+        .iter()
+        .filter(|part| is_applied(part))
+        .map(|part| (part.source.as_str(), &part.properties));
     let mut by_flag: BTreeMap<&str, Vec<(&str, &Json)>> = BTreeMap::new();
     for (file, properties) in of_parts.chain([("", &forma.properties)]) {
         for (name, property) in properties {
@@ -70,13 +81,17 @@ fn named_variables(forma: &Forma) -> Vec<(String, Option<Json>)> {
 }
 
 /// The forma's input variables as the history shows them: masked if sensitive, or if they may be part of a
-/// secret.
-fn variables(catalog: &TypeCatalog, forma: &Forma, plan: &Plan) -> BTreeMap<String, Json> {
-    let named = named_variables(forma);
+/// secret. Of a merged forma, only the parts that `is_applied` accepts have theirs.
+pub(super) fn variables(
+    catalog: &TypeCatalog,
+    forma: &Forma,
+    project: &ProjectId,
+    is_applied: impl Fn(&Part) -> bool,
+) -> BTreeMap<String, Json> {
+    let named = named_variables(forma, is_applied);
     if named.is_empty() {
         return BTreeMap::new();
     }
-    let project = &plan.project;
     let request = DesireRequest { project, mode: Mode::Patch, on_failure: OnFailure::Continue, catalog };
     // Secret settings of targets are plain values in the forma. Mark them, so that their variables are
     // masked.

@@ -5,7 +5,7 @@
 //! approval and no right to apply, and outdates the plan only through the values that it uses.
 
 use super::checks::CommandChecks;
-use super::{selection, stack_labels};
+use super::{notes, selection, stack_labels};
 use crate::forma::stacks::confirmed_parts;
 use crate::forma::stacks::settings::SettingChange;
 use crate::forma::upstream::catch_up;
@@ -49,6 +49,7 @@ impl UnchangedStacks {
         let known: BTreeSet<String> = prepared.warnings.iter().map(|own| own.message.clone()).collect();
         let of_whole = std::mem::take(&mut whole.warnings);
         prepared.warnings.extend(of_whole.into_iter().filter(|other| !known.contains(&other.message)));
+        prepared.notes.variables = std::mem::take(&mut whole.notes.variables);
         prepared.refresh.clone_from(&whole.refresh);
         prepared.file_changes.append(&mut whole.file_changes);
         prepared.confirms = std::mem::take(&mut whole.confirms);
@@ -80,6 +81,11 @@ pub(in crate::forma) fn narrow<'a, 'r: 'a>(
         let mut whole = preview.prepared;
         if intent != Intent::Preview {
             add_side_records(formae, request, &changed, &warnings, &mut whole).await?;
+            // A variable may reach a secret of a stack that is left out.
+            let is_applied = |part: &Part| {
+                part.stacks.iter().any(|label| changed.stacks.contains(&stack_id(project, label)))
+            };
+            whole.notes.variables = notes::variables(&formae.catalog, forma, project, is_applied);
         }
         Ok(Narrowed {
             request: Cow::Owned(ApplyForma { forma: Arc::new(changed.part_of(forma)), ..request.clone() }),
