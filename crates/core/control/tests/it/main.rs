@@ -51,6 +51,7 @@ mod second_day;
 mod secrecy;
 mod secret_forms;
 mod shared_targets;
+mod stack_order;
 mod state;
 mod two_clouds;
 mod unread;

@@ -1,6 +1,7 @@
 //! The integration tests of this crate, linked as one program.
 
 mod adopting;
+mod barriers;
 mod contents;
 mod doubts;
 mod edits;

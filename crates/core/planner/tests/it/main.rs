@@ -11,5 +11,6 @@ mod nested_hints;
 mod new_labels;
 mod properties;
 mod readings;
+mod stack_order;
 mod stacks;
 mod tiers;

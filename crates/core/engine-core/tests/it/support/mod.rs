@@ -77,6 +77,7 @@ pub struct World {
     pub list_parameters: Vec<Arc<str>>,
     /// Whether every type has tiers.
     pub has_tiers: bool,
+    pub order: Option<formwork_core_model::StackOrder>,
     new: u32,
 }
 
@@ -92,6 +93,7 @@ impl World {
             stacks: vec![(STACK.into(), OnFailure::RollBack)],
             list_parameters: Vec::new(),
             has_tiers: false,
+            order: None,
             new: 0,
         }
     }
@@ -261,7 +263,7 @@ impl World {
             bases: Vec::new(),
             types: types.collect(),
             restore: None,
-            order: None,
+            order: self.order.clone(),
         }
     }
 
