@@ -98,7 +98,7 @@ pub use inventory::{
 };
 pub use known_refusal::KnownRefusal;
 pub use large_answer::LargeAnswer;
-pub use lookup::{Lookup, LookupAnswer, LookupRequest, RecordedLookup};
+pub use lookup::{Lookup, LookupAnswer, LookupRequest, PlannedOutputs, PlannedOutputsAnswer, RecordedLookup};
 pub use managed::{MANAGED_BY, ManagedBy, WARNING};
 pub use operation::{FormationEvent, FormationOperation, Operation, OperationPlan, PlannedStep, SavedPlan};
 pub use overview::{LastOperation, Overview, ResourceOverview, StackOverview, StateGraph, StateGraphNode};

@@ -2,6 +2,7 @@
 
 use formwork_model::Json;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use utoipa::ToSchema;
 
@@ -55,6 +56,28 @@ pub struct LookupAnswer {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(value_type = Vec<Object>)]
     pub roots: Vec<Json>,
+}
+
+/// The member that the result of a command has, in place of all others, if `planned_outputs` was asked for.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct PlannedOutputsAnswer {
+    /// The outputs that the plan gives its stacks. The result then has no other member.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub planned_outputs: Option<PlannedOutputs>,
+}
+
+/// The outputs that the stacks of a merged forma will have once it is applied, and the objects that change for that.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct PlannedOutputs {
+    /// By the labels of the stacks, as the values of a lookup. `{"$unknown": 0}` is known only after the apply.
+    #[schema(value_type = Object)]
+    pub outputs: BTreeMap<String, Json>,
+    /// The labels of the resources whose objects change, by their stacks.
+    pub changed_resources: BTreeMap<String, Vec<String>>,
+    /// The targets that are created or changed.
+    pub changed_targets: Vec<String>,
 }
 
 /// A lookup as a stack was last applied with it.

@@ -37,6 +37,7 @@ pub(crate) fn request_from_rows<'a>(
         hints: catalog.hints(),
         key,
         incomplete: false,
+        watched: &[],
     }
 }
 

@@ -53,7 +53,7 @@ pub use formwork_background::stack_policies::{PolicyAction, StackPolicies};
 pub use formwork_background::sync::{Syncer, Synchronize};
 pub use formwork_background::sync_report::{SkipScope, SkippedObjects, Synchronized};
 pub use formwork_background::sync_schedule::{Cadence, SyncTimers};
-pub use formwork_commands::forma::lookups::LookUp;
+pub use formwork_commands::forma::lookups::{LookUp, PlannedOutputs};
 pub use formwork_commands::forma::restore::RestoreDeletes;
 pub use formwork_commands::forma::stacks::outputs::StackOutputs;
 pub use formwork_commands::forma::stacks::settings::SettingChange;

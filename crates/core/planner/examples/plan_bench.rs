@@ -208,6 +208,7 @@ fn time(case: &Case, runs: u32) -> (Duration, Plan) {
         hints: &PluginHints::default(),
         key: &key,
         incomplete: false,
+        watched: &[],
     };
     let started = Instant::now();
     let mut best: Option<(Duration, Plan)> = None;

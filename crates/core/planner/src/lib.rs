@@ -73,5 +73,7 @@ pub use provider_value::ProviderValue;
 pub use reference_names::ReferenceNames;
 #[doc(hidden)]
 pub use request::PlanOutput as Planning;
-pub use request::{Import, ImportKey, Imports, KnownStacks, PlanOutput, PlanRequest, Round, plan, plan_with};
+pub use request::{
+    Import, ImportKey, Imports, KnownStacks, PlanOutput, PlanRequest, Round, WatchedValue, plan, plan_with,
+};
 pub use secrecy::{is_write_only, secret_paths};

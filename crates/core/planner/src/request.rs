@@ -2,9 +2,9 @@
 
 use crate::{MoveFacts, Opinions, Question};
 use formwork_core_model::{
-    Catalog, Certainty, Desired, Diagnostics, Handover, InstanceKey, NativeId, Object, Observation,
-    OperationKind, Plan, PluginHints, ResourceDesired, Row, RowId, Schema, SecretSlots, StackId, StackKey,
-    Stored, TargetName, TargetRev, Timestamp, TypeName,
+    Catalog, Certainty, Desired, Diagnostics, Handover, InstanceKey, Json, NativeId, Object, Observation,
+    OperationKind, Plan, PluginHints, Ref, ResourceDesired, Row, RowId, Schema, SecretSlots, StackId,
+    StackKey, Stored, TargetName, TargetRev, Timestamp, TypeName,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,6 +38,8 @@ pub struct PlanRequest<'a> {
     /// Whether the plan is only a preview, for which values may be missing. A property without a value is
     /// then omitted instead of being an error.
     pub incomplete: bool,
+    /// References, each with its stack, whose values after the plan the caller wants to know. They do not affect the plan.
+    pub watched: &'a [Ref],
 }
 
 /// Stacks that a request only refers to, by name.
@@ -153,8 +155,21 @@ pub struct PlanOutput {
     pub partial_texts: Vec<crate::PartialText>,
     /// The values that providers plan beyond the declarations, for steps without a patch, in the order of their rows.
     pub provider_values: Vec<crate::ProviderValue>,
+    /// The values of the [watched](PlanRequest::watched) references to declared resources.
+    pub watched: Vec<(Ref, WatchedValue)>,
     /// The reports in the answers that the plan relies on, by row.
     pub reports: Vec<(formwork_core_model::RowRef, crate::Report)>,
+}
+
+/// The value that a reference will have once a plan has run.
+#[derive(Clone, Debug, PartialEq)]
+pub enum WatchedValue {
+    /// This one.
+    Known(Json),
+    /// A secret.
+    Secret,
+    /// Only the run can tell.
+    Unknown,
 }
 
 /// The result of one round of planning.

@@ -1,6 +1,7 @@
 //! The record of a lookup: a value that a forma read while it was evaluated.
 
 use formwork_core_model::Json;
+use formwork_core_model::reserved::UNKNOWN_PLACEHOLDER;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -43,7 +44,7 @@ impl LookupKind {
 /// A lookup with its answer. It holds no secret, and no configuration of a target.
 ///
 /// In `arguments` and `values`, `{"$secret": 0}` stands for a secret, and every other key that begins with `$` has one
-/// more in front.
+/// more in front. `{"$unknown": 0}` stands for a planned output that was not known, and that the forma has not read.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Lookup {
@@ -114,6 +115,30 @@ impl Lookup {
     pub fn asks_as(&self, other: &Self) -> bool {
         (self.kind, &self.name, &self.target, &self.arguments)
             == (other.kind, &other.name, &other.target, &other.arguments)
+    }
+
+    /// Whether a member of a lookup's values stands for an output that is known only after an apply.
+    pub fn is_unknown(value: &Json) -> bool {
+        value.get(UNKNOWN_PLACEHOLDER).is_some()
+    }
+
+    /// Whether another answer is the same as its own, apart from the outputs that were [unknown](Self::is_unknown) to it.
+    pub fn agrees_with(&self, values: &Json) -> bool {
+        let Some((own, others)) = self.values.as_object().zip(values.as_object()) else {
+            return self.values == *values;
+        };
+        others.keys().all(|name| own.contains_key(name))
+            && own.iter().all(|(name, value)| Self::is_unknown(value) || others.get(name) == Some(value))
+    }
+
+    /// The outputs that it asks for, among the values of a lookup of all outputs.
+    pub fn wanted_of(&self, all: &Json) -> Json {
+        let (Some(names), Some(members)) = (self.arguments.as_array(), all.as_object()) else {
+            return all.clone();
+        };
+        let is_wanted = |key: &str| names.iter().any(|name| name == key.strip_prefix('$').unwrap_or(key));
+        let wanted = members.iter().filter(|(key, _)| is_wanted(key));
+        Json::Object(wanted.map(|(key, value)| (key.clone(), value.clone())).collect())
     }
 
     /// Its size in bytes of JSON.

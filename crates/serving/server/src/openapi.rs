@@ -323,6 +323,7 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     extend::<wire::CommandDetails>(&mut all, "CommandStatus");
     extend::<wire::ScannedTargets>(&mut all, "DiscoverAnswer");
     extend::<wire::TerraformPlan>(&mut all, "FormaAnswer");
+    extend::<wire::PlannedOutputsAnswer>(&mut all, "FormaAnswer");
     extend::<wire::LastSync>(&mut all, "Graph");
     for report in ["ProjectDrift", "StackDrift", "FormationDrift", "Synchronized", "DiscoverAnswer"] {
         extend::<wire::Coverage>(&mut all, report);

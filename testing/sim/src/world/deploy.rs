@@ -99,6 +99,7 @@ impl World {
             hints: &PluginHints::default(),
             key: &self.key,
             incomplete: false,
+            watched: &[],
         })
     }
 

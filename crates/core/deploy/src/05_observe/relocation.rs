@@ -88,6 +88,7 @@ impl Observer {
                 hints: self.catalog.hints(),
                 key: &self.key,
                 incomplete: false,
+                watched: &[],
             });
             // A move can give a reference in a target another value.
             self.admit_targets(clearance, desired, rows, state).await?;

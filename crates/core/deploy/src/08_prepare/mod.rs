@@ -190,6 +190,7 @@ impl Preparer {
             partial_texts,
             provider_values,
             reports,
+            ..
         } = output;
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;
         let hash = plan.hash();

@@ -241,6 +241,7 @@ impl Host {
             hints: &PluginHints::default(),
             key: &self.key,
             incomplete: false,
+            watched: &[],
         };
         plan(&request).expect("every state can be planned")
     }

@@ -13,7 +13,7 @@ use super::live_secrets::{conceal_old_values, concealed_imports};
 use super::publishing::publish_last;
 use super::removal::plan_removals;
 use super::request_index::RequestIndex;
-use super::resolve::partial_texts;
+use super::resolve::{partial_texts, watched_values};
 use super::resource::ResourcePlanner;
 use super::safeguards::UndeclaredPolicies;
 use super::stacks::{planned_stacks, report_outputs};
@@ -64,6 +64,7 @@ pub(crate) fn make(
 
     // Collect the data that is shown beside the plan, before the steps get other ids.
     let partial_texts = partial_texts(&draft, consultation.foreseen());
+    let watched = watched_values(&draft, consultation.foreseen());
     let provider_values = consultation.provider_values(&draft);
 
     // The remaining passes reorder and annotate the steps.
@@ -96,6 +97,7 @@ pub(crate) fn make(
         findings: consultation.plugin_findings(),
         partial_texts,
         provider_values,
+        watched,
         reports: consultation.reports(),
     })
 }

@@ -13,11 +13,13 @@ mod partial_texts;
 mod repeated;
 mod stand_in;
 mod staying;
+mod watched;
 
 pub(crate) use dangling::is_never_reported;
 pub(crate) use foreseen::{Sources, property};
 pub(crate) use from_state::from_state;
 pub(crate) use partial_texts::partial_texts;
+pub(crate) use watched::watched_values;
 
 use super::case::DeclaredResource;
 use super::consult::ReferenceValues;

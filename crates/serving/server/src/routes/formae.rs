@@ -119,13 +119,19 @@ const TERRAFORM_PLAN: Parameter = Parameter {
     doc: "With `forma` and `simulate` in an apply: also return the plan in the format of `terraform show -json`, without secrets.",
 };
 
+const PLANNED_OUTPUTS: Parameter = Parameter {
+    name: "planned_outputs",
+    kind: "boolean",
+    doc: "With a merged `forma` and `simulate` in an apply: return only the outputs that the plan gives its stacks.",
+};
+
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(Method::POST, "/commands", "submitCommand", "Apply or destroy a forma", post(submit))
             .tag("formae")
             .permission("stacks:ApplyStack")
             .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, SOURCE_ENVIRONMENT, TAKE_OVER, REFRESH, AS_SAVED])
-            .query([ON_FAILURE, TERRAFORM_PLAN])
+            .query([ON_FAILURE, TERRAFORM_PLAN, PLANNED_OUTPUTS])
             .body(reference("FormaCommand"))
             .form(command_form::schema())
             .answers(200, reference("FormaAnswer"))
@@ -209,6 +215,9 @@ pub(super) async fn run(
 ) -> RouteResult {
     let mut options = request_options::of_forma(query, body.forma.as_ref())?;
     request_options::check_restorable(&options, Some(&body))?;
+    if query.flag(PLANNED_OUTPUTS.name, false)? {
+        return planned_outputs(&app, &principal, body, options).await;
+    }
     options.wants_reports = query.flag(TERRAFORM_PLAN.name, false)?;
     if options.wants_reports {
         if !(body.command == wire::FormaCommandKind::Apply && body.simulate && body.forma.is_some()) {
@@ -232,6 +241,34 @@ pub(super) async fn run(
         },
         wire::FormaCommandKind::Destroy => destroy(&app, principal, body, options).await,
     }
+}
+
+/// Plans a merged forma, and returns only the outputs that its stacks would have.
+async fn planned_outputs(
+    app: &App,
+    principal: &Principal,
+    body: wire::FormaCommand,
+    options: RequestOptions,
+) -> RouteResult {
+    let misuse =
+        || ApiFailure::validation("`planned_outputs` requires an apply with a merged `forma` and `simulate`");
+    if !(body.command == wire::FormaCommandKind::Apply && body.simulate && body.forma.is_some()) {
+        return Err(misuse());
+    }
+    let request = apply_request(app, principal, body, options)?;
+    if !request.forma.is_merged() {
+        return Err(misuse());
+    }
+    let planned = app.control.formae().plan_outputs(principal, &request).await?;
+    let mut view = wire::PlannedOutputs::default();
+    view.outputs = planned.outputs;
+    for (stack, labels) in planned.changed_resources {
+        view.changed_resources.insert(stack, labels.into_iter().collect());
+    }
+    view.changed_targets.extend(planned.changed_targets);
+    let mut answer = wire::PlannedOutputsAnswer::default();
+    answer.planned_outputs = Some(view);
+    json(StatusCode::OK, &answer)
 }
 
 /// Converts the body of an apply to the request of its use case.

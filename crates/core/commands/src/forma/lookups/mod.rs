@@ -6,6 +6,7 @@
 //! | file | job |
 //! |---|---|
 //! | `data.rs`, `outputs.rs` | answer a lookup |
+//! | `planned.rs` | the outputs that a plan gives its stacks, for the lookups between the parts of a merged forma |
 //! | `capabilities.rs` | the lookup that sources make of their targets, and the safeguard for its failure |
 //! | `outdated.rs` | compare the outputs that a saved plan has looked up with the present ones |
 //! | `saved_reads.rs`, `answers.rs` | do the same for data sources |
@@ -17,6 +18,7 @@ mod capabilities;
 mod data;
 mod outdated;
 mod outputs;
+mod planned;
 mod records;
 mod saved_reads;
 mod values;
@@ -25,6 +27,8 @@ pub(super) use capabilities::{check_no_loss_by_guess, check_no_loss_by_sight, ke
 pub use data::DataLookups;
 pub(super) use outdated::SavedLookups;
 pub use outputs::{OutputLookups, WantedOutputs};
+pub use planned::PlannedOutputs;
+pub(super) use planned::{OutputForecast, watched_references};
 pub(super) use records::{check_undisturbed, cover, kept};
 pub(super) use saved_reads::SavedRead;
 

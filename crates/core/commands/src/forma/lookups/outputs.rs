@@ -63,6 +63,11 @@ impl WantedOutputs {
     }
 }
 
+/// Takes the place of a secret output in an answer.
+pub(super) fn withheld_output(key: &InstanceKey) -> Stored {
+    Stored::Leaf(StoredLeaf::Digest(digest_of(key, &Json::Null)))
+}
+
 /// Answers the lookups of outputs, without their secrets.
 pub struct OutputLookups {
     stacks: Arc<FormaStacks>,
@@ -75,18 +80,14 @@ impl OutputLookups {
         Self { stacks: stacks.clone(), reader: services.reader.clone(), key: services.key.clone() }
     }
 
-    /// Takes the place of a secret output in an answer.
-    fn withheld_output(&self) -> Stored {
-        Stored::Leaf(StoredLeaf::Digest(digest_of(&self.key, &Json::Null)))
-    }
-
     /// Answers a lookup from the stored outputs of a formation.
     pub fn formation_outputs(&self, wanted: WantedOutputs, outputs: Json) -> Result<Lookup, ControlError> {
         let Json::Object(outputs) = outputs else {
             return Err(failed(&wanted.asked, "they are not an object", "deploy the formation again"));
         };
         let outputs = outputs.into_iter().filter(|(name, _)| wanted.has(name));
-        let answer = |value: Json| if value == MASK { self.withheld_output() } else { Stored::Plain(value) };
+        let answer =
+            |value: Json| if value == MASK { withheld_output(&self.key) } else { Stored::Plain(value) };
         let outputs = outputs.map(|(name, value)| (name.into(), answer(value))).collect();
         wanted.into_answer(&Stored::object(outputs), Vec::new())
     }
@@ -162,7 +163,7 @@ impl OutputLookups {
             }
             // An output that is not declared as a secret is withheld too if it refers to one.
             if refers_to_secret(&rows, &declared) {
-                outputs.insert(name.as_str().into(), self.withheld_output());
+                outputs.insert(name.as_str().into(), withheld_output(&self.key));
                 continue;
             }
             // Evaluate the declaration with the non-secret values of the rows.
@@ -171,7 +172,7 @@ impl OutputLookups {
         }
         // Sealed outputs are never decrypted here.
         for (name, _) in doc.outputs.iter().filter(|(name, stored)| wanted.has(name) && is_sealed(stored)) {
-            outputs.insert(name.as_str().into(), self.withheld_output());
+            outputs.insert(name.as_str().into(), withheld_output(&self.key));
         }
         wanted.into_answer(&Stored::object(outputs), cross_stack_references)
     }

@@ -29,16 +29,25 @@ pub(in crate::forma) async fn cover(clearance: &Clearance, forma: &Forma) -> Res
     if forma.lookups.is_empty() {
         return Ok(());
     }
-    if let Some(excess) = Lookup::excess(&forma.lookups) {
+    let excess = if forma.is_merged() {
+        forma.parts.iter().find_map(|part| Lookup::excess(&part.lookups))
+    } else {
+        Lookup::excess(&forma.lookups)
+    };
+    if let Some(excess) = excess {
         return Err(ControlError::validation(format!("Too many lookups: {excess}.")));
     }
-    let mut own = stack_labels(forma);
-    own.extend(forma.stacks.iter().filter_map(|stack| Some(stack.alias.as_ref()?.to_string())));
+    let stacks = stack_labels(forma);
+    let reads_own_stack = |lookup: &Lookup| {
+        let is_former = forma.stacks.iter().any(|stack| stack.alias.as_deref() == Some(lookup.name.as_str()));
+        // Another file of a merged forma may look it up, and gets its planned outputs.
+        is_former || stacks.contains(&lookup.name) && forma.lookups_of(&lookup.name).contains(lookup)
+    };
     let mut effects = Effects::default();
     // A lookup of a target's capabilities needs no check: the resources that it is made for use that target anyway.
     for lookup in forma.lookups.iter().filter(|lookup| !lookup.is_of_capabilities()) {
         if lookup.kind == LookupKind::Stack {
-            if own.contains(&lookup.name) {
+            if reads_own_stack(lookup) {
                 let hint =
                     "use references (`.res`) within one forma, or apply that stack from a forma of its own";
                 return Err(too_early(lookup, "this forma changes that stack", hint));

@@ -1,7 +1,7 @@
 //! The form in which the arguments and values of a lookup leave the server: without secrets, and as nothing but data.
 
 use super::failed;
-use formwork_core_model::reserved::SECRET_PLACEHOLDER;
+use formwork_core_model::reserved::{SECRET_PLACEHOLDER, UNKNOWN_PLACEHOLDER};
 use formwork_core_model::{Expr, ExprLeaf, Json, Part, Stored, StoredLeaf, Tree};
 use formwork_forma_model::references::has_frame;
 use formwork_forma_model::{Lookup, wire};
@@ -15,6 +15,11 @@ const RESERVED_KEYS: [&str; 4] = ["$res", "$gen", "$embed", "$value"];
 /// The marker that replaces a secret.
 fn secret() -> Json {
     json!({ SECRET_PLACEHOLDER: 0 })
+}
+
+/// The values of a lookup with one output, which is known only after the apply.
+pub(super) fn unknown(name: &str) -> serde_json::Map<String, Json> {
+    serde_json::Map::from_iter([(key(name), json!({ UNKNOWN_PLACEHOLDER: 0 }))])
 }
 
 /// Whether a declared leaf holds a secret that its masked form would not tell from another.

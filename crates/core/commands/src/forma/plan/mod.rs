@@ -48,6 +48,7 @@ mod whole_numbers;
 
 use super::generators::Rotations;
 use super::local_files::LocalFiles;
+use super::lookups::PlannedOutputs;
 use super::stacks::settings::SettingChange;
 use super::{FormaPlanner, Formae};
 use crate::forma::ApplyForma;
@@ -58,8 +59,8 @@ use exclusion::Exclusion;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_core_model::{
-    Desired, Diagnostic, Failure, Observation, Plan, PlanHash, ProjectId, RefTarget, Row, RowId, StackKey,
-    TARGET_STACK, target_stack,
+    Desired, Diagnostic, Failure, Observation, Plan, PlanHash, ProjectId, Ref, RefTarget, Row, RowId,
+    StackKey, TARGET_STACK, target_stack,
 };
 use formwork_deploy::assess::assessment::AffectedStacks;
 use formwork_deploy::assess::{AssessRequest, AssessedPlan, ShownPlan};
@@ -202,6 +203,8 @@ pub struct FormaPlanInput {
     pub sources: SourceRows,
     /// For a restore: the differences between the stored rows and those that it is planned from.
     pub view: Option<super::restore::RowView>,
+    /// The references whose planned values are wanted.
+    pub watched: Vec<Ref>,
 }
 
 impl FormaPlanInput {
@@ -220,6 +223,7 @@ impl FormaPlanInput {
             scope: RequestScope::default(),
             sources: SourceRows::default(),
             view: None,
+            watched: Vec::new(),
         }
     }
 
@@ -231,6 +235,7 @@ impl FormaPlanInput {
             moves: &self.relocations.facts,
             observations: &self.observed,
             imports: &self.imports,
+            watched: &self.watched,
             ..request_from_rows(&self.desired, &self.rows, &planner.catalog, &planner.key)
         }
     }
@@ -272,6 +277,25 @@ impl Formae {
                 snapshot,
                 ..preview.shown.into()
             })
+        })
+    }
+
+    /// Plans a merged forma as far as is needed to know its outputs. No guard sees that plan, since the formae
+    /// downstream are not part of it yet.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub fn plan_outputs<'a>(
+        &'a self,
+        principal: &'a Principal,
+        request: &'a ApplyForma,
+    ) -> BoxFuture<'a, Result<PlannedOutputs, ControlError>> {
+        Box::pin(async move {
+            let project = authorise::project_of(principal, request.project_id.as_ref())?;
+            let clearance =
+                &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
+            self.projects.check_project_exists(&project).await?;
+            self.applies.planned_outputs(clearance, &project, request).await
         })
     }
 

@@ -3,7 +3,7 @@
 use super::adoption::Adopter;
 use super::checks::CommandChecks;
 use super::command::{Apply, Command};
-use super::desired_state::PlannedState;
+use super::desired_state::{OpenPlan, PlannedState};
 use super::former_rows::FormerRowFinder;
 use super::left_behind::LeftoverFinder;
 use super::misspelt_stacks::StackLabels;
@@ -17,6 +17,7 @@ use super::{
 };
 use crate::forma::effects::PolicyEdits;
 use crate::forma::generators::{RotationChoice, RotationFinder};
+use crate::forma::lookups::{OutputForecast, PlannedOutputs};
 use crate::forma::objects::requests;
 use crate::forma::secrets::secret_settings;
 use crate::forma::stacks::settings::{self, SettingChange};
@@ -164,6 +165,33 @@ impl ApplyPlanner {
         Box::pin(self.prepare(clearance, request, recorded)).await
     }
 
+    /// Plans a forma without its dependents in other stacks, and resolves its outputs against that plan.
+    pub(super) async fn planned_outputs(
+        &self,
+        clearance: &Clearance,
+        project: &ProjectId,
+        request: &ApplyForma,
+    ) -> Result<PlannedOutputs, ControlError> {
+        let _phase = progress::enter(Phase::Planning);
+        let rotations = &mut RotationChoice::default();
+        let (selected, targets) = Box::pin(self.select(clearance, project, request)).await?;
+        let declared = Box::pin(self.declare(clearance, &selected, targets)).await?;
+        let loaded = Box::pin(self.load(clearance, &selected, declared)).await?;
+        let Completed { input, mut findings } =
+            Box::pin(self.complete(clearance, &selected, loaded, rotations)).await?;
+        let (open, first) = Box::pin(self.first_plan(clearance, &selected, input, &mut findings)).await?;
+        self.forecast(&request.forma, &first, &open.input.rows).of_all_stacks().await
+    }
+
+    fn forecast<'a>(
+        &'a self,
+        forma: &'a Forma,
+        planned: &'a PlanOutput,
+        rows: &'a [Row],
+    ) -> OutputForecast<'a> {
+        OutputForecast { forma, planned, rows, reader: &*self.reader, key: &self.planner.key }
+    }
+
     /// Narrows the request to what its flags select. Also returns the rows of the project's targets.
     async fn select<'a>(
         &self,
@@ -286,15 +314,16 @@ impl ApplyPlanner {
         Ok(Completed { input, findings })
     }
 
-    /// Plans the steps, and rejects a plan that contradicts the forma's imports, lookups or outputs.
-    async fn plan<'a>(
+    /// Plans the steps of the declared resources.
+    async fn first_plan<'a>(
         &self,
         clearance: &Clearance,
         selected: &Selected<'a>,
-        completed: Completed,
-    ) -> Result<Planned<'a>, ControlError> {
+        mut input: FormaPlanInput,
+        findings: &mut Findings,
+    ) -> Result<(OpenPlan<'a>, PlanOutput), ControlError> {
         let Selected { whole, request, .. } = selected;
-        let Completed { mut input, mut findings } = completed;
+        input.watched = lookups::watched_references(&whole.forma);
         if whole.mode == Mode::Reconcile && !whole.options.force {
             let keeping = kept_patches::keep(&self.planner, clearance, &whole.forma, &mut input);
             findings.warnings.extend(Box::pin(keeping).await);
@@ -304,7 +333,21 @@ impl ApplyPlanner {
         let first =
             Box::pin(self.plan_declared(clearance, &mut open.input, &request.forma, &findings.replacements))
                 .await?;
+        Ok((open, first))
+    }
+
+    /// Plans the steps, and rejects a plan that contradicts the forma's imports, lookups or outputs.
+    async fn plan<'a>(
+        &self,
+        clearance: &Clearance,
+        selected: &Selected<'a>,
+        completed: Completed,
+    ) -> Result<Planned<'a>, ControlError> {
+        let Selected { whole, request, .. } = selected;
+        let Completed { input, mut findings } = completed;
+        let (open, first) = Box::pin(self.first_plan(clearance, selected, input, &mut findings)).await?;
         let mut state = self.planner.finish_plan(clearance, open, first).await?;
+        self.forecast(&whole.forma, &state.output, &state.input.rows).check_lookups_agree().await?;
 
         let input = &state.input;
         let plan = &mut state.output.plan;

@@ -48,6 +48,7 @@ impl Request {
             hints: &PluginHints::default(),
             key: &key,
             incomplete: self.incomplete,
+            watched: &[],
         })?;
         assert_eq!(check(&planning.plan), Ok(()), "the checker accepts every plan");
         Ok(planning)

@@ -1,0 +1,95 @@
+//! Resolves the references that a request watches, to the values that they will have after the plan has run.
+
+use super::foreseen::property;
+use super::{RefValue, Resolver, SecretSource, select, subtree};
+use crate::WatchedValue;
+use crate::opinion::{Opinion, overlap};
+use crate::planning::case::DeclaredResource;
+use crate::planning::draft::PlanDraft;
+use crate::planning::request_index::Referent;
+use formwork_core_model::{Action, Diagnostics, Json, Ref, Stored};
+use rustc_hash::FxHashMap;
+
+/// The value of each watched reference to a declared resource.
+pub(crate) fn watched_values(
+    draft: &PlanDraft<'_, '_>,
+    foreseen: &FxHashMap<u32, &Opinion>,
+) -> Vec<(Ref, WatchedValue)> {
+    let mut values = Vec::new();
+    let mut unreported = Diagnostics::default();
+    for reference in draft.world.request.watched {
+        // A watched reference names its stack, so the one that it is looked up from does not matter.
+        if let Referent::Node(index) = draft.world.find(0, &reference.to)
+            && let Some(case) = DeclaredResource::new(draft.world, index)
+        {
+            let resolver = Resolver::new(draft, foreseen, &case, None, SecretSource::Lost, &mut unreported);
+            values.push((reference.clone(), resolver.watched(index, reference)));
+        }
+    }
+    values
+}
+
+impl Resolver<'_, '_> {
+    fn watched(&self, node: u32, reference: &Ref) -> WatchedValue {
+        let declared = self.sent_value(node, reference);
+        let value = match self.known(reference).or_else(|| self.null_output(reference)) {
+            // Somebody may have pasted a secret into a drifted value.
+            RefValue::Value(_) if declared.is_none() && self.has_drifted(node, reference) => {
+                RefValue::Unknown
+            }
+            RefValue::Unknown => declared
+                .filter(|value| self.is_returned_as_sent(node, reference, value))
+                .map_or(RefValue::Unknown, |value| select(value, reference.json.as_ref())),
+            known => known,
+        };
+        match value {
+            RefValue::Value(value) => WatchedValue::Known(value),
+            RefValue::Secret(_) => WatchedValue::Secret,
+            RefValue::Unknown => WatchedValue::Unknown,
+        }
+    }
+
+    /// The referenced value as the declaration has it, if it is known, and neither secret nor ignored.
+    fn sent_value(&self, node: u32, reference: &Ref) -> Option<Json> {
+        let path = property(reference)?;
+        self.world.node(node).resource.properties.at(&path)?;
+        if let Some(ignored) = &self.world.node(node).ignored
+            && let Some((object, _)) = self.world.object_of(node)
+            && ignored.paths_in(&object.echo).iter().any(|other| overlap(other, &path))
+        {
+            return None;
+        }
+        let step = self.steps.get(self.planned_outcomes[node as usize]?.step.index())?;
+        step.after.as_ref()?.at(&path)?.into_plain()
+    }
+
+    /// Whether the referenced value of the live object differs from the one that its last write returned.
+    fn has_drifted(&self, node: u32, reference: &Ref) -> bool {
+        let Some(((object, live), path)) = self.world.object_of(node).zip(property(reference)) else {
+            return false;
+        };
+        let value_in = |state: &Stored| subtree(state, path.segments()).map(|value| value.comparable());
+        !self.world.node(node).abilities.data_source && value_in(live) != value_in(&object.echo)
+    }
+
+    /// Whether the provider will return a value as its step writes it. A provider may add to a collection, and may spell
+    /// a string differently, unless it plans the change or has returned that property verbatim before.
+    fn is_returned_as_sent(&self, node: u32, reference: &Ref, value: &Json) -> bool {
+        let outcome = self.planned_outcomes[node as usize];
+        let step = outcome.and_then(|outcome| self.steps.get(outcome.step.index()));
+        if !step.is_some_and(|step| matches!(step.action, Action::Create | Action::Update | Action::Replace))
+        {
+            return false;
+        }
+        let before = self.world.object_of(node).zip(property(reference)).and_then(|((object, _), path)| {
+            let value_in = |state: &Stored| subtree(state, path.segments()).map(|value| value.comparable());
+            Some((value_in(&object.sent)?, value_in(&object.echo)))
+        });
+        match (value, before) {
+            (Json::Null | Json::Array(_) | Json::Object(_), _) => false,
+            (_, Some((sent, returned))) => Some(sent) == returned,
+            (Json::String(_), None) => self.world.node(node).abilities.plans,
+            (Json::Number(_) | Json::Bool(_), None) => true,
+        }
+    }
+}
