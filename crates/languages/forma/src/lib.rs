@@ -30,9 +30,9 @@ pub use absorb::{Drafts, Editable, absorb, absorb_changes, data_as_pkl, makes_ch
 pub use formwork_forma_model::expansion::{self, Expander};
 pub use formwork_forma_model::references::has_frame;
 pub use formwork_forma_model::{
-    Adoption, Annotations, Description, DesireRequest, Forma, ImportedRoot, Lookup, LookupKind, Named,
-    PartOwner, Policy, Resource, RootCandidate, RootState, Safeguards, Schemas, Selection, SensitiveVariable,
-    SourceInputs, Stack, StateQuestion, Target, TypeSchema, desired, is_forma_stack, platform, stack_id,
-    versions, without_encoding,
+    Adoption, Annotations, Awaited, Description, DesireRequest, Forma, ImportedRoot, Lookup, LookupKind,
+    MergeError, Named, PartOwner, Policy, Resource, RootCandidate, RootState, Safeguards, Schemas, Selection,
+    SensitiveVariable, SourceInputs, Stack, StateQuestion, Target, TypeSchema, Waiting, desired,
+    is_forma_stack, platform, stack_id, versions, without_encoding,
 };
 pub use lower::{FormaError, FormaRequest, Invalid, detail_of, evaluate, properties, syntax_diagnostic};

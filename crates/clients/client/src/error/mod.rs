@@ -1,5 +1,6 @@
 //! The library's errors. Each has a message for people, and the fields that a program needs to present it differently.
 
+mod all;
 mod file;
 mod forma;
 mod pkl;
@@ -7,6 +8,7 @@ mod project;
 mod schema;
 mod session;
 
+pub use all::AllError;
 pub use file::FileError;
 pub(crate) use forma::with_cause;
 pub use forma::{LoadError, UsageError};

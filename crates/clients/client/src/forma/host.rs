@@ -28,6 +28,14 @@ pub struct FormaHost {
     expander: Option<InformedSources>,
 }
 
+/// The labels of a forma's declarations, which can often be told although their values need a lookup.
+#[derive(serde::Deserialize)]
+pub(super) struct Outline {
+    pub(super) stacks: Vec<String>,
+    pub(super) targets: Vec<String>,
+    pub(super) policies: Vec<String>,
+}
+
 impl FormaHost {
     /// Creates the evaluator for a forma's file, in the nearest project above it. `given` holds the values of its
     /// properties; the forma reads `command` and `mode` as `$cmd` and `$mode`.
@@ -235,6 +243,13 @@ impl FormaHost {
         let module = ModuleSource::Text { uri: "repl:text".to_owned(), text: String::new() };
         let tree = self.watched(|| self.host.evaluator.evaluate_expression(&module, &expression)).ok()?;
         pkl_core::from_tree(&tree).ok()
+    }
+
+    /// Evaluates only the forma's outline; `None` if that fails.
+    pub(super) fn outline(&self) -> Option<Outline> {
+        let tree = self
+            .watched(|| self.host.evaluator.evaluate_expression(&self.module, "module.`$contents`.outline"));
+        pkl_core::from_tree(&tree.ok()?).ok()
     }
 
     /// The values that can be given on the command line, by name.

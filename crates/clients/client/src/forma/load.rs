@@ -1,8 +1,9 @@
 //! Loads a forma from its file, with the values of its properties.
 
-use super::host::FormaHost;
+use super::host::{FormaHost, Outline};
 use super::json_file;
 use super::properties::{described, parameters, require_known, require_values};
+use super::shared_variables::SharedVariables;
 use super::var_errors::VariableSources;
 use super::var_files::Variables;
 use crate::context::{Context, Notice};
@@ -63,18 +64,47 @@ pub fn load(context: &Context, input: &FormaInput<'_>) -> Result<Evaluated, Load
 /// # Errors
 /// [`LoadError`].
 pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost, Evaluated), LoadError> {
+    evaluate_among(context, input, None)
+}
+
+/// [`load`] for a forma whose variables others are given too, so that it need not know all of them.
+pub(super) fn load_shared(
+    context: &Context,
+    input: &FormaInput<'_>,
+    shared: &mut SharedVariables,
+) -> Result<Forma, LoadError> {
+    if json_file::is_json(input.file) {
+        return Ok(load(context, input)?.forma);
+    }
+    Ok(evaluate_among(context, input, Some(shared))?.1.forma)
+}
+
+/// The outline of a Pkl forma; `None` if it cannot be evaluated.
+pub(super) fn outline(context: &Context, input: &FormaInput<'_>) -> Option<Outline> {
+    let context = &with_given(context, input);
+    host_for(context, input, &context.var_files(input.var_files)).ok()?.0.outline()
+}
+
+/// [`evaluate`], which leaves the check for unused variables to `shared` if that is given.
+fn evaluate_among(
+    context: &Context,
+    input: &FormaInput<'_>,
+    shared: Option<&mut SharedVariables>,
+) -> Result<(FormaHost, Evaluated), LoadError> {
     let FormaInput { file, properties, .. } = *input;
     let context = &with_given(context, input);
     let var_files = context.var_files(input.var_files);
     let (host, mut variables) = host_for(context, input, &var_files)?;
     require_values(context, file, properties)?;
-    let result = evaluate_with(&host, properties);
+    let result = evaluate_with(&host, if shared.is_some() { &[] } else { properties });
     variables.declare(host.root_variables());
     // Fail if a confinement hid an environment variable that would have set one of the properties.
     variables.check_none_withheld(properties, |name| host.asked_for(name))?;
     // A failed evaluation may not have reached the code that declares or reads a name. A misspelt one may be its cause.
     let reason = "the forma has no such property";
-    if result.is_ok() {
+    if let Some(shared) = shared {
+        shared.add(&host, &variables, properties, result.as_ref().ok().map(|evaluated| &evaluated.forma));
+    } else if result.is_ok() {
         variables.warn_of_unused(context, reason, |name| host.asked_for(name));
     } else {
         variables.warn_of_misspelt(context, reason, |name| host.asked_for(name));

@@ -1,6 +1,7 @@
 //! Formae: their properties and variable files, their evaluation, and their plans.
 
 mod absorb;
+pub mod all;
 mod host;
 mod imports;
 mod json_file;
@@ -9,6 +10,7 @@ mod neighbours;
 mod own_package;
 mod plan;
 mod properties;
+mod shared_variables;
 mod stand_ins;
 mod unchecked;
 mod var_errors;

@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 /// The name of the stand-ins' class in `@formae`. A stand-in may be nested in any value that an error prints, so the
 /// name is searched for in all of its text.
-const STAND_IN: &str = "NotLookedUp";
+pub(super) const STAND_IN: &str = "NotLookedUp";
 
 /// A forma in which no error was found.
 #[derive(Debug)]
@@ -33,11 +33,22 @@ pub struct Checked {
 /// # Errors
 /// The forma has an error that does not depend on a lookup.
 pub fn check(context: &Context, input: &FormaInput<'_>) -> Result<Checked, LoadError> {
-    let lookups = Lookups::standing_in();
-    let loaded = load(&context.clone().with_lookups(&lookups), input);
+    let (evaluated, unchecked) =
+        check_with(context, input, &Lookups::standing_in(), |context| load(context, input))?;
+    Ok(Checked { evaluated, unchecked })
+}
+
+/// [`check`] with the caller's way to load the forma, and its `lookups`, which stand in. Also returns the unchecked ones.
+pub(super) fn check_with<T>(
+    context: &Context,
+    input: &FormaInput<'_>,
+    lookups: &Lookups,
+    load: impl FnOnce(&Context) -> Result<T, LoadError>,
+) -> Result<(Option<T>, Vec<String>), LoadError> {
+    let loaded = load(&context.clone().with_lookups(lookups));
     let unchecked = lookups.unanswered();
     if unchecked.is_empty() {
-        return Ok(Checked { evaluated: Some(loaded?), unchecked });
+        return Ok((Some(loaded?), unchecked));
     }
     let mut found = Diagnostics::default();
     let (evaluated, map) = match loaded {
@@ -69,7 +80,7 @@ pub fn check(context: &Context, input: &FormaInput<'_>) -> Result<Checked, LoadE
     }
     found.push(warning.hint("`formwork plan` performs the lookups, and checks everything"));
     context.notify(Notice::Warnings { diagnostics: &found, map: &map });
-    Ok(Checked { evaluated, unchecked })
+    Ok((evaluated, unchecked))
 }
 
 /// Drops the notices of a repeated evaluation, which the first one has sent.
@@ -83,10 +94,14 @@ impl Observer for WithoutNotices {
     }
 }
 
+/// The context for a repeated evaluation.
+pub(super) fn without_notices(context: &Context) -> Context {
+    context.clone().with_observer(Arc::new(WithoutNotices(Arc::clone(&context.observer))))
+}
+
 /// The errors that an evaluation reaches without the result of any lookup.
 fn errors_without_lookups(context: &Context, input: &FormaInput<'_>) -> Vec<Diagnostic> {
-    let observer = Arc::new(WithoutNotices(Arc::clone(&context.observer)));
-    let context = context.clone().with_lookups(&Lookups::failing()).with_observer(observer);
+    let context = without_notices(context).with_lookups(&Lookups::failing());
     match load(&context, input) {
         // A confinement's refusal is no error of the forma.
         Err(LoadError::Invalid { diagnostics, .. }) => {

@@ -3,17 +3,22 @@
 //! `@formae/lookup.pkl` reads `lookup:<question>`. The evaluation waits on its own thread while the server answers, so a
 //! lookup can depend on another, and the forma is evaluated once.
 
+mod gate;
 mod reader;
 mod states;
 mod targets;
 
-pub(crate) use reader::LookupReader;
+pub(crate) use gate::{Gate, LookupTrace, StackSource, Stop, UnknownOutputs, for_each_referent};
+pub(crate) use reader::{LookupReader, diagnostic};
 pub(crate) use targets::InformedSources;
 
 use formwork_api::view::decode;
-use formwork_api::{Client, ClientError, HttpMethod, LookupAnswer, LookupRequest, TransportError};
+use formwork_api::{
+    Client, ClientError, HttpMethod, LookupAnswer, LookupRequest, StackOutputs, TransportError,
+};
 use formwork_forma::{Forma, Lookup, LookupKind};
 use std::collections::BTreeSet;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 use tokio::runtime::Handle;
@@ -26,6 +31,8 @@ pub struct Lookups {
     source: AnswerSource,
     state: Arc<Mutex<SharedAnswers>>,
     check: Option<LookupCheck>,
+    /// The rules for a forma that is one among several.
+    gate: Option<Arc<Gate>>,
     pub(crate) checkouts: crate::state_addresses::Checkouts,
 }
 
@@ -92,6 +99,26 @@ impl Lookups {
     /// Lets every value that needs a lookup fail, without ending the evaluation.
     pub(crate) fn failing() -> Self {
         Self { source: AnswerSource::Failing, ..Self::default() }
+    }
+
+    /// The same answers, for one forma among several. The records that count are not [narrowed](Self::narrow_to) yet.
+    pub(crate) fn for_forma(&self, gate: &Arc<Gate>) -> Self {
+        self.state().stacks = None;
+        Self { gate: Some(Arc::clone(gate)), ..self.clone() }
+    }
+
+    /// Lists the stacks that the caller may see, with the files that they were applied from.
+    pub(crate) fn applied_stacks(
+        &self,
+    ) -> Pin<Box<dyn Future<Output = Result<Vec<StackOutputs>, ClientError>> + Send>> {
+        let source = self.source.clone();
+        Box::pin(async move {
+            let AnswerSource::Server(server) = source else { return Ok(Vec::new()) };
+            let query: Vec<_> =
+                server.options.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
+            let answer = server.client.request(HttpMethod::Get, "/outputs", &query, None).await?;
+            Ok(decode::<Option<Vec<StackOutputs>>>(&answer.body.unwrap_or_default())?.unwrap_or_default())
+        })
     }
 
     /// The lookups that were met and not performed, as messages name them.

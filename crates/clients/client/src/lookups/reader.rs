@@ -2,7 +2,7 @@
 //!
 //! A lookup's *question* is the request, and its *subject* is its name in messages.
 
-use super::{AnswerSource, Lookups};
+use super::{AnswerSource, Lookups, Server};
 use crate::error::LoadError;
 use formwork_api::{ClientError, Detail, KnownRefusal, LookupRequest};
 use formwork_core_model::{
@@ -69,7 +69,7 @@ impl LookupFailure {
 }
 
 /// Converts a detail of the server's error response to a diagnostic.
-fn diagnostic(detail: Detail) -> Diagnostic {
+pub(crate) fn diagnostic(detail: Detail) -> Diagnostic {
     let code = detail.code.as_deref().and_then(DiagnosticCode::parse);
     let mut error =
         Diagnostic::error(code.unwrap_or(DiagnosticCode::EvaluationFailed), Path::root(), detail.message);
@@ -179,6 +179,23 @@ impl LookupReader {
         LoadError::Invalid { diagnostics, map }
     }
 
+    /// Gets an answer from the server, and tells the gate what it depends on.
+    fn ask(
+        &self,
+        server: &Server,
+        kind: LookupKind,
+        question: &LookupRequest,
+    ) -> Result<Lookup, LookupFailure> {
+        let answer = self.lookups.answer(server, question);
+        let answer = answer.map_err(|error| LookupFailure::of_request(&kind.subject(&question.name), error));
+        if let Some(gate) = &self.lookups.gate
+            && !matches!(answer, Err(LookupFailure::Request(_)))
+        {
+            gate.record(kind, question, answer.as_ref().ok());
+        }
+        answer
+    }
+
     /// The values of a lookup; null if stand-ins are to be used, and `false` if its uses are to fail.
     fn values(&self, encoded: &str) -> Result<Json, LookupFailure> {
         let question = percent_decode_strict(encoded).and_then(|text| serde_json::from_str(&text).ok());
@@ -188,6 +205,13 @@ impl LookupReader {
             return Err(LookupFailure::new("this", "the question is malformed", "use `@formae/lookup.pkl`"));
         };
         let subject = kind.subject(&question.name);
+        let gate = self.lookups.gate.as_deref();
+        let mut planned = None;
+        if let Some(gate) = gate.filter(|_| self.log().repeated.is_none()) {
+            let stopped =
+                |_| LookupFailure::new(&subject, "they are not planned yet", "apply that stack first");
+            planned = gate.admit(kind, &question).map_err(stopped)?;
+        }
         // Without a server, record the lookup as unanswered, and return a stand-in or fail.
         let AnswerSource::Server(server) = &self.lookups.source else {
             let unanswered = &mut self.lookups.state().unanswered;
@@ -209,20 +233,18 @@ impl LookupReader {
             return Err(LookupFailure::Invalid(vec![error.detail(DiagnosticDetail::DisallowedLookup)]));
         }
         let mut log = self.log();
-        let lookup = match &log.repeated {
-            Some(earlier) => repeated(earlier, &question).ok_or_else(|| {
+        let lookup = match (&log.repeated, planned) {
+            (Some(earlier), _) => repeated(earlier, &question).ok_or_else(|| {
                 LookupFailure::new(
                     &subject,
                     "its arguments differ between two evaluations",
                     "use a reference (`.res`)",
                 )
             })?,
-            None => self
-                .lookups
-                .answer(server, &question)
-                .map_err(|error| LookupFailure::of_request(&subject, error))?,
+            (None, Some(planned)) => planned,
+            (None, None) => self.ask(server, kind, &question)?,
         };
-        let values = lookup.values.clone();
+        let values = gate.map_or_else(|| lookup.values.clone(), |gate| gate.values_of(&lookup));
         // Log each distinct lookup once, and enforce the limits on all lookups together.
         if log.made.iter().all(|(known, _)| *known != question) {
             log.made.push((question, lookup));

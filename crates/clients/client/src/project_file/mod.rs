@@ -2,6 +2,7 @@
 //!
 //! An *environment*, such as `dev` or `prod`, is a named set of variable files, and may have its own state and tenant.
 
+mod formae;
 mod parse;
 
 pub(crate) use parse::{MAX_BYTES, ProjectFile};
@@ -115,6 +116,41 @@ impl Project {
     /// The path of its `formwork.json`.
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// The directory of that file.
+    pub(crate) fn directory(&self) -> &Path {
+        self.path.parent().unwrap_or(&self.path)
+    }
+
+    /// The formae that it lists.
+    ///
+    /// # Errors
+    /// An entry names no file, or one outside the project.
+    pub(crate) fn formae(&self) -> Result<Vec<formae::ListedForma>, ProjectError> {
+        formae::list(self.directory(), &self.file.formae)
+            .map_err(|problem| ProjectError::Invalid { path: self.path.clone(), problem })
+    }
+
+    /// The project inside this one that a file belongs to, if there is one. It has the same environment, if it has any.
+    ///
+    /// # Errors
+    /// It is invalid, or lacks that environment.
+    pub(crate) fn inner(&self, file: &Path) -> Result<Option<Self>, ProjectError> {
+        let found = directory_of(file).as_deref().map(Self::nearest).transpose()?.flatten();
+        let Some(inner) = found.filter(|inner| inner.path != self.path) else { return Ok(None) };
+        let name = self.environment.clone().or_else(|| inner.file.default_environment.clone());
+        let inner = match name.filter(|_| !inner.file.environments.is_empty()) {
+            Some(name) => inner.with_environment(&name)?,
+            None => inner,
+        };
+        inner.require_environment()?;
+        Ok(Some(inner))
+    }
+
+    /// Whether it names a state or a tenant for the selected environment.
+    pub(crate) fn names_state(&self) -> bool {
+        !matches!((self.state(), self.tenant()), (Ok(None), Ok(None)))
     }
 
     /// Its id.

@@ -1,5 +1,6 @@
 //! Parses `formwork.json`. A pull request can edit it, so it holds no credential and names nothing outside the project.
 
+use super::formae;
 use crate::files;
 use crate::named_state::NamedState;
 use formwork_api::json;
@@ -12,7 +13,8 @@ use std::path::{Component, Path, PathBuf};
 /// The maximum size of the file.
 pub(crate) const MAX_BYTES: u64 = 64 << 10;
 
-const KEYS: [&str; 9] = [
+const KEYS: [&str; 10] = [
+    formae::KEY,
     "id",
     "refresh",
     "onDrift",
@@ -42,6 +44,7 @@ pub(crate) struct ProjectFile {
     pub(super) environments: IndexMap<String, Environment>,
     /// The environment of a command that names none.
     pub(super) default_environment: Option<String>,
+    pub(super) formae: Vec<formae::Entry>,
     /// The unknown keys of a file that has nothing but an id and defaults. Such a file has always been allowed to have them.
     pub(super) ignored: Vec<String>,
 }
@@ -66,8 +69,8 @@ impl ProjectFile {
         let Value::Object(members) = files::json_text(text, json::REQUEST_DEPTH)? else {
             return Err("it must be a JSON object".to_owned());
         };
-        // Unknown keys are tolerated only beside `id` and the defaults of flags, and only if they do not look like a setting.
-        let has_only_id = KEYS[3..].iter().all(|key| !members.contains_key(*key));
+        // Unknown keys are tolerated only beside `id`, `formae` and the defaults of flags, and only if they do not look like a setting.
+        let has_only_id = KEYS[4..].iter().all(|key| !members.contains_key(*key));
         let mut ignored = Vec::new();
         for key in unknown_keys(&members, &KEYS) {
             if !has_only_id || is_meant_for_formwork(key) {
@@ -110,6 +113,7 @@ impl ProjectFile {
             keeps_drift,
             environments,
             default_environment,
+            formae: members.get(formae::KEY).map_or(Ok(Vec::new()), formae::parse)?,
             ignored,
         })
     }
@@ -151,7 +155,7 @@ impl Environment {
 }
 
 /// Whether a path is relative, uses `/`, and has no `..`.
-fn stays_inside(path: &str) -> bool {
+pub(super) fn stays_inside(path: &str) -> bool {
     let is_plain = |part| matches!(part, Component::Normal(_) | Component::CurDir);
     !path.is_empty() && !path.contains('\\') && Path::new(path).components().all(is_plain)
 }
@@ -198,18 +202,23 @@ fn tenant(members: &Map<String, Value>, place: &str) -> Result<Option<String>, S
 }
 
 /// The keys that are not in `known`. Two others are allowed: `$schema` for editors, and `//` for a comment.
-fn unknown_keys<'m>(members: &'m Map<String, Value>, known: &'m [&str]) -> impl Iterator<Item = &'m str> {
+pub(super) fn unknown_keys<'m>(
+    members: &'m Map<String, Value>,
+    known: &'m [&str],
+) -> impl Iterator<Item = &'m str> {
     members.keys().map(String::as_str).filter(|key| !known.contains(key) && !["$schema", "//"].contains(key))
 }
 
 /// Whether a key is or resembles one of this file's keys, or seems to name the state or its credentials.
 fn is_meant_for_formwork(key: &str) -> bool {
     let lower = key.to_ascii_lowercase();
-    Suggest::default().nearest(key, KEYS).is_some() || MEANT_FOR_STATE.iter().any(|part| lower.contains(part))
+    // Common keys of other documents, such as `format`, resemble `formae`.
+    let near = Suggest::default().nearest(key, KEYS[1..].iter().copied());
+    key == formae::KEY || near.is_some() || MEANT_FOR_STATE.iter().any(|part| lower.contains(part))
 }
 
 /// The message for an unknown key, with the nearest known key or else all of them.
-fn unknown_key(key: &str, place: &str, known: &[&str]) -> String {
+pub(super) fn unknown_key(key: &str, place: &str, known: &[&str]) -> String {
     let advice = match Suggest::default().nearest(key, known.iter().copied()) {
         Some(near) => format!("did you mean `{near}`?"),
         None => format!("the keys are `{}`", known.join("`, `")),
