@@ -7,6 +7,9 @@ inputs:
   file:
     description: The Pkl file, project directory or template
     default: main.pkl
+  all:
+    description: Use all formae that formwork.json lists, as one plan. `file` is then the project's directory, in which Formwork runs.
+    default: "false"
   stack:
     description: The name of a template's formation
     default: ""
@@ -42,6 +45,7 @@ runs:
       run: bash "$GITHUB_ACTION_PATH/locate.sh"
       env:
         PLAN_FILE: ${{ inputs.file }}
+        PLAN_ALL: ${{ inputs.all }}
         PLAN_SUBMIT: ${{ inputs.submit }}
         PLAN_APPLY: ${{ inputs.apply }}
         GH_TOKEN: ${{ inputs.github-token }}
@@ -51,6 +55,7 @@ runs:
       run: bash "$GITHUB_ACTION_PATH/plan.sh"
       env:
         PLAN_FILE: ${{ inputs.file }}
+        PLAN_ALL: ${{ inputs.all }}
         PLAN_STACK: ${{ inputs.stack }}
         PLAN_ENVIRONMENT: ${{ inputs.environment }}
         PLAN_COMMIT: ${{ github.event.pull_request.head.sha || github.sha }}

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034
 # The part that GitHub and GitLab share: runs Formwork, and chooses the comment and the commit status.
 #
-# The caller sets PLAN_FILE, PLAN_STACK, PLAN_ENVIRONMENT and PLAN_COMMIT, perhaps PLAN_ARGUMENTS, and these:
+# The caller sets PLAN_FILE, PLAN_STACK, PLAN_ENVIRONMENT and PLAN_COMMIT, perhaps PLAN_ALL and PLAN_ARGUMENTS, and these:
 : "${mode?plan, submit, withdraw, queue or apply}" "${work?a private directory}" "${root?the directory of the checkout}"
 : "${job?the name of this job}" "${run?the URL of its log}" "${error_prefix?the start of an error in that log}"
 : "${repository?the URL of the repository}" "${number?the pull request, if any}" "${title?its title, if known}"
@@ -26,6 +26,14 @@ if [[ $PLAN_STACK ]]; then arguments+=("--stack=$PLAN_STACK"); fi
 if [[ ${PLAN_ARGUMENTS:-} == *[![:space:]]* ]]; then
   xargs printf '%s\0' <<<"$PLAN_ARGUMENTS" >"$work/arguments"
   while IFS= read -r -d '' argument; do arguments+=("$argument"); done <"$work/arguments"
+fi
+
+# The source of all formae is the file that lists them.
+is_all=${PLAN_ALL:-false}
+if [[ $is_all == true ]]; then
+  if [[ $PLAN_FILE =~ \.(pkl|json)$ ]]; then PLAN_FILE=$(dirname "$PLAN_FILE"); fi
+  PLAN_FILE=${PLAN_FILE%/}/formwork.json
+  PLAN_FILE=${PLAN_FILE#./}
 fi
 
 # The source as both jobs name it, however each spells its path.
@@ -67,7 +75,16 @@ formwork_into() {
 
 # FILE ARGUMENT…. The same, for a command that takes the source and the job's further arguments.
 with_source() {
-  local file=$PLAN_FILE
+  local file=$PLAN_FILE here=$PWD
+  if [[ $is_all == true ]]; then
+    # Without its directory, Formwork would take the formae of a project above it.
+    code=1
+    if [[ -f $file ]] && cd "$directory"; then
+      formwork_into "$@" --formwork-all ${arguments[@]+"${arguments[@]}"}
+      cd "$here" || exit
+    fi
+    return 0
+  fi
   # A forma's properties are flags only if the command names its file.
   if ((${#arguments[@]})) && [[ -f $file/main.pkl ]]; then file=$file/main.pkl; fi
   formwork_into "$@" ${arguments[@]+"${arguments[@]}"} -- "$file"
@@ -165,6 +182,15 @@ withdraw() {
   return "$failed"
 }
 
+# Whether the selected review has left stacks waiting, or may have because it cannot be read.
+leaves_waiting() {
+  [[ $is_all == true ]] || return
+  ! { ask review show --json "$review_id" && jq --exit-status '.answer.plan.waiting | length == 0' "$work/answer" >/dev/null; }
+}
+
+# Whether the last plan that was to be submitted has nothing but stacks that wait.
+only_waits() { [[ $is_all == true && $changes == true && -z $submitted ]]; }
+
 # STATE DESCRIPTION [MORE]. The description has fixed words only, and at most 140 characters.
 conclude() {
   state=$1 description=$2
@@ -190,7 +216,7 @@ on_push() {
     conclude error "The reviews cannot be read, so an earlier one may still be open."
     return
   fi
-  if [[ $changes == true ]]; then kept=$review_id; else review_id='' link=$run; fi
+  if [[ $changes == true ]] && ! only_waits; then kept=$review_id; else review_id='' link=$run; fi
   # The server outdates an earlier review only if this push has a plan for the same stacks.
   if ! withdraw "Withdrawn after a later push to the pull request." "$kept"; then
     conclude error "An earlier review cannot be withdrawn."
@@ -199,6 +225,9 @@ on_push() {
     result=$planned
   elif [[ $changes == false ]]; then
     conclude success "No changes, so there is nothing to approve."
+  elif only_waits; then
+    conclude failure "Stacks wait for outputs that no listed forma is going to set."
+    result=1
   elif [[ $review_status == approved ]]; then
     conclude success "The plan is approved." "It is applied after the merge."
   else
@@ -304,6 +333,9 @@ apply_earlier() {
   if ((code == 0)); then
     caught_up+=" ${page%/*}/${1%:*}"
     comment_on_earlier "${1%:*}" "**Applied** by the job of a later commit."
+  elif [[ $is_all == true ]] && ask review show --json "$2" && jq --exit-status '.outcome == "succeeded"' "$work/answer" >/dev/null; then
+    caught_up+=" ${page%/*}/${1%:*}"
+    comment_on_earlier "${1%:*}" "**Applied in part** by the job of a later commit, which plans the stacks that had to wait."
   else
     comment_on_earlier "${1%:*}" "**The apply failed** with exit code $code, in the job of a later commit."
   fi
@@ -384,19 +416,21 @@ on_merge() {
       return
     fi
   fi
-  if [[ $review_outcome == succeeded && $is_latest != true ]]; then
+  if [[ $review_outcome == succeeded ]] && leaves_waiting; then
+    plan_after_merge "Applied, but stacks had to wait for its outputs."
+  elif [[ $review_outcome == succeeded && $is_latest != true ]]; then
     conclude success "Applied."
   else
     plan_after_merge
   fi
 }
 
-# Plans a merged source that has no review to apply, and submits that plan if it is the next thing to approve.
+# [CAUSE]. Plans a merged source that has no review to apply, and submits that plan if it is the next thing to approve.
 plan_after_merge() {
   local cause has_failed=false
   case $review_status/$review_outcome in
     /*) cause="Not applied: this commit has no review." ;;
-    applied/succeeded) cause="The review was applied earlier." ;;
+    applied/succeeded) cause=${1:-The review was applied earlier.} ;;
     applied/*) cause="The apply failed or was canceled." has_failed=true ;;
     rejected/*) cause="Not applied: the review was rejected or withdrawn." ;;
     outdated/*) cause="Not applied: the review is outdated." ;;
@@ -423,6 +457,8 @@ plan_after_merge() {
   elif [[ $changes == false ]]; then
     review_id='' link=$run
     conclude success "No changes, so there is nothing to apply."
+  elif [[ $submits == true ]] && only_waits; then
+    conclude failure "$cause Stacks wait for outputs that no listed forma is going to set."
   elif [[ $submits == true ]] && read_review "$submitted"; then
     kept=$review_id
     conclude failure "$cause Approve the new review, and run this job again." "${advice:-}"

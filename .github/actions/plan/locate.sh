@@ -21,8 +21,8 @@ skip() {
   exit
 }
 
-for value in "$PLAN_SUBMIT" "$PLAN_APPLY"; do
-  [[ $value =~ ^(true|false|)$ ]] || refuse "The inputs \`submit\` and \`apply\` must be true or false."
+for value in "${PLAN_ALL:-}" "$PLAN_SUBMIT" "$PLAN_APPLY"; do
+  [[ $value =~ ^(true|false|)$ ]] || refuse "The inputs \`all\`, \`submit\` and \`apply\` must be true or false."
 done
 repository="repos/$GITHUB_REPOSITORY"
 number=$(event .pull_request.number)

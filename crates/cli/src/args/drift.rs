@@ -1,7 +1,7 @@
 //! Arguments of `drift`.
 
 use super::pkl::assignment;
-use super::{Assignment, FormaApply, FormaOutput, ParameterArgs, VarFiles};
+use super::{AllFlags, Assignment, FormaApply, FormaOutput, ParameterArgs, VarFiles};
 use clap::Args;
 use std::path::PathBuf;
 
@@ -32,6 +32,8 @@ pub(crate) struct Drift {
     /// The forma or template. Only its resources are checked, unless a stack is named; changes are shown with their lines
     #[arg(long, short, alias = "template-file", value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) all: AllFlags,
     /// Write the changes into the source file: `--file`, or `main.pkl` by default
     #[arg(long)]
     pub(crate) absorb: bool,
@@ -69,6 +71,7 @@ impl Drift {
             project_id: apply.project_id.clone(),
             diff: false,
             file: apply.forma.file.clone(),
+            all: AllFlags::default(),
             absorb: true,
             simulate: true,
             yes: false,

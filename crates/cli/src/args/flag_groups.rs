@@ -5,8 +5,8 @@ use clap::Command;
 const COMMANDS: [&str; 3] = ["plan", "apply", "destroy"];
 
 /// The flags that `-h` shows, in this order.
-const EVERYDAY: [&str; 13] = [
-    "yes", "dry-run", "property", "var-file", "stack", "query", "only", "replace", "force", "plan-out",
+const EVERYDAY: [&str; 14] = [
+    "yes", "dry-run", "all", "property", "var-file", "stack", "query", "only", "replace", "force", "plan-out",
     "plan", "message", "json",
 ];
 
@@ -15,7 +15,7 @@ const EVERYDAY_FOR_PLAN: (&str, &str) = ("plan", "detailed-exitcode");
 
 /// The other flags, by heading.
 const GROUPS: [(&str, &[&str]); 6] = [
-    ("Scope", &["mode", "exclude", "on-dependents", "project-id"]),
+    ("Scope", &["from", "mode", "exclude", "on-dependents", "project-id"]),
     ("Drift and ownership", &["refresh", "on-drift", "update-adopted", "readdress", "take-over"]),
     ("Failures and recovery", &["on-failure", "delete-first", "adopt", "discard"]),
     ("Reviews", &["submit", "review", "review-source", "emergency"]),

@@ -1,12 +1,12 @@
 //! Arguments of the commands on formae.
 
 use super::pkl::assignment;
-use super::{Assignment, PlanFormat, TemplateFlags, VarFiles, Watch};
+use super::{AllFlags, Assignment, PlanFormat, TemplateFlags, VarFiles, Watch};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 use formwork_api::{FormaMode, OnDependents, OnFailure};
 use formwork_client::project::Refresh;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// A forma, and what its properties are.
 #[derive(Debug, Args)]
@@ -28,12 +28,21 @@ pub(crate) struct MaybeForma {
     /// A forma (Pkl, or evaluated JSON) or a template (YAML or JSON) [default: main.pkl]
     #[arg(value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) all: AllFlags,
     /// Set a forma's variable or a template's parameter (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     #[arg(alias = "properties")]
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]
     pub(crate) var_files: VarFiles,
+}
+
+impl MaybeForma {
+    /// The forma that selects the command's project: the file, or that of `--from`.
+    pub(crate) fn subject(&self) -> Option<&Path> {
+        self.file.as_deref().or(self.all.from.as_deref())
+    }
 }
 
 /// The user's decisions on creates whose outcome is unknown.

@@ -2,6 +2,7 @@
 
 mod access;
 mod all_commands;
+mod all_formae;
 mod chart;
 mod chat;
 mod command;
@@ -66,6 +67,7 @@ use operator::secret;
 
 pub(crate) use access::{Access, Login, ProviderClient, RuleGrant};
 pub(crate) use all_commands::{Command, Completions, Explain, Static};
+pub(crate) use all_formae::{AllFlags, all_flags};
 pub(crate) use chart::Chart;
 pub(crate) use chat::Chat;
 pub(crate) use command::{

@@ -1,7 +1,7 @@
 //! Arguments of the everyday commands, which take a forma or a template, and their defaults.
 
 use super::forma::MaybeForma;
-use super::{FormaApply, FormaOutput, ParameterArgs, Static, program};
+use super::{FormaApply, FormaOutput, ParameterArgs, Static, all_flags, all_formae, program};
 use clap::error::ErrorKind;
 use clap::{Args, ValueEnum};
 use std::path::{Path, PathBuf};
@@ -89,7 +89,7 @@ pub(crate) struct Fmt {
 /// Fills in the default file, and rewrites `plan` as the command that it is short for.
 ///
 /// # Errors
-/// No file is named and there is no [`DEFAULT_FORMA`].
+/// No file is named and there is no [`DEFAULT_FORMA`], or an argument cannot be used with `--all`.
 pub(super) fn complete(command: Static) -> Result<Static, clap::Error> {
     let mut command = match command {
         Static::Plan(Plan { mut apply, format, terraform_json }) => {
@@ -100,6 +100,10 @@ pub(super) fn complete(command: Static) -> Result<Static, clap::Error> {
         }
         other => other,
     };
+    if let Some(flags) = all_flags(&command) {
+        all_formae::reject_conflicts(&command, flags)?;
+        return Ok(command);
+    }
     // The file argument of a command that needs a source and has been given no other.
     let file = match &mut command {
         Static::Apply(arguments) if arguments.plan.is_none() => &mut arguments.forma.file,

@@ -107,8 +107,8 @@ fn path_and_usage(command: &Static) -> (Option<&Path>, EnvironmentUse) {
         flags.file().map(AsRef::as_ref)
     }
     match command {
-        Static::Apply(arguments) => (arguments.forma.file.as_deref(), EnvironmentUse::Required),
-        Static::Destroy(arguments) => (arguments.forma.file.as_deref(), EnvironmentUse::Required),
+        Static::Apply(arguments) => (arguments.forma.subject(), EnvironmentUse::Required),
+        Static::Destroy(arguments) => (arguments.forma.subject(), EnvironmentUse::Required),
         Static::PlanFormation(arguments) => (template(&arguments.template), EnvironmentUse::Required),
         Static::CreateFormation(arguments) => (template(&arguments.template), EnvironmentUse::Required),
         Static::UpdateFormation(arguments) => (template(&arguments.template), EnvironmentUse::Required),
@@ -125,17 +125,17 @@ fn path_and_usage(command: &Static) -> (Option<&Path>, EnvironmentUse) {
         Static::Drift(arguments) => {
             let named = arguments.positional().map(Path::new);
             let named = named.filter(|path| path.is_file() && Language::of(path, true) == Language::Forma);
-            let file = arguments.file.as_deref().or(named);
+            let file = arguments.file.as_deref().or(named).or(arguments.all.from.as_deref());
             (
                 file,
-                if file.is_some() || arguments.absorb {
+                if file.is_some() || arguments.absorb || arguments.all.is_given() {
                     EnvironmentUse::Required
                 } else {
                     EnvironmentUse::None
                 },
             )
         }
-        Static::Validate(arguments) => (arguments.forma.file.as_deref(), EnvironmentUse::Optional),
+        Static::Validate(arguments) => (arguments.forma.subject(), EnvironmentUse::Optional),
         Static::ValidateFormation(arguments) => (template(&arguments.template), EnvironmentUse::Optional),
         Static::Eval(arguments) => (Some(arguments.forma.file.as_path()), EnvironmentUse::Optional),
         Static::Graph(arguments) => {

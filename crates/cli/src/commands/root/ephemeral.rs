@@ -23,7 +23,7 @@ pub(crate) fn supply(session: &Session, command: &Command) {
     }
     // A server gets only those that a root of this project declares, and none for work on all of its stacks.
     let may_run_root = match command {
-        Static::Drift(arguments) => arguments.stack().is_some(),
+        Static::Drift(arguments) => arguments.stack().is_some() || arguments.all.is_given(),
         Static::Review(command) => !command.only_reads(),
         Static::State(command) => !command.only_reads(),
         Static::Apply(_) | Static::Destroy(_) | Static::Rollback(_) | Static::Rotate(_) => true,
