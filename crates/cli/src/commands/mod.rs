@@ -5,6 +5,7 @@ mod admin;
 mod agent;
 mod answer;
 mod applied_outputs;
+mod apply_report;
 mod basics;
 mod chat;
 mod command;

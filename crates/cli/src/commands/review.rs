@@ -4,6 +4,7 @@
 
 use super::answer::{exit_code, print_decoded, print_output, send_request};
 use super::applied_outputs;
+use super::apply_report::{ApplyReport, PlannedStacks};
 use super::deploy::{follow, unknown_outcomes};
 use super::incomplete_rollback::{fail_as_incomplete, is_incomplete_rollback};
 use crate::args::{self, FormaDecisions, FormaOutput, PlanFormat, ReviewId, StateScope, Verdict};
@@ -523,11 +524,25 @@ pub(super) async fn follow_applied(
     response: &Value,
 ) -> Result<Exit, CommandError> {
     let review: Review = decode(response)?;
-    let Some(operation) = &review.operation_id else {
-        print_output(&id.output, response, || json::print_text(&shown::heading(&review)))?;
-        return Ok(Exit::Done);
+    let planned = review.answer.as_ref().map(decode::<FormaResult>).transpose()?;
+    let stacks = planned.map(|planned| PlannedStacks::of(&planned.plan)).unwrap_or_default();
+    let command = match (stacks.is_empty(), review.command.as_str()) {
+        (true, _) => "plan",
+        (false, "destroy") => "destroy --all",
+        (false, _) => "plan --all",
     };
-    let again = format!("{} plan --submit", hint::program());
+    let again = format!("{} {command} --submit", hint::program());
+    let advice = format!("to have their plan reviewed, run `{again}` with the same options");
+    let mut report = ApplyReport::default();
+    report.begin(stacks, review.operation_id.as_deref());
+    let Some(operation) = &review.operation_id else {
+        if id.output.output_consumer == args::Consumer::Human {
+            json::print_text(&shown::heading(&review))?;
+        }
+        report.succeed();
+        report.set_document(response.clone());
+        return report.conclude(Exit::Done, &id.output, &advice);
+    };
     if let Some(exit) = follow(session, operation, Some(NextStep::Replan(&again))).await? {
         return Ok(exit);
     }
@@ -543,7 +558,7 @@ pub(super) async fn follow_applied(
         return Ok(exit);
     }
     Box::pin(super::unfinished_rotation::report(session, &ended)).await;
-    print_output(&id.output, &document, || Ok(()))?;
+    report.set_document(document);
     if operation.status == OperationStatus::Succeeded
         && id.output.output_consumer == args::Consumer::Human
         && matches!(review.command.as_str(), "apply" | "rollback")
@@ -556,5 +571,7 @@ pub(super) async fn follow_applied(
         };
         applied_outputs::print(&outputs, false);
     }
-    Ok(exit_code(session, operation.status == OperationStatus::Succeeded, operation.error.as_ref()))
+    let exit = exit_code(session, operation.status == OperationStatus::Succeeded, operation.error.as_ref());
+    Box::pin(report.settle(session, &ended, exit)).await;
+    report.conclude(exit, &id.output, &advice)
 }

@@ -27,6 +27,7 @@ pub(crate) mod partial_text;
 pub(crate) mod plan;
 mod plan_order;
 pub(crate) mod plan_report;
+pub(crate) mod plan_stacks;
 mod plan_summary;
 pub(crate) mod progress;
 pub(crate) mod prompt;

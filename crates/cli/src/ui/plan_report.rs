@@ -2,7 +2,7 @@
 
 use super::plan_summary::Summary;
 use super::style::Styles;
-use super::{json, plan};
+use super::{json, plan, plan_stacks};
 use crate::args::PlanFormat;
 use anstream::adapter::strip_str;
 use formwork_api::Detail;
@@ -17,6 +17,8 @@ const PLAN_BYTES: usize = 54_000;
 const WARNING_BYTES: usize = 10_000;
 /// The part of the plan's size that its summary may take.
 const SUMMARY_BYTES: usize = 4_000;
+/// The part that the lines for its stacks may take.
+const STACK_BYTES: usize = 12_000;
 
 /// Prints a plan and returns whether it changes anything.
 ///
@@ -49,6 +51,11 @@ fn markdown(planned: &FormaResult, summary: &Summary<'_>, text: &str) -> String 
         .collect();
     if !risks.is_empty() {
         comment += &code_block("diff", &risks.iter().map(String::as_str).collect::<Vec<_>>(), SUMMARY_BYTES);
+    }
+    let stacks = plan_stacks::aligned(&plan_stacks::lines(&planned.plan, summary, Styles::new()));
+    let stacks: Vec<String> = stacks.iter().map(|line| strip_str(line).to_string()).collect();
+    if !stacks.is_empty() {
+        comment += &code_block("text", &stacks.iter().map(String::as_str).collect::<Vec<_>>(), STACK_BYTES);
     }
     // With its symbol in the first column, a create is green and a delete is red.
     let lines: Vec<&str> =

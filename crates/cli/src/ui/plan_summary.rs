@@ -1,6 +1,7 @@
 //! The first line of a plan, and its last ones, which repeat the counts and name the objects that are at risk.
 
 use super::plan::{ACTIONS, INVOKE, listed_action};
+use super::plan_stacks;
 use super::style::Styles;
 use super::text::{self, fitted};
 use formwork_api::view::{Change, Plan};
@@ -151,7 +152,7 @@ impl<'a> Summary<'a> {
 
     /// Whether applying the plan would succeed and do nothing.
     pub(super) fn is_empty(&self) -> bool {
-        !self.changes_anything() && !self.records() && self.planned.refusals.is_empty()
+        !self.changes_anything() && !self.records() && self.planned.refusals.is_empty() && self.planned.waiting.is_empty()
     }
 
     /// The plan's first line, and a second if that needs explaining.
@@ -179,12 +180,13 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// The plan's last lines, after an empty one; nothing if it changes nothing.
+    /// The plan's last lines, after an empty one; nothing if it is of a single forma and changes nothing.
     pub(super) fn closing(&self, style: Styles) -> String {
+        let mut text = plan_stacks::render(&plan_stacks::lines(self.planned, self, style), style);
         if !self.changes_anything() {
-            return String::new();
+            return text;
         }
-        let mut text = format!("\n{}", self.line(&self.title("Summary"), style));
+        let _ = write!(text, "\n{}", self.line(&self.title("Summary"), style));
         for line in self.risk_lines() {
             let tone = if line.deletes { style.error } else { style.warning };
             let _ = writeln!(text, "  {}", line.text.style(tone));
@@ -209,42 +211,14 @@ impl<'a> Summary<'a> {
 
     /// The number of changes for each action. Those that delete objects have the style `danger`.
     pub(super) fn counts(&self, danger: Style) -> String {
-        let changes = &self.planned.changes;
-        let counted = |count: usize, action: &ShownAction, words: &str| {
-            let tone = if deletes(action) { danger } else { Style::new() };
-            (count > 0).then(|| format!("{count} {words}").style(tone).to_string())
+        let changes: Vec<&Change> = self.planned.changes.iter().collect();
+        let counts = count(&changes, &self.settings, danger);
+        let waiting = match self.planned.waiting.len() {
+            0 => return counts,
+            1 => "1 forma waiting".to_owned(),
+            several => format!("{several} formae waiting"),
         };
-        let count_inner = |action: &str| {
-            let all = changes.iter().flat_map(|change| &change.details.inner_changes);
-            all.filter(|inner| inner.action == action).count()
-        };
-        let mut parts = Vec::new();
-        let mut inner = Vec::new();
-        for (action, _, words) in &ACTIONS {
-            let settings = self.settings.len();
-            if *action == ShownAction::NoOp && settings > 0 {
-                let noun = if self.settings.iter().all(|setting| setting.kind == "output") {
-                    "output"
-                } else {
-                    "setting"
-                };
-                parts.push(format!("{settings} {noun}{} to change", if settings == 1 { "" } else { "s" }));
-            }
-            let listed = changes.iter().filter(|change| listed_action(change) == *action);
-            // A data source is no resource, so a new stack has nothing that is unchanged.
-            let count = listed
-                .filter(|change| {
-                    *action != ShownAction::NoOp || !super::is_data_source(&change.resource_type)
-                })
-                .count();
-            parts.extend(counted(count, action, words));
-            inner.extend(counted(count_inner(action.as_str()), action, words));
-        }
-        inner.extend(counted(count_inner(INVOKE), &ShownAction::from(INVOKE), "to invoke"));
-        if !inner.is_empty() {
-            parts.push(format!("in modules: {}", inner.join(", ")));
-        }
-        parts.join(" · ")
+        if counts.is_empty() { waiting } else { format!("{counts} · {waiting}") }
     }
 
     /// The lines that name the objects at risk. Each risk has its share of them, so that many deletes cannot hide a
@@ -331,6 +305,45 @@ impl<'a> Summary<'a> {
         }
         found
     }
+}
+
+/// The number of these changes and settings for each action. Those that delete objects have the style `danger`.
+pub(super) fn count(changes: &[&Change], settings: &[&SettingChange], danger: Style) -> String {
+        let counted = |count: usize, action: &ShownAction, words: &str| {
+            let tone = if deletes(action) { danger } else { Style::new() };
+            (count > 0).then(|| format!("{count} {words}").style(tone).to_string())
+        };
+        let count_inner = |action: &str| {
+            let all = changes.iter().flat_map(|change| &change.details.inner_changes);
+            all.filter(|inner| inner.action == action).count()
+        };
+        let mut parts = Vec::new();
+        let mut inner = Vec::new();
+        for (action, _, words) in &ACTIONS {
+            let total = settings.len();
+            if *action == ShownAction::NoOp && total > 0 {
+                let noun = if settings.iter().all(|setting| setting.kind == "output") {
+                    "output"
+                } else {
+                    "setting"
+                };
+                parts.push(format!("{total} {noun}{} to change", if total == 1 { "" } else { "s" }));
+            }
+            let listed = changes.iter().filter(|change| listed_action(change) == *action);
+            // A data source is no resource, so a new stack has nothing that is unchanged.
+            let count = listed
+                .filter(|change| {
+                    *action != ShownAction::NoOp || !super::is_data_source(&change.resource_type)
+                })
+                .count();
+            parts.extend(counted(count, action, words));
+            inner.extend(counted(count_inner(action.as_str()), action, words));
+        }
+        inner.extend(counted(count_inner(INVOKE), &ShownAction::from(INVOKE), "to invoke"));
+        if !inner.is_empty() {
+            parts.push(format!("in modules: {}", inner.join(", ")));
+        }
+        parts.join(" · ")
 }
 
 /// The unmanaged objects that go with the object of a change, whose resource is shown as `label`.

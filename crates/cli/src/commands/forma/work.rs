@@ -10,6 +10,7 @@ use super::{plan_file, plan_scope, selection, terraform_json};
 use crate::args::{Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::answer::{exit_code, response_body, send_request};
 use crate::commands::applied_outputs;
+use crate::commands::apply_report::{ApplyReport, PlannedStacks};
 use crate::commands::deploy::{Followed, follow_to_end, unknown_outcomes};
 use crate::commands::incomplete_rollback::{fail_as_incomplete, is_incomplete_rollback};
 use crate::commands::{refusals, restore};
@@ -97,6 +98,18 @@ struct StartedRequest {
     stacks: BTreeSet<String>,
     /// Whether it is a rollback that cannot return some property.
     is_incomplete: bool,
+    planned: PlannedStacks,
+}
+
+impl StartedRequest {
+    fn new(request: &FormaCommand, planned: &FormaResult, response: Value) -> Self {
+        Self {
+            response,
+            stacks: applied_outputs::stacks_of(request, planned),
+            is_incomplete: is_incomplete_rollback(planned),
+            planned: PlannedStacks::of(&planned.plan),
+        }
+    }
 }
 
 /// The options for planning, confirming and running one request.
@@ -133,8 +146,23 @@ impl PlanWorkflow<'_> {
     pub(super) async fn run(
         &self,
         session: &Session,
+        request: FormaCommand,
+        sources: Arc<SourceMap>,
+    ) -> Result<Exit, CommandError> {
+        let mut report = ApplyReport::default();
+        let exit = Box::pin(self.run_round(session, request, sources, &mut report)).await?;
+        // Here, only a saved plan can leave stacks waiting.
+        let advice = format!("to plan them, run `{} plan --all` with the same options", hint::program());
+        report.conclude(exit, self.output, &advice)
+    }
+
+    /// Like [`run`](Self::run), for a command that may run further plans. The result is added to `report`, not printed.
+    pub(super) async fn run_round(
+        &self,
+        session: &Session,
         mut request: FormaCommand,
         sources: Arc<SourceMap>,
+        report: &mut ApplyReport,
     ) -> Result<Exit, CommandError> {
         if let (Some(forma), Some(file)) = (&mut request.forma, &self.options.source.file) {
             // Sent inside the forma, where an older server ignores it.
@@ -156,7 +184,7 @@ impl PlanWorkflow<'_> {
             && !matches!(self.route, Route::Formation(_))
             && let Some(started) = self.plan_and_start(session, &mut request, parked, &sources).await?
         {
-            return self.finish(session, &request, started).await;
+            return self.finish(session, &request, started, report).await;
         }
         // Request the plan and show it.
         let mut response = self.submit(session, &request, parked, &sources).await?;
@@ -228,10 +256,7 @@ impl PlanWorkflow<'_> {
             }
         }
         if self.simulate {
-            if self.is_machine() {
-                print(&response, self.output.output_schema)?;
-            }
-            return Ok(refused.unwrap_or(if changed { Exit::Changes } else { Exit::Done }));
+            return self.end_preview(response, &planned, changed).map(|exit| refused.unwrap_or(exit));
         }
         if let Route::Formation(change) = &self.route {
             change.reject_drift(&planned)?;
@@ -248,15 +273,26 @@ impl PlanWorkflow<'_> {
             say(format_args!("{}: nothing was done", self.verb));
             return Ok(Exit::Failed);
         }
-        let stacks = applied_outputs::stacks_of(&request, &planned);
-        let is_incomplete = is_incomplete_rollback(&planned);
+        let mut started = StartedRequest::new(&request, &planned, Value::Null);
         // The hash makes the server reject any plan but the one that was shown.
         request.simulate = false;
         request.plan_hash = planned.plan.plan_hash;
         // The plan may be large, so free it before the operation runs.
         drop((planned.plan.changes, response));
-        let response = self.submit(session, &request, parked, &sources).await?;
-        self.finish(session, &request, StartedRequest { response, stacks, is_incomplete }).await
+        started.response = self.submit(session, &request, parked, &sources).await?;
+        self.finish(session, &request, started, report).await
+    }
+
+    /// Ends a command that only plans. A forma that waits counts as a change.
+    fn end_preview(&self, mut response: Value, planned: &FormaResult, changed: bool) -> Result<Exit, CommandError> {
+        let is_waiting = !planned.plan.waiting.is_empty();
+        if is_waiting {
+            response["changes_required"] = true.into();
+        }
+        if self.is_machine() {
+            print(&response, self.output.output_schema)?;
+        }
+        Ok(if changed || is_waiting { Exit::Changes } else { Exit::Done })
     }
 
     /// Fails if the plan has no change, and the command expects one.
@@ -412,11 +448,7 @@ impl PlanWorkflow<'_> {
                 let planned = self.decode_result(&mut response)?;
                 self.reject_empty(&planned)?;
                 self.show(request, &planned, sources)?;
-                return Ok(Some(StartedRequest {
-                    response,
-                    stacks: applied_outputs::stacks_of(request, &planned),
-                    is_incomplete: is_incomplete_rollback(&planned),
-                }));
+                return Ok(Some(StartedRequest::new(request, &planned, response)));
             }
             Err(failure) => failure,
         };
@@ -505,27 +537,29 @@ impl PlanWorkflow<'_> {
         session: &Session,
         request: &FormaCommand,
         started: StartedRequest,
+        report: &mut ApplyReport,
     ) -> Result<Exit, CommandError> {
         let is_incomplete = started.is_incomplete;
-        let exit = self.follow(session, request, started).await?;
+        let exit = self.follow(session, request, started, report).await?;
         Ok(if is_incomplete { fail_as_incomplete(exit) } else { exit })
     }
 
-    /// Follows the operation that a request started, if any, and prints the result.
+    /// Follows the operation that a request started, if any, and adds the result to `report`.
     async fn follow(
         &self,
         session: &Session,
         request: &FormaCommand,
-        StartedRequest { response: started, stacks, .. }: StartedRequest,
+        StartedRequest { response: started, stacks, planned, .. }: StartedRequest,
+        report: &mut ApplyReport,
     ) -> Result<Exit, CommandError> {
         let machine = self.is_machine();
+        report.begin(planned, started["command_id"].as_str());
         // Without an id, there was nothing to do, and no operation was started.
         let Some(operation) = &started["command_id"].as_str().map(str::to_owned) else {
             decode::<FormaResult>(&started)?;
             self.print_outputs(session, request, &stacks, None).await;
-            if machine {
-                print(&started, self.output.output_schema)?;
-            }
+            report.succeed();
+            report.set_document(started);
             return Ok(Exit::Done);
         };
         drop(started);
@@ -538,6 +572,7 @@ impl PlanWorkflow<'_> {
         }
         // An operation comes with its whole plan and all its events, so fetch it only if some of it is needed.
         if matches!(followed, Followed::Succeeded) && !machine && !matches!(self.route, Route::Formation(_)) {
+            report.succeed();
             self.print_outputs(session, request, &stacks, None).await;
             return Ok(Exit::Done);
         }
@@ -554,13 +589,13 @@ impl PlanWorkflow<'_> {
             return Ok(exit);
         }
         Box::pin(crate::commands::unfinished_rotation::report(session, &ended)).await;
-        if machine {
-            print(&document, self.output.output_schema)?;
-        }
+        report.set_document(document);
         if operation.status == OperationStatus::Succeeded {
             self.print_outputs(session, request, &stacks, Some(formation_id)).await;
         }
-        Ok(exit_code(session, operation.status == OperationStatus::Succeeded, operation.error.as_ref()))
+        let exit = exit_code(session, operation.status == OperationStatus::Succeeded, operation.error.as_ref());
+        Box::pin(report.settle(session, &ended, exit)).await;
+        Ok(exit)
     }
 
     /// Ends an apply or a rollback with the outputs of its stacks, or for a template with those of its formation.

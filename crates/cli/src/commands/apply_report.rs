@@ -1,0 +1,322 @@
+//! The end of an apply or a destroy: its document for a machine and, for several formae, the outcome of each stack.
+
+use crate::args::{Consumer, FormaOutput};
+use crate::error::CommandError;
+use crate::exit::Exit;
+use crate::session::Session;
+use crate::ui::plan_stacks::{self, StackLine};
+use crate::ui::style::Styles;
+use crate::ui::{self, machine, say};
+use formwork_api::view::Plan;
+use formwork_api::{CommandUpdate, Operation};
+use formwork_core_model::{EventStatus, ProjectId, WireCode};
+use owo_colors::OwoColorize as _;
+use serde::Serialize;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// How a command has ended for one stack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Outcome {
+    Unchanged,
+    Finished,
+    Failed,
+    /// Some or all of its changes were left out, because something that they depend on has failed.
+    Skipped,
+    /// The operation was canceled or undone, or its result cannot be read.
+    Stopped,
+    /// It is not planned yet.
+    Waiting,
+}
+
+impl Outcome {
+    /// The outcome of a stack that was to change, from the states of its resources in an operation that has not succeeded.
+    fn of_updates(updates: &[&CommandUpdate]) -> Self {
+        let has = |state: &str| updates.iter().any(|update| update.state == state);
+        if has("Failed") {
+            Self::Failed
+        } else if has("Rejected") {
+            Self::Skipped
+        } else if updates.iter().all(|update| update.state == "Success") {
+            Self::Finished
+        } else {
+            Self::Stopped
+        }
+    }
+}
+
+/// One stack of a command on several formae.
+#[derive(Debug, Serialize)]
+struct StackOutcome {
+    /// `None` for a forma whose stacks are not known before its evaluation.
+    stack: Option<String>,
+    source: String,
+    outcome: Outcome,
+    /// The outputs that it waits or has waited for, in words.
+    #[serde(skip)]
+    waits_for: String,
+}
+
+/// The stacks of one plan. Those that it changes count as stopped until its operation has ended.
+#[derive(Debug, Default)]
+pub(super) struct PlannedStacks {
+    stacks: Vec<StackOutcome>,
+    /// Whether a failure undoes the changes of the other stacks too.
+    undoes: bool,
+}
+
+impl PlannedStacks {
+    pub(super) fn of(planned: &Plan) -> Self {
+        let changed = plan_stacks::changed(planned);
+        let mut stacks = Vec::new();
+        for part in &planned.parts {
+            for stack in &part.stacks {
+                let outcome = if changed.contains(stack.as_str()) { Outcome::Stopped } else { Outcome::Unchanged };
+                let source = part.source.clone();
+                stacks.push(StackOutcome { stack: Some(stack.clone()), source, outcome, waits_for: String::new() });
+            }
+        }
+        for waiting in &planned.waiting {
+            let known = waiting.stacks.iter().cloned().map(Some);
+            for stack in known.chain(waiting.stacks.is_empty().then_some(None)) {
+                let source = waiting.source.clone();
+                let waits_for = plan_stacks::waits_for(waiting);
+                stacks.push(StackOutcome { stack, source, outcome: Outcome::Waiting, waits_for });
+            }
+        }
+        Self { stacks, undoes: planned.restores || planned.rolls_back }
+    }
+
+    /// Whether it is the plan of a single forma.
+    pub(super) fn is_empty(&self) -> bool {
+        self.stacks.is_empty()
+    }
+}
+
+/// The results of the plans that one command has run.
+#[derive(Debug, Default)]
+pub(super) struct ApplyReport {
+    stacks: Vec<StackOutcome>,
+    undoes: bool,
+    /// Whether no further plan may run, as after a cancellation.
+    is_stopped: bool,
+    operations: Vec<String>,
+    document: Option<Value>,
+}
+
+impl ApplyReport {
+    /// Records the stacks of a plan that was started. They take the place of the formae that have waited for it.
+    pub(super) fn begin(&mut self, planned: PlannedStacks, operation: Option<&str>) {
+        let sources: BTreeSet<&String> = planned.stacks.iter().map(|own| &own.source).collect();
+        self.stacks.retain(|own| !sources.contains(&own.source));
+        self.stacks.extend(planned.stacks);
+        self.undoes = planned.undoes;
+        self.operations.extend(operation.map(str::to_owned));
+    }
+
+    /// Records that the last plan was carried out in full.
+    pub(super) fn succeed(&mut self) {
+        for own in self.running() {
+            own.outcome = Outcome::Finished;
+        }
+    }
+
+    /// Records the result of the last plan's operation, which gives the command this exit code.
+    pub(super) async fn settle(&mut self, session: &Session, ended: &Operation, exit: Exit) {
+        if exit == Exit::Done || self.stacks.is_empty() {
+            return self.succeed();
+        }
+        let error = ended.operation.error.as_ref();
+        self.is_stopped = self.undoes || error.is_some_and(|error| error.code == WireCode::Canceled.as_str());
+        let Ok(StepResults { updates, failed }) = StepResults::read(session, &ended.operation.id).await else {
+            self.is_stopped = true;
+            return;
+        };
+        // A failure outside the steps, such as that of a hook, may concern any stack.
+        let is_unclear = failed.is_empty() || self.undoes;
+        self.is_stopped |= is_unclear;
+        let project = ProjectId::from(ended.project_id.as_str());
+        for own in &mut self.stacks {
+            let Some(stack) = &own.stack else { continue };
+            let is_planned = matches!(own.outcome, Outcome::Stopped | Outcome::Unchanged);
+            if is_planned && failed.contains(formwork_forma::stack_id(&project, stack).as_str()) {
+                own.outcome = Outcome::Failed;
+            } else if own.outcome == Outcome::Stopped {
+                let updates: Vec<_> = updates.iter().filter(|update| update.stack_name == *stack).collect();
+                own.outcome = match Outcome::of_updates(&updates) {
+                    Outcome::Finished if is_unclear => Outcome::Stopped,
+                    outcome => outcome,
+                };
+            }
+        }
+    }
+
+    fn running(&mut self) -> impl Iterator<Item = &mut StackOutcome> {
+        self.stacks.iter_mut().filter(|own| own.outcome == Outcome::Stopped)
+    }
+
+    /// Keeps the document of a plan or an operation. That of a failed operation stays, since it explains the exit code.
+    pub(super) fn set_document(&mut self, document: Value) {
+        if self.document.as_ref().is_none_or(|earlier| earlier["error"].is_null()) {
+            self.document = Some(document);
+        }
+    }
+
+    /// Whether a forma waits, and a plan for it may follow.
+    pub(super) fn may_continue(&self) -> bool {
+        !self.is_stopped && self.has(Outcome::Waiting) && !self.has(Outcome::Stopped)
+    }
+
+    fn has(&self, outcome: Outcome) -> bool {
+        self.stacks.iter().any(|own| own.outcome == outcome)
+    }
+
+    /// Whether one of a forma's stacks has failed or was skipped.
+    pub(super) fn is_incomplete(&self, source: &str) -> bool {
+        let is_incomplete = |own: &StackOutcome| matches!(own.outcome, Outcome::Failed | Outcome::Skipped);
+        self.stacks.iter().any(|own| own.source == source && is_incomplete(own))
+    }
+
+    /// Records that a waiting forma is given up, because one that it depends on has failed.
+    pub(super) fn skip(&mut self, source: &str) {
+        for own in self.stacks.iter_mut().filter(|own| own.source == source && own.outcome == Outcome::Waiting) {
+            own.outcome = Outcome::Skipped;
+        }
+    }
+
+    /// Prints the outcome of each stack.
+    pub(super) fn print_stacks(&self) {
+        ui::write(format_args!("{}", self.render(Styles::new())));
+    }
+
+    fn render(&self, style: Styles) -> String {
+        let line = |own: &StackOutcome| -> StackLine {
+            let (text, tone) = match own.outcome {
+                Outcome::Unchanged => ("unchanged", style.quiet),
+                Outcome::Finished => ("finished", style.done),
+                Outcome::Failed => ("failed", style.error),
+                Outcome::Skipped => ("skipped after a failure", style.warning),
+                Outcome::Stopped => ("not finished", style.warning),
+                Outcome::Waiting => (own.waits_for.as_str(), style.warning),
+            };
+            (own.stack.as_ref().unwrap_or(&own.source).clone(), text.style(tone).to_string())
+        };
+        plan_stacks::render(&self.stacks.iter().map(line).collect::<Vec<_>>(), style)
+    }
+
+    /// Prints the report, and returns the command's exit code, which is no success while a stack waits. `advice` says how
+    /// to plan such a stack.
+    pub(super) fn conclude(self, exit: Exit, output: &FormaOutput, advice: &str) -> Result<Exit, CommandError> {
+        let is_waiting = self.has(Outcome::Waiting);
+        if exit != Exit::Interrupted {
+            self.print_stacks();
+            if is_waiting {
+                say(format_args!("\napply: not finished, because stacks still wait; {advice}"));
+            }
+        }
+        if let Some(mut document) = self.document.filter(|_| output.output_consumer == Consumer::Machine) {
+            if let Some(members) = document.as_object_mut().filter(|_| !self.stacks.is_empty()) {
+                members.insert("stack_outcomes".to_owned(), json!(self.stacks));
+                members.insert("operation_ids".to_owned(), json!(self.operations));
+            }
+            machine::print(&document, output.output_schema)?;
+        }
+        Ok(if is_waiting && exit == Exit::Done { Exit::Failed } else { exit })
+    }
+}
+
+/// The results of an ended operation's steps.
+struct StepResults {
+    updates: Vec<CommandUpdate>,
+    /// The ids of the stacks in which a step has failed. The updates lack some steps, such as reads.
+    failed: BTreeSet<String>,
+}
+
+impl StepResults {
+    async fn read(session: &Session, operation: &str) -> Result<Self, CommandError> {
+        let status = super::command::single_command(&super::command::fetch(session, operation).await?)?;
+        let mut failed = BTreeSet::new();
+        let mut after = 0;
+        loop {
+            let page = session.client().list_operation_events(operation, after, None).await?;
+            let is_last = page.complete || page.data.is_empty();
+            after = page.next_after;
+            for event in page.data {
+                if event.status == EventStatus::Failed && event.logical_id.is_some() {
+                    failed.insert(event.formation_id);
+                }
+            }
+            if is_last {
+                return Ok(Self { updates: status.resource_updates.unwrap_or_default(), failed });
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use anstream::adapter::strip_str;
+    use formwork_api::view::decode;
+
+    /// The stacks of a plan that updates `changed`, and in which `waiting` wait.
+    fn planned(unchanged: &[&str], changed: &[&str], waiting: &[&str]) -> PlannedStacks {
+        let change = |stack: &&str| json!({ "stack": stack, "logical_id": "f", "resource_type": "File", "action": "update" });
+        let part = |stack: &&str| json!({ "source": format!("{stack}.pkl"), "stacks": [stack] });
+        let waits = |stack: &&str| {
+            json!({ "source": format!("{stack}.pkl"), "stacks": [], "waits_for": [{ "stack": "db", "output": "id" }] })
+        };
+        let plan = json!({
+            "changes": changed.iter().map(change).collect::<Vec<_>>(),
+            "parts": unchanged.iter().chain(changed).map(part).collect::<Vec<_>>(),
+            "waiting": waiting.iter().map(waits).collect::<Vec<_>>(),
+        });
+        PlannedStacks::of(&decode(&plan).expect("a plan"))
+    }
+
+    #[test]
+    fn a_later_plan_takes_the_place_of_the_formae_that_waited_for_it() {
+        let mut report = ApplyReport::default();
+        report.begin(planned(&["net"], &["db"], &["app", "cdn", "web"]), None);
+        assert!(!report.may_continue(), "its operation has not ended");
+        report.succeed();
+        assert!(report.may_continue());
+        report.skip("cdn.pkl");
+        report.begin(planned(&[], &["app"], &["web"]), None);
+        insta::assert_snapshot!(strip_str(&report.render(Styles::new())).to_string().trim(), @r"
+        Stacks
+          net       unchanged
+          db        finished
+          cdn.pkl   skipped after a failure
+          app       not finished
+          web.pkl   waits for the output `id` of db
+        ");
+    }
+
+    #[test]
+    fn a_stack_has_finished_only_if_all_of_its_resources_have() {
+        for (states, expected) in [
+            (&["Success", "Success"][..], Outcome::Finished),
+            (&["Success", "Rejected"], Outcome::Skipped),
+            (&["Rejected", "Failed"], Outcome::Failed),
+            (&["Success", "Canceled"], Outcome::Stopped),
+        ] {
+            let update = |state: &&str| {
+                let update = json!({ "StackName": "s", "ResourceType": "File", "ResourceLabel": "f", "Operation": "update", "State": state });
+                decode::<CommandUpdate>(&update).expect("an update")
+            };
+            let updates: Vec<CommandUpdate> = states.iter().map(update).collect();
+            assert_eq!(Outcome::of_updates(&updates.iter().collect::<Vec<_>>()), expected, "{states:?}");
+        }
+    }
+
+    #[test]
+    fn the_document_of_a_failed_operation_is_not_replaced() {
+        let mut report = ApplyReport::default();
+        for error in [Value::Null, json!({ "code": "FAILED" }), Value::Null] {
+            report.set_document(json!({ "error": error }));
+        }
+        assert_eq!(report.document, Some(json!({ "error": { "code": "FAILED" } })));
+    }
+}

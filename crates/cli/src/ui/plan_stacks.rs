@@ -1,0 +1,143 @@
+//! The lines of a plan of several formae that sum up each stack, and those that say how its apply has ended for each.
+
+use super::plan_summary::{self, Summary};
+use super::style::Styles;
+use super::text::columns;
+use formwork_api::view::{Change, Plan};
+use formwork_api::{SettingChange, WaitingForma};
+use formwork_diagnostics::clean;
+use owo_colors::OwoColorize as _;
+use std::collections::{BTreeSet, HashMap};
+use std::fmt::Write as _;
+
+/// A stack's name, and the rest of its line.
+pub(crate) type StackLine = (String, String);
+
+/// The stacks that a plan changes.
+pub(crate) fn changed(planned: &Plan) -> BTreeSet<&str> {
+    Summary::of(planned).stacks
+}
+
+/// A line for each stack in the plan's order, then one for each that waits. None for the plan of a single forma.
+pub(super) fn lines(planned: &Plan, summary: &Summary<'_>, style: Styles) -> Vec<StackLine> {
+    let mut lines = Vec::new();
+    let mut changes: HashMap<Option<&str>, Vec<&Change>> = HashMap::new();
+    let mut settings: HashMap<Option<&str>, Vec<&SettingChange>> = HashMap::new();
+    for change in &planned.changes {
+        changes.entry(change.stack.as_deref()).or_default().push(change);
+    }
+    for setting in &summary.settings {
+        settings.entry(setting.stack.as_deref()).or_default().push(setting);
+    }
+    let listed: Vec<&str> = planned.parts.iter().flat_map(|part| &part.stacks).map(String::as_str).collect();
+    // A plan may also update the dependents in stacks that are not listed.
+    let others = summary.stacks.iter().filter(|stack| !listed.is_empty() && !listed.contains(stack));
+    for stack in listed.iter().chain(others).copied() {
+        let text = if summary.stacks.contains(stack) {
+            let changes = changes.remove(&Some(stack)).unwrap_or_default();
+            plan_summary::count(&changes, &settings.remove(&Some(stack)).unwrap_or_default(), style.error)
+        } else {
+            "no changes".style(style.quiet).to_string()
+        };
+        lines.push((stack.to_owned(), text));
+    }
+    for waiting in &planned.waiting {
+        let text = waits_for(waiting).style(style.warning).to_string();
+        let names =
+            if waiting.stacks.is_empty() { std::slice::from_ref(&waiting.source) } else { &waiting.stacks[..] };
+        lines.extend(names.iter().map(|name| (name.clone(), text.clone())));
+    }
+    lines
+}
+
+/// The outputs that a forma waits for, in words.
+pub(crate) fn waits_for(waiting: &WaitingForma) -> String {
+    let mut awaited = Vec::new();
+    for wanted in &waiting.waits_for {
+        awaited.push(match &wanted.output {
+            Some(output) => format!("the output `{output}` of {}", wanted.stack),
+            None => wanted.stack.clone(),
+        });
+    }
+    clean(&format!("waits for {}", awaited.join(", ")))
+}
+
+/// Each line with its name in a column of its own.
+pub(super) fn aligned(lines: &[StackLine]) -> Vec<String> {
+    let names: Vec<String> = lines.iter().map(|(name, _)| clean(name)).collect();
+    let width = names.iter().map(|name| columns(name)).max().unwrap_or(0);
+    let line = |(name, (_, text)): (&String, &StackLine)| {
+        format!("{name}{}   {text}", " ".repeat(width - columns(name)))
+    };
+    names.iter().zip(lines).map(line).collect()
+}
+
+/// The lines under their heading, after an empty one; nothing if there are none.
+pub(crate) fn render(lines: &[StackLine], style: Styles) -> String {
+    if lines.is_empty() {
+        return String::new();
+    }
+    let mut text = format!("\n{}\n", "Stacks".style(style.strong));
+    for line in aligned(lines) {
+        let _ = writeln!(text, "  {line}");
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::plan_summary::Coverage;
+    use super::*;
+    use anstream::adapter::strip_str;
+    use serde_json::{Value, json};
+
+    fn text(planned: &Value) -> String {
+        let planned: Plan = formwork_api::view::decode(planned).expect("a plan");
+        let summary = Summary::of(&planned);
+        let text = summary.heading(Coverage::Everything, Styles::new()) + &summary.closing(Styles::new());
+        strip_str(&text).to_string()
+    }
+
+    fn change(stack: &str, action: &str) -> Value {
+        json!({ "stack": stack, "logical_id": "f", "resource_type": "File", "action": action })
+    }
+
+    fn part(stack: &str) -> Value {
+        json!({ "source": format!("{stack}.pkl"), "stacks": [stack] })
+    }
+
+    #[test]
+    fn each_stack_has_a_line_in_the_order_of_the_plan() {
+        let planned = json!({
+            "changes": [change("app", "delete"), change("database", "update"), change("network", "no-op"), change("other", "update")],
+            "settings": [{ "kind": "output", "stack": "database", "name": "port", "before": 1, "after": 2 }],
+            "parts": [part("network"), part("database"), part("app")],
+            "waiting": [
+                { "source": "web.pkl", "stacks": ["web"], "waits_for": [{ "stack": "database", "output": "id" }] },
+                { "source": "cdn.pkl", "stacks": [], "waits_for": [{ "stack": "web" }] },
+            ],
+        });
+        insta::assert_snapshot!(text(&planned), @r"
+        Plan   2 to update · 1 to delete · 1 output to change · 1 unchanged · 2 formae waiting
+
+        Stacks
+          network    no changes
+          database   1 to update · 1 output to change
+          app        1 to delete
+          other      1 to update
+          web        waits for the output `id` of database
+          cdn.pkl    waits for web
+
+        Summary   2 to update · 1 to delete · 1 output to change · 1 unchanged · 2 formae waiting
+          delete  File  app/f
+        ");
+    }
+
+    #[test]
+    fn a_plan_in_which_a_forma_waits_does_not_say_no_changes() {
+        let mut planned = json!({ "changes": [], "parts": [part("a")] });
+        assert_eq!(text(&planned), "No changes\n\nStacks\n  a   no changes\n");
+        planned["waiting"] = json!([{ "source": "b.pkl", "stacks": ["b"], "waits_for": [{ "stack": "c" }] }]);
+        assert_eq!(text(&planned), "Plan   1 forma waiting\n\nStacks\n  a   no changes\n  b   waits for c\n");
+    }
+}
