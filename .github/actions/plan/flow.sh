@@ -185,7 +185,7 @@ withdraw() {
 # Whether the selected review has left stacks waiting, or may have because it cannot be read.
 leaves_waiting() {
   [[ $is_all == true ]] || return
-  ! { ask review show --json "$review_id" && jq --exit-status '.answer.plan.waiting | length == 0' "$work/answer" >/dev/null; }
+  ! { ask review show --json "$review_id" && jq --exit-status '.waiting | length == 0' "$work/answer" >/dev/null; }
 }
 
 # Whether the last plan that was to be submitted has nothing but stacks that wait.

@@ -88,6 +88,19 @@ impl PlannedStacks {
         Self { stacks, undoes: planned.restores || planned.rolls_back }
     }
 
+    /// Makes exactly these formae wait. A review that is applied from its source has run a later plan than it shows.
+    pub(super) fn with_waiting(mut self, sources: &[String]) -> Self {
+        self.stacks.retain(|own| own.outcome != Outcome::Waiting || sources.contains(&own.source));
+        for source in sources {
+            if !self.stacks.iter().any(|own| own.outcome == Outcome::Waiting && own.source == *source) {
+                let waits_for = "waits for an output".to_owned();
+                self.stacks.retain(|own| own.source != *source);
+                self.stacks.push(StackOutcome { stack: None, source: source.clone(), outcome: Outcome::Waiting, waits_for });
+            }
+        }
+        self
+    }
+
     /// Whether it is the plan of a single forma.
     pub(super) fn is_empty(&self) -> bool {
         self.stacks.is_empty()
@@ -101,6 +114,7 @@ pub(super) struct ApplyReport {
     undoes: bool,
     /// Whether no further plan may run, as after a cancellation.
     is_stopped: bool,
+    plans: usize,
     operations: Vec<String>,
     document: Option<Value>,
 }
@@ -112,7 +126,13 @@ impl ApplyReport {
         self.stacks.retain(|own| !sources.contains(&own.source));
         self.stacks.extend(planned.stacks);
         self.undoes = planned.undoes;
+        self.plans += 1;
         self.operations.extend(operation.map(str::to_owned));
+    }
+
+    /// The number of plans that were started.
+    pub(super) fn plans(&self) -> usize {
+        self.plans
     }
 
     /// Records that the last plan was carried out in full.

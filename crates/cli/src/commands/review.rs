@@ -526,6 +526,7 @@ pub(super) async fn follow_applied(
     let review: Review = decode(response)?;
     let planned = review.answer.as_ref().map(decode::<FormaResult>).transpose()?;
     let stacks = planned.map(|planned| PlannedStacks::of(&planned.plan)).unwrap_or_default();
+    let stacks = stacks.with_waiting(&review.waiting);
     let command = match (stacks.is_empty(), review.command.as_str()) {
         (true, _) => "plan",
         (false, "destroy") => "destroy --all",

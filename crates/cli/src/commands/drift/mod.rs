@@ -1,6 +1,7 @@
 //! `drift`: reports out-of-band changes, or writes them into the source.
 
 mod absorb;
+mod all;
 mod choices;
 mod declared;
 mod findings;
@@ -19,6 +20,7 @@ use crate::session::Session;
 use crate::ui::{drift, json, notice};
 use formwork_api::view::{DriftReport, decode};
 use formwork_api::{Client, ClientError, HttpMethod, SourcePlace};
+use formwork_core_model::SourceRange;
 use serde_json::Value;
 use source::Source;
 use std::io::IsTerminal as _;
@@ -63,6 +65,9 @@ async fn report(
     arguments: &Drift,
     source: Option<&Source>,
 ) -> Result<Value, CommandError> {
+    if arguments.all.is_given() {
+        return Box::pin(all::report(session, arguments)).await;
+    }
     let mut found = match (arguments.stack(), arguments.formation(), source.and_then(Source::forma)) {
         (Some(stack), ..) => {
             let roots = declared::with_roots(session, arguments, source.and_then(Source::forma)).await?;
@@ -83,7 +88,7 @@ async fn report(
         }
     };
     if let Some(source) = source {
-        locate(&decode(&found)?, &mut found, source);
+        locate(&decode(&found)?, &mut found, &|stack, type_name, label, property| source.place(stack, type_name, label, property));
     }
     Ok(found)
 }
@@ -122,15 +127,18 @@ fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Va
     value.get_mut(key).and_then(Value::as_array_mut).into_iter().flatten()
 }
 
+/// Finds the location of a resource by its stack, type and label, or that of one of its properties.
+type FindPlace<'a> = &'a dyn Fn(&str, &str, &str, Option<&str>) -> Option<SourceRange>;
+
 /// Adds the locations in the current source to `json`, which `report` was decoded from.
-fn locate(report: &DriftReport, json: &mut Value, source: &Source) {
+fn locate(report: &DriftReport, json: &mut Value, find: FindPlace<'_>) {
     for (stack, json) in report.stacks.iter().flatten().zip(items(json, "stacks")) {
-        locate(stack, json, source);
+        locate(stack, json, find);
     }
     let stack = report.stack.as_deref().unwrap_or_default();
     for (resource, json) in report.resources.iter().zip(items(json, "resources")) {
         let put = |into: &mut Value, property: Option<&str>| {
-            if let Some(place) = source.place(stack, &resource.resource_type, &resource.logical_id, property)
+            if let Some(place) = find(stack, &resource.resource_type, &resource.logical_id, property)
             {
                 into["place"] = serde_json::json!(SourcePlace::from(&place));
             }

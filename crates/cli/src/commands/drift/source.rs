@@ -78,14 +78,7 @@ impl Source {
     ) -> Option<SourceRange> {
         match &self.parsed {
             ParsedSource::Template(_, document) => document.declared_at(label, property),
-            ParsedSource::Forma(_, evaluated) => {
-                let resource = evaluated.forma.resources.iter().find(|resource| {
-                    resource.label.as_str() == label
-                        && resource.type_name.as_str() == type_name
-                        && *resource.stack == *stack
-                });
-                evaluated.forma.declared_at(resource?, property)
-            }
+            ParsedSource::Forma(_, evaluated) => place_in(&evaluated.forma, stack, type_name, label, property),
         }
     }
 
@@ -249,6 +242,14 @@ impl Source {
         };
         hint::run(&command)
     }
+}
+
+/// The source location of a forma's resource, or of one of its properties.
+pub(super) fn place_in(forma: &Forma, stack: &str, type_name: &str, label: &str, property: Option<&str>) -> Option<SourceRange> {
+    let resource = forma.resources.iter().find(|resource| {
+        resource.label.as_str() == label && resource.type_name.as_str() == type_name && *resource.stack == *stack
+    });
+    forma.declared_at(resource?, property)
 }
 
 /// The inputs that evaluate the forma as `apply` would.

@@ -35,6 +35,11 @@ fn of_session(session: &Session, options: LookupOptions) -> Lookups {
     }))
 }
 
+/// Creates lookups that get the answers which stacks were last applied with.
+pub(super) fn of_applied(session: &Session, project_id: Option<&String>, take_over: bool) -> Lookups {
+    of_session(session, LookupOptions { project_id: project_id.cloned(), take_over, as_applied: true })
+}
+
 /// Loads a forma with the answers that its stacks were last applied with, so that it declares what was created then.
 pub(super) fn as_applied(
     session: &Session,
@@ -42,8 +47,7 @@ pub(super) fn as_applied(
     take_over: bool,
     load: impl Fn(&Lookups) -> Result<Evaluated, CommandError>,
 ) -> Result<Evaluated, CommandError> {
-    let options = LookupOptions { project_id: project_id.cloned(), take_over, as_applied: true };
-    let lookups = of_session(session, options);
+    let lookups = of_applied(session, project_id, take_over);
     // Only an evaluation shows which stacks the forma has, so a second one may be needed with their answers.
     let evaluated = load(&lookups)?;
     if lookups.narrow_to(&evaluated.forma) { load(&lookups) } else { Ok(evaluated) }

@@ -3,6 +3,7 @@
 //! The CLI evaluates the forma and sends the result to the server. [`PlanWorkflow`] then plans, asks for confirmation
 //! and follows the operation.
 
+pub(super) mod all;
 mod extract;
 mod inventory;
 pub(super) mod lookups;
@@ -159,6 +160,7 @@ pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
             template::apply(session, arguments, file).await?
         }
         (None, Some(file)) => Box::pin(apply_forma(session, arguments, file)).await?,
+        (None, None) if arguments.forma.all.is_given() => Box::pin(all::apply(session, arguments)).await?,
         (None, None) => return Err(CommandError::Argument("pass a forma or `--plan`".to_owned())),
     };
     Ok(if exit == Exit::Changes && !arguments.detailed_exitcode { Exit::Done } else { exit })
@@ -205,11 +207,23 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     super::root::check_backends(session, arguments, file, &forma).await?;
     #[cfg(feature = "terraform")]
     sent_code::send(session, &forma, arguments.project_id.as_deref()).await?;
-    let mut document = wire::write(&forma);
+    let request = apply_request(arguments, &forma);
+    // The request has its own copy of the resources, which may be large, so free this one.
+    forma.resources = Vec::new();
+    let is_default = file == Path::new(crate::args::DEFAULT_FORMA);
+    let subject = if is_default { String::new() } else { format!(" {}", quoted_path(file)) };
+    let mut work = apply_workflow(session, arguments, Source::of_file(file)?, refresh, &subject);
+    work.confirm = forma.description.as_ref();
+    work.run_source(session, arguments, request, drawn).await
+}
+
+/// The request that plans the apply of a forma.
+fn apply_request(arguments: &FormaApply, forma: &formwork_forma::Forma) -> FormaCommand {
+    let mut document = wire::write(forma);
     if arguments.mode() == formwork_api::FormaMode::Patch {
-        wire::add_defaults(&mut document, &forma);
+        wire::add_defaults(&mut document, forma);
     }
-    let request = FormaCommand {
+    FormaCommand {
         forma: Some(document),
         places: Some(Places::of(&forma.source_map).to_json()),
         mode: Some(arguments.mode()),
@@ -218,10 +232,18 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         on_failure: Some(arguments.on_failure()),
         plan_out: arguments.plan_out.is_some(),
         ..request(FormaCommandKind::Apply, arguments.project_id.as_deref())
-    };
-    // The request has its own copy of the resources, which may be large, so free this one.
-    forma.resources = Vec::new();
-    let work = PlanWorkflow {
+    }
+}
+
+/// The options for the apply of a forma. `subject` names it in a suggested command, after a space.
+fn apply_workflow<'a>(
+    session: &Session,
+    arguments: &'a FormaApply,
+    source: Source,
+    refresh: RefreshOption,
+    subject: &str,
+) -> PlanWorkflow<'a> {
+    PlanWorkflow {
         verb: "apply",
         question: "Apply this plan?",
         route: Route::Commands,
@@ -232,19 +254,16 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         yes: arguments.yes,
         options: RequestOptions {
             decisions: &arguments.decisions,
-            source: Source::of_file(file)?,
+            source,
             take_over: arguments.take_over,
             refresh,
             restores: arguments.restores(),
         },
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
-        confirm: forma.description.as_ref(),
-        again: retry_command(&input.var_files, &input.property, || {
-            let mut again = format!("{} apply", hint::program());
-            if file != Path::new(crate::args::DEFAULT_FORMA) {
-                again = format!("{again} {}", quoted_path(file));
-            }
+        confirm: None,
+        again: retry_command(&arguments.forma.var_files, &arguments.forma.property, || {
+            let mut again = format!("{} apply{subject}", hint::program());
             let flags = [
                 (arguments.mode() == formwork_api::FormaMode::Patch, " --mode patch"),
                 (arguments.forces_all(), " --force"),
@@ -258,8 +277,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
             again + &session.parallelism_flag() + &project_flag(arguments.project_id.as_ref())
         }),
         error_if_empty: None,
-    };
-    work.run_source(session, arguments, request, drawn).await
+    }
 }
 
 /// Applies a saved plan. The plan is shown first, since the file is not readable by people.
@@ -366,12 +384,9 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             let again = Some(again);
             (FormaCommand { query: Some(query.clone()), ..base }, query_source(query), again)
         }
-        (None, Some(file)) => {
-            let load = |lookups: &Lookups| {
-                load_forma(file, &input.var_files, &input.property, "destroy", "none", lookups)
-            };
-            let Evaluated { mut forma, drawn } =
-                lookups::as_applied(session, arguments.project_id.as_ref(), arguments.take_over, load)?;
+        (None, file) => {
+            let (evaluated, subject) = load_for_destroy(session, arguments, file.as_deref())?;
+            let Evaluated { mut forma, drawn } = evaluated;
             #[cfg(feature = "terraform")]
             super::root::check_workspaces(&forma, false)?;
             if let Some(name) = &arguments.stack_property {
@@ -394,11 +409,10 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             };
             let again = retry_command(&input.var_files, &input.property, || {
                 let only = arguments.only.iter().flat_map(|name| [" --only ".to_owned(), shell_word(name)]);
-                format!("{program} destroy {}{}{flags}", quoted_path(file), only.collect::<String>())
+                format!("{program} destroy{subject}{}{flags}", only.collect::<String>())
             });
             (request, drawn, again)
         }
-        (None, None) => return Err(CommandError::Argument("pass a forma or `--query`".to_owned())),
     };
     let error_if_empty = match &arguments.stack_property {
         Some(name) => {
@@ -417,11 +431,11 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         yes: arguments.yes,
         options: RequestOptions {
             decisions: &arguments.decisions,
-            source: arguments
-                .forma
-                .file
-                .as_deref()
-                .map_or_else(Source::of_working_directory, Source::of_file)?,
+            source: match &input.file {
+                Some(file) => Source::of_file(file)?,
+                None if input.all.is_given() => all::source()?,
+                None => Source::of_working_directory()?,
+            },
             take_over: arguments.take_over,
             refresh: RefreshOption::default(),
             restores: false,
@@ -434,6 +448,23 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     };
     let exit = work.run(session, request, drawn).await?;
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })
+}
+
+/// Evaluates the forma of a destroy, or all of them. Also returns the words that name it in a command, after a space.
+fn load_for_destroy(
+    session: &Session,
+    arguments: &FormaDestroy,
+    file: Option<&Path>,
+) -> Result<(Evaluated, String), CommandError> {
+    let input = &arguments.forma;
+    let project_id = arguments.project_id.as_ref();
+    if input.all.is_given() {
+        let loaded = all::load_as_applied(session, all::input(input), project_id, arguments.take_over)?;
+        return Ok((loaded.evaluated, all::flag(input.all.from.as_deref())));
+    }
+    let file = file.ok_or_else(|| CommandError::Argument("pass a forma or `--query`".to_owned()))?;
+    let load = |lookups: &Lookups| load_forma(file, &input.var_files, &input.property, "destroy", "none", lookups);
+    Ok((lookups::as_applied(session, project_id, arguments.take_over, load)?, format!(" {}", quoted_path(file))))
 }
 
 /// Ends a destroy that has nothing left to do, because it has finished an interrupted one.

@@ -1,5 +1,6 @@
 //! `validate`: runs the checks on a forma or a template that need no target.
 
+use super::all;
 use super::template::{self, reject_template_flags};
 use super::template_plan::locate_details;
 use crate::args::{DEFAULT_FORMA, Validate};
@@ -14,6 +15,7 @@ use crate::session::Session;
 use crate::ui::{error, json, say};
 use formwork_api::view::decode;
 use formwork_api::{ApiError, Detail, ErrorDetail, GraphForma, HttpMethod, Validation};
+use formwork_client::forma::all::{CheckedAll, check_all};
 use formwork_client::forma::{self, Checked, Evaluated, FormaInput};
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{Severity, SourceMap, WireCode};
@@ -33,10 +35,29 @@ pub(in crate::commands) struct Unchecked {
 }
 
 pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<Exit, CommandError> {
+    if arguments.forma.all.is_given() {
+        return Box::pin(validate_all(session, arguments)).await;
+    }
     let file = arguments.forma.file.as_deref().unwrap_or(Path::new(DEFAULT_FORMA));
     let unchecked = check(session, arguments).await?;
     let name = file.display().to_string();
-    let mut answer = json!({ "valid": true, "file": name });
+    print_valid(arguments, json!({ "valid": true, "file": name }), &name, unchecked)
+}
+
+/// Checks each listed forma, and that they can be planned together.
+async fn validate_all(session: &Session, arguments: &Validate) -> Result<Exit, CommandError> {
+    let CheckedAll { evaluated, members, unchecked } = check_all(&context(), all::input(&arguments.forma))?;
+    let unchecked = validate_checked(session, arguments, Checked { evaluated, unchecked }).await?;
+    let files: Vec<&str> = members.iter().map(|member| member.source.as_str()).collect();
+    let subject = match files[..] {
+        [only] => only.to_owned(),
+        _ => format!("Each of the {} formae", files.len()),
+    };
+    print_valid(arguments, json!({ "valid": true, "files": files }), &subject, unchecked)
+}
+
+/// Prints that `name` is valid, and which of its parts were not checked.
+fn print_valid(arguments: &Validate, mut answer: Value, name: &str, unchecked: Unchecked) -> Result<Exit, CommandError> {
     let mut reservation = "";
     if !unchecked.lookups.is_empty() {
         answer["unchecked_lookups"] = unchecked.lookups.into();
@@ -47,7 +68,7 @@ pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<
         reservation = ", but its Terraform root was not validated";
     }
     print_output(&arguments.output, &answer, || {
-        json::print_text(&format!("{} is valid{reservation}.\n", clean(&name)))
+        json::print_text(&format!("{} is valid{reservation}.\n", clean(name)))
     })?;
     Ok(Exit::Done)
 }
@@ -79,7 +100,15 @@ async fn validate_forma(
     let var_files = &arguments.forma.var_files.paths;
     let properties = &arguments.forma.property;
     let input = FormaInput { file, var_files, properties, command: "apply", mode: "reconcile" };
-    let Checked { evaluated, unchecked } = forma::check(&context(), &input)?;
+    validate_checked(session, arguments, forma::check(&context(), &input)?).await
+}
+
+/// Has the server validate a forma, if it could be evaluated.
+async fn validate_checked(
+    session: &Session,
+    arguments: &Validate,
+    Checked { evaluated, unchecked }: Checked,
+) -> Result<Unchecked, CommandError> {
     let Some(Evaluated { forma, drawn }) = evaluated else {
         return Ok(Unchecked { lookups: unchecked, roots: Vec::new() });
     };

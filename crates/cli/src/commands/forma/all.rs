@@ -1,0 +1,270 @@
+//! `--all` and `--from`: evaluates the formae that `formwork.json` lists, and applies them as one.
+//!
+//! A forma that needs an output which does not exist yet *waits*. `apply` plans it in a later *round*.
+
+use super::refresh::RefreshOption;
+use super::{apply_request, apply_workflow, check_no_stack_left_behind, lookups, selection, unfinished_import};
+use crate::args::{FormaApply, FormaDecisions, MaybeForma};
+use crate::commands::answer::send_request;
+use crate::commands::apply_report::ApplyReport;
+use crate::context::context;
+use crate::error::CommandError;
+use crate::exit::Exit;
+use crate::session::Session;
+use crate::ui::activity::{self, Phase};
+use crate::ui::{hint, say};
+use formwork_api::{FormaCommand, HttpMethod};
+use formwork_client::forma::Evaluated;
+use formwork_client::forma::all::{self, AllFormae, AllInput, Member};
+use formwork_client::project::id::Source;
+use formwork_forma::Selection;
+use serde_json::{Value, json};
+use std::path::Path;
+
+/// The formae that earlier rounds have planned, by their sources.
+#[derive(Default)]
+struct Rounds {
+    done: Vec<String>,
+    /// Those that have failed, and those that depend on one.
+    failed: Vec<String>,
+}
+
+impl Rounds {
+    fn is_first(&self) -> bool {
+        self.done.is_empty() && self.failed.is_empty()
+    }
+
+    /// Adds the formae of a round that has ended. Returns whether it had any, so that a further round may get further.
+    fn add(&mut self, members: Vec<Member>, report: &ApplyReport) -> bool {
+        let mut has_any = false;
+        // Each member comes after those that it depends on.
+        for member in members.into_iter().filter(|member| member.waits_for.is_empty()) {
+            let is_blocked = member.upstream.iter().any(|source| self.failed.contains(source));
+            if is_blocked || report.is_incomplete(&member.source) {
+                self.failed.push(member.source);
+            } else {
+                self.done.push(member.source);
+            }
+            has_any = true;
+        }
+        has_any
+    }
+}
+
+/// How much the server reads for the planned outputs that formae are evaluated with.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum UpstreamReads {
+    /// Nothing. The plan itself reads the objects, and is rejected if that changes an output.
+    None,
+    /// As much as for the plan itself.
+    AsPlan,
+}
+
+/// The inputs that evaluate all selected formae.
+pub(super) fn input(given: &MaybeForma) -> AllInput<'_> {
+    AllInput {
+        var_files: &given.var_files.paths,
+        properties: &given.property,
+        mode: "reconcile",
+        from: given.all.from.as_deref(),
+        done: &[],
+        failed: &[],
+    }
+}
+
+/// The origin of a request for several formae. Each of them names its own file.
+pub(super) fn source() -> Result<Source, CommandError> {
+    let context = context();
+    let Some(project) = context.project()? else { return Ok(Source::of_working_directory()?) };
+    Ok(Source { file: None, ..Source::of_file(project.path())? })
+}
+
+/// The flag that selects the same formae in a suggested command, after a space.
+pub(super) fn flag(from: Option<&Path>) -> String {
+    match from {
+        Some(file) => format!("{} {}", hint::as_given(" --from"), super::quoted_path(file)),
+        None => hint::as_given(" --all"),
+    }
+}
+
+/// Evaluates the formae with the answers that their stacks were last applied with.
+pub(in crate::commands) fn load_as_applied(
+    session: &Session,
+    input: AllInput<'_>,
+    project_id: Option<&String>,
+    take_over: bool,
+) -> Result<AllFormae, CommandError> {
+    let _phase = activity::enter(Phase::Evaluating);
+    let lookups = lookups::of_applied(session, project_id, take_over);
+    Ok(all::load_all_as_applied(&context(), input, &lookups)?)
+}
+
+/// Plans the formae, and applies them as the arguments ask.
+pub(super) async fn apply(session: &Session, arguments: &FormaApply) -> Result<Exit, CommandError> {
+    let mut report = ApplyReport::default();
+    let exit = Box::pin(run_rounds(session, arguments, &mut report)).await;
+    let exit = exit.inspect_err(|_| report.print_stacks())?;
+    let given = &arguments.forma;
+    let again = format!(
+        "{} apply{}{}{}",
+        hint::program(),
+        flag(given.all.from.as_deref()),
+        hint::variables(&given.var_files, &given.property),
+        super::project_flag(arguments.project_id.as_ref())
+    );
+    report.conclude(exit, &arguments.output, &format!("once those outputs can be set, {}", hint::run(&again)))
+}
+
+/// Runs rounds until no forma waits, or none that waits can be planned. Each forma is in at most one of them.
+async fn run_rounds(
+    session: &Session,
+    arguments: &FormaApply,
+    report: &mut ApplyReport,
+) -> Result<Exit, CommandError> {
+    let mut rounds = Rounds::default();
+    let mut result = Exit::Done;
+    let mut reads = UpstreamReads::None;
+    loop {
+        let AllFormae { evaluated, members, skipped } = load(session, arguments, &rounds, reads).await?;
+        for source in skipped {
+            report.skip(&source);
+            rounds.failed.push(source);
+        }
+        if !rounds.is_first() {
+            if evaluated.forma.parts.is_empty() {
+                return Ok(result);
+            }
+            say(format_args!("\napply: planning the stacks that have waited\n"));
+        }
+        check(session, arguments, &evaluated, &members).await?;
+        let plans = report.plans();
+        let exit = match Box::pin(run_round(session, arguments, evaluated, &rounds, report)).await {
+            Err(CommandError::Refused { error, .. })
+                if reads == UpstreamReads::None && report.plans() == plans && all::is_outdated_lookup(&error) =>
+            {
+                reads = UpstreamReads::AsPlan;
+                continue;
+            }
+            exit => exit?,
+        };
+        if result == Exit::Done || exit == Exit::Interrupted {
+            result = exit;
+        }
+        // A preview, a review and a plan that was declined add nothing to the report.
+        let has_run = report.plans() > plans;
+        if !has_run || session.was_interrupted() || !report.may_continue() || !rounds.add(members, report) {
+            return Ok(result);
+        }
+    }
+}
+
+/// Evaluates the formae of the next round, each with the planned outputs of those that it depends on.
+async fn load(
+    session: &Session,
+    arguments: &FormaApply,
+    rounds: &Rounds,
+    reads: UpstreamReads,
+) -> Result<AllFormae, CommandError> {
+    let _phase = activity::enter(Phase::Evaluating);
+    // An invalid `--refresh` is reported before anything is evaluated.
+    let refresh = RefreshOption::of(session, arguments)?;
+    let source = source()?;
+    let mut query = vec![all::OUTPUTS_QUERY];
+    match reads {
+        UpstreamReads::None => query.push(("refresh", "none")),
+        UpstreamReads::AsPlan => query.extend(refresh.query()),
+    }
+    query.extend(source.project.as_deref().map(|project| ("source_project", project)));
+    if arguments.take_over {
+        query.push(("take_over", "true"));
+    }
+    let query = session.in_environment(&query);
+    let may_move = arguments.take_over || !arguments.readdress.is_empty();
+    let lookups = lookups::through(session, arguments.project_id.as_ref(), may_move);
+    let input = AllInput { done: &rounds.done, failed: &rounds.failed, ..input(&arguments.forma) };
+    let plan = async |upstream: Evaluated| plan_outputs(session, arguments, upstream, &query).await;
+    Box::pin(all::load_all(&context(), input, &lookups, plan)).await
+}
+
+/// Plans some of the formae, for their outputs.
+async fn plan_outputs(
+    session: &Session,
+    arguments: &FormaApply,
+    Evaluated { mut forma, drawn }: Evaluated,
+    query: &[(&str, &str)],
+) -> Result<Value, CommandError> {
+    let given = selection::of(arguments)?;
+    // A replacement changes outputs. The names in the other formae would be unknown here.
+    let is_here = |name: &&String| {
+        let mut segments = name.split('/');
+        let first = segments.next().unwrap_or_default();
+        forma.part_of(first).is_some()
+            || forma.resources.iter().any(|own| own.label.as_str() == *name || own.label.as_str() == first)
+    };
+    let replace = given.replace.iter().filter(is_here).cloned().collect();
+    let is_target = |label: &&String| forma.targets.iter().any(|target| target.label.as_str() == *label);
+    let readdress = given.readdress.iter().filter(is_target).cloned().collect();
+    forma.selection = Selection { replace, readdress, ..for_every_round(&given) };
+    #[cfg(feature = "terraform")]
+    super::sent_code::send(session, &forma, arguments.project_id.as_deref()).await?;
+    let body = json!(FormaCommand { plan_out: false, ..apply_request(arguments, &forma) });
+    send_request(session, HttpMethod::Post, "/commands", query, Some(&body), &drawn).await
+}
+
+/// The flags of a selection that name no resource.
+fn for_every_round(given: &Selection) -> Selection {
+    Selection { update_adopted: given.update_adopted, keep_drift: given.keep_drift, ..Selection::default() }
+}
+
+/// Makes the checks of an apply for each forma, and sends the code of their modules.
+async fn check(
+    session: &Session,
+    arguments: &FormaApply,
+    Evaluated { forma, .. }: &Evaluated,
+    members: &[Member],
+) -> Result<(), CommandError> {
+    for member in members {
+        unfinished_import::reject(&member.file)?;
+    }
+    check_no_stack_left_behind(session, forma, arguments.project_id.as_deref()).await?;
+    #[cfg(feature = "terraform")]
+    {
+        let calls = forma.resources.iter().filter(|own| own.type_name.as_str() == formwork_model::MODULE_TYPE);
+        let sources = calls.filter_map(|call| Some(&forma.part_of(&call.stack)?.source));
+        let sources: std::collections::BTreeSet<&String> = sources.collect();
+        for part in forma.parts.iter().filter(|part| sources.contains(&part.source)) {
+            let Some(member) = members.iter().find(|member| member.source == part.source) else { continue };
+            crate::commands::root::check_backends(session, arguments, &member.file, &forma.alone(part)).await?;
+        }
+        super::sent_code::send(session, forma, arguments.project_id.as_deref()).await?;
+    }
+    Ok(())
+}
+
+/// Plans one round, and saves, submits or runs that plan.
+async fn run_round(
+    session: &Session,
+    arguments: &FormaApply,
+    Evaluated { mut forma, drawn }: Evaluated,
+    rounds: &Rounds,
+    report: &mut ApplyReport,
+) -> Result<Exit, CommandError> {
+    // The flags that name resources belong to the first plan. A later one has other stacks.
+    let given = selection::of(arguments)?;
+    forma.selection = if rounds.is_first() { given } else { for_every_round(&given) };
+    let request = apply_request(arguments, &forma);
+    let description = forma.description.take();
+    drop(forma);
+    let no_decisions = FormaDecisions::default();
+    let refresh = RefreshOption::of(session, arguments)?;
+    let subject = flag(arguments.forma.all.from.as_deref());
+    let mut work = apply_workflow(session, arguments, source()?, refresh, &subject);
+    work.confirm = description.as_ref();
+    if !rounds.is_first() {
+        work.options.decisions = &no_decisions;
+    }
+    if arguments.review.is_some() {
+        return work.run_source(session, arguments, request, drawn).await;
+    }
+    work.run_round(session, request, drawn, report).await
+}
