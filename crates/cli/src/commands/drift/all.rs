@@ -22,7 +22,7 @@ pub(super) async fn report(session: &Session, arguments: &Drift) -> Result<Value
         done: &[],
         failed: &[],
     };
-    let forma = load_as_applied(session, input, arguments.project_id.as_ref(), false)?.evaluated.forma;
+    let forma = load_as_applied(session, input, arguments.project_id.as_ref(), false).await?.evaluated.forma;
     let mut whole = json!({ "drifted": false, "stacks": [] });
     for part in &forma.parts {
         add(&mut whole, declared::report(session, arguments, &forma.alone(part)).await?);

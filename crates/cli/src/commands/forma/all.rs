@@ -19,14 +19,14 @@ use formwork_client::forma::all::{self, AllFormae, AllInput, Member};
 use formwork_client::project::id::Source;
 use formwork_forma::Selection;
 use serde_json::{Value, json};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-/// The formae that earlier rounds have planned, by their sources.
+/// The formae that earlier rounds have planned.
 #[derive(Default)]
 struct Rounds {
-    done: Vec<String>,
+    done: Vec<PathBuf>,
     /// Those that have failed, and those that depend on one.
-    failed: Vec<String>,
+    failed: Vec<PathBuf>,
 }
 
 impl Rounds {
@@ -37,13 +37,15 @@ impl Rounds {
     /// Adds the formae of a round that has ended. Returns whether it had any, so that a further round may get further.
     fn add(&mut self, members: Vec<Member>, report: &ApplyReport) -> bool {
         let mut has_any = false;
+        let mut blocking = Vec::new();
         // Each member comes after those that it depends on.
         for member in members.into_iter().filter(|member| member.waits_for.is_empty()) {
-            let is_blocked = member.upstream.iter().any(|source| self.failed.contains(source));
+            let is_blocked = member.upstream.iter().any(|source| blocking.contains(source));
             if is_blocked || report.is_incomplete(&member.source) {
-                self.failed.push(member.source);
+                blocking.push(member.source);
+self.failed.push(member.file);
             } else {
-                self.done.push(member.source);
+                self.done.push(member.file);
             }
             has_any = true;
         }
@@ -88,7 +90,7 @@ pub(super) fn flag(from: Option<&Path>) -> String {
 }
 
 /// Evaluates the formae with the answers that their stacks were last applied with.
-pub(in crate::commands) fn load_as_applied(
+pub(in crate::commands) async fn load_as_applied(
     session: &Session,
     input: AllInput<'_>,
     project_id: Option<&String>,
@@ -96,7 +98,7 @@ pub(in crate::commands) fn load_as_applied(
 ) -> Result<AllFormae, CommandError> {
     let _phase = activity::enter(Phase::Evaluating);
     let lookups = lookups::of_applied(session, project_id, take_over);
-    Ok(all::load_all_as_applied(&context(), input, &lookups)?)
+    Ok(Box::pin(all::load_all_as_applied(&context(), input, &lookups)).await?)
 }
 
 /// Plans the formae, and applies them as the arguments ask.
@@ -126,9 +128,9 @@ async fn run_rounds(
     let mut reads = UpstreamReads::None;
     loop {
         let AllFormae { evaluated, members, skipped } = load(session, arguments, &rounds, reads).await?;
-        for source in skipped {
-            report.skip(&source);
-            rounds.failed.push(source);
+        for member in skipped {
+            report.skip(&member.source);
+            rounds.failed.push(member.file);
         }
         if !rounds.is_first() {
             if evaluated.forma.parts.is_empty() {

@@ -385,7 +385,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             (FormaCommand { query: Some(query.clone()), ..base }, query_source(query), again)
         }
         (None, file) => {
-            let (evaluated, subject) = load_for_destroy(session, arguments, file.as_deref())?;
+            let (evaluated, subject) = load_for_destroy(session, arguments, file.as_deref()).await?;
             let Evaluated { mut forma, drawn } = evaluated;
             #[cfg(feature = "terraform")]
             super::root::check_workspaces(&forma, false)?;
@@ -451,7 +451,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
 }
 
 /// Evaluates the forma of a destroy, or all of them. Also returns the words that name it in a command, after a space.
-fn load_for_destroy(
+async fn load_for_destroy(
     session: &Session,
     arguments: &FormaDestroy,
     file: Option<&Path>,
@@ -459,7 +459,7 @@ fn load_for_destroy(
     let input = &arguments.forma;
     let project_id = arguments.project_id.as_ref();
     if input.all.is_given() {
-        let loaded = all::load_as_applied(session, all::input(input), project_id, arguments.take_over)?;
+        let loaded = all::load_as_applied(session, all::input(input), project_id, arguments.take_over).await?;
         return Ok((loaded.evaluated, all::flag(input.all.from.as_deref())));
     }
     let file = file.ok_or_else(|| CommandError::Argument("pass a forma or `--query`".to_owned()))?;

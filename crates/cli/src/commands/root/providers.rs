@@ -1,16 +1,19 @@
 //! Keeps a project's providers at the versions that its root modules ask for.
 
 use super::Root;
-use crate::args::{Command, ProviderSources, Static};
+use crate::args::{Command, ProviderSources, Static, all_flags};
 use crate::commands::project;
 use crate::commands::provider::{self, ProviderRequest};
 use crate::context::context;
 use crate::error::{CommandError, ProviderError};
 use crate::ui::{notice, say};
+use formwork_client::forma::all::listed_files;
 use formwork_client::project::definition::nearest_project;
 use formwork_client::project::lock::{self, Lock, LockedPlugin};
 use formwork_module_install::Bundle;
 use formwork_provider_install::{Address, Constraint, TERRAFORM_LOCK, TerraformLock, Version};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
 /// Installs and locks the providers that the roots of a command's project have come to need. A session knows only the
 /// plugins that were installed before it began.
@@ -30,16 +33,29 @@ pub(crate) async fn prepare(command: &Command) -> Result<(), CommandError> {
             Ok(())
         };
     }
-    let file = context().subject.and_then(|file| file.canonicalize().ok());
-    let Some(directory) = file.and_then(|file| nearest_project(file.parent()?)) else { return Ok(()) };
+    let files = match command {
+        // The command itself reports a list that cannot be read.
+        Command::Static(command) if all_flags(command).is_some() => listed_files(&context()).unwrap_or_default(),
+        _ => Vec::from_iter(context().subject),
+    };
+    let projects: BTreeSet<PathBuf> =
+        files.iter().filter_map(|file| nearest_project(file.canonicalize().ok()?.parent()?)).collect();
+    for directory in projects {
+        prepare_project(&directory).await?;
+    }
+    Ok(())
+}
+
+/// The same for the project in one directory.
+async fn prepare_project(directory: &Path) -> Result<(), CommandError> {
     // Evaluating the forma reports a lock or a root that cannot be read, if the command needs it.
-    let Ok(Some(lock)) = Lock::read(&directory) else { return Ok(()) };
+    let Ok(Some(lock)) = Lock::read(directory) else { return Ok(()) };
     for source in lock.roots() {
-        let Ok(root) = Root::read(&directory, &directory.join(source)) else { continue };
+        let Ok(root) = Root::read(directory, &directory.join(source)) else { continue };
         let Ok(bundle) = root.fetch(&[], None).await else { continue };
         let pins = missing_providers(&root, &bundle, &ProviderSources::default()).await?;
         if !pins.is_empty() {
-            project::pin(&directory, &pins).await?;
+            project::pin(directory, &pins).await?;
         }
         for (name, entry) in pins {
             say(format_args!("note: locked {name} {} in {}; commit that file", entry.version, lock::FILE));
