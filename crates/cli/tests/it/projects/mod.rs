@@ -1,5 +1,6 @@
 //! Projects through the binary: `init`, their types, their environments, and a shared data directory.
 
+pub(crate) mod all_formae;
 mod data_directory;
 mod environments;
 mod init;

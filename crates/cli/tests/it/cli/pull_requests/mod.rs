@@ -1,6 +1,7 @@
 //! From a pull request to the result: the scripts of the action, the binary and its server, against a stand-in for GitHub
 //! and GitLab.
 
+mod all_formae;
 mod busy_week;
 mod forge;
 mod runner;
@@ -251,6 +252,7 @@ fn a_pull_request_drives_its_review_from_the_push_to_the_result() {
         return;
     }
     let team = Team::new();
+    all_formae::stacks_that_waited_need_a_second_approval(&team);
     an_approved_plan_is_applied_by_the_merge(&team);
     a_merge_whose_plan_has_changed_needs_a_new_approval(&team);
     no_approval_outlives_its_plan(&team);

@@ -1,0 +1,103 @@
+//! `--all` through the binary: one plan, the rounds of an apply, and its end.
+
+use super::named_environments::{project, run};
+use crate::common::Home;
+use crate::golden;
+use serde_json::Value;
+use std::fs;
+use std::path::Path;
+
+/// A forma with one stack and one file, both of this name. Its outputs are the file's content and its checksum, which only
+/// the apply reveals.
+pub(crate) fn forma(root: &Path, name: &str, content: &str) -> String {
+    format!(
+        r#"extends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@formae/lookup.pkl"
+import "@local/fs.pkl"
+import "@local/target.pkl"
+local text = "{content}"
+local file = new fs.File {{ label = "{name}"; path = "{name}"; content = text }}
+forma {{
+  new formae.Stack {{ label = "{name}" }}
+  new formae.Target {{ label = "files"; config = new target.Config {{ root = "{}" }} }}
+  file
+}}
+outputs {{ value = text; sum = file.res.sha256 }}
+"#,
+        root.display()
+    )
+}
+
+/// Pkl that stands for an output of a stack inside a string.
+pub(crate) fn output(stack: &str, name: &str) -> String {
+    format!(r#"\(lookup.stack("{stack}").outputs.{name})"#)
+}
+
+fn declare(home: &Home, name: &str, content: &str) {
+    home.write(&format!("site/stacks/{name}.pkl"), forma(&home.path().join("site/out"), name, content));
+}
+
+fn content(home: &Home, name: &str) -> Option<String> {
+    fs::read_to_string(home.path().join("site/out").join(name)).ok()
+}
+
+/// `app` uses a value of `db` that a plan knows. `audit` waits for `db`, and `report` for `app`.
+fn estate() -> Home {
+    let home = project(r#"{"id": "site-1", "formae": ["stacks/*.pkl"]}"#);
+    fs::create_dir(home.path().join("site/stacks")).expect("created");
+    declare(&home, "db", "5432");
+    declare(&home, "app", &output("db", "value"));
+    declare(&home, "audit", &output("db", "sum"));
+    declare(&home, "report", &output("app", "sum"));
+    home
+}
+
+/// Each stack of a document with its outcome, sorted.
+fn outcomes(document: &Value) -> Vec<String> {
+    let line = |own: &Value| {
+        let name = own["source"].as_str().and_then(|source| Path::new(source).file_stem()?.to_str());
+        format!("{} {}", name.expect("a source"), own["outcome"].as_str().expect("an outcome"))
+    };
+    let mut lines: Vec<String> = document["stack_outcomes"].as_array().expect("a list").iter().map(line).collect();
+    lines.sort();
+    lines
+}
+
+#[test]
+fn a_failure_stops_only_its_dependents_and_the_next_apply_completes_them() {
+    let home = estate();
+    run(&home, "validate --all").ok();
+    golden!("plan_of_all_formae", run(&home, "plan --all --detailed-exitcode").exits(10).shown());
+
+    let obstacle = home.path().join("site/out/app");
+    fs::create_dir(&obstacle).expect("created");
+    let failed = run(&home, "apply --all --yes --json").exits(1);
+    assert_eq!(outcomes(&failed.json()), ["app failed", "audit finished", "db finished", "report skipped"]);
+    assert!(failed.stderr.contains("then `formwork apply --all`"), "{}", failed.stderr);
+
+    fs::remove_dir(&obstacle).expect("removed");
+    let completed = run(&home, "apply --all --yes --json").ok().json();
+    assert_eq!(outcomes(&completed), ["app finished", "audit unchanged", "db unchanged", "report finished"]);
+    assert_eq!(content(&home, "app").as_deref(), Some("5432"));
+    run(&home, "plan --all --detailed-exitcode").ok();
+
+    home.write("site/out/audit", "edited");
+    run(&home, "drift --from stacks/app.pkl --detailed-exitcode").ok();
+    run(&home, "drift --all --detailed-exitcode").exits(10);
+
+    run(&home, "destroy --from stacks/app.pkl --yes").ok();
+    assert!(content(&home, "report").is_none() && content(&home, "db").is_some());
+    run(&home, "destroy --all --yes").ok();
+    assert_eq!(fs::read_dir(home.path().join("site/out")).expect("listed").count(), 0);
+}
+
+#[test]
+fn a_plan_file_does_not_cover_the_stacks_that_waited() {
+    let home = estate();
+    run(&home, "plan --all --plan-out first.plan").ok();
+    let applied = run(&home, "apply --plan first.plan --yes --progress none").exits(1);
+    let (_, ending) = applied.stderr.rsplit_once("\n\nStacks\n").expect("the stacks");
+    golden!("end_of_an_apply_with_waiting_stacks", ending);
+    assert!(content(&home, "app").is_some() && content(&home, "audit").is_none());
+}
