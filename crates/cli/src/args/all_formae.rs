@@ -72,7 +72,11 @@ pub(super) fn reject_conflicts(command: &Static, flags: &AllFlags) -> Result<(),
             Conflict::file(apply.forma.file.is_some()),
             Conflict::stack(apply.template.name.is_some()),
             Conflict::parameters(&apply.template.parameters),
-            Conflict::new(apply.plan.is_some(), "`--plan`", "A saved plan has its formae, so pass only `--plan`"),
+            Conflict::new(
+                apply.plan.is_some(),
+                "`--plan`",
+                "A saved plan has its formae, so pass only `--plan`",
+            ),
             // With these, other stacks would be planned with outputs that the apply never writes.
             Conflict::new(!apply.only.is_empty(), "`--only`", NAME_ITS_FILE),
             Conflict::new(!apply.exclude.is_empty(), "`--exclude`", NAME_ITS_FILE),
@@ -98,7 +102,8 @@ pub(super) fn reject_conflicts(command: &Static, flags: &AllFlags) -> Result<(),
         ],
         _ => Vec::new(),
     };
-    let Some(Conflict { argument, remedy, .. }) = conflicts.into_iter().find(|conflict| conflict.is_given) else {
+    let Some(Conflict { argument, remedy, .. }) = conflicts.into_iter().find(|conflict| conflict.is_given)
+    else {
         return Ok(());
     };
     let flag = if flags.all { "--all" } else { "--from" };
@@ -115,8 +120,12 @@ mod tests {
     fn parsed(line: &str, property: &str) -> Result<Static, clap::Error> {
         let file = tempfile::Builder::new().suffix(".pkl").tempfile().expect("a file");
         let words = line.split(' ').map(|word| if word == "FILE" { file.path().into() } else { word.into() });
-        let parameter =
-            Parameter { flag: property.to_owned(), type_name: "Boolean".to_owned(), doc: None, default: None };
+        let parameter = Parameter {
+            flag: property.to_owned(),
+            type_name: "Boolean".to_owned(),
+            doc: None,
+            default: None,
+        };
         match parse(words, |_| vec![parameter])?.command {
             Command::Static(command) => Ok(command),
             other => panic!("{other:?}"),
@@ -138,7 +147,10 @@ mod tests {
         for name in ["all", "from"] {
             let command = parsed(&format!("f destroy FILE --{name}"), name).expect(name);
             assert!(all_flags(&command).is_none(), "{name}");
-            assert!(matches!(command, Static::Destroy(destroy) if destroy.forma.property.len() == 1), "{name}");
+            assert!(
+                matches!(command, Static::Destroy(destroy) if destroy.forma.property.len() == 1),
+                "{name}"
+            );
         }
         assert!(all_flags(&parsed("f plan --formwork-from FILE", "from").expect("parsed")).is_some());
     }

@@ -6,8 +6,8 @@ const COMMANDS: [&str; 3] = ["plan", "apply", "destroy"];
 
 /// The flags that `-h` shows, in this order.
 const EVERYDAY: [&str; 14] = [
-    "yes", "dry-run", "all", "property", "var-file", "stack", "query", "only", "replace", "force", "plan-out",
-    "plan", "message", "json",
+    "yes", "dry-run", "all", "property", "var-file", "stack", "query", "only", "replace", "force",
+    "plan-out", "plan", "message", "json",
 ];
 
 /// A flag that only this command's `-h` shows.

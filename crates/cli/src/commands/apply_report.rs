@@ -72,9 +72,15 @@ impl PlannedStacks {
         let mut stacks = Vec::new();
         for part in &planned.parts {
             for stack in &part.stacks {
-                let outcome = if changed.contains(stack.as_str()) { Outcome::Stopped } else { Outcome::Unchanged };
+                let outcome =
+                    if changed.contains(stack.as_str()) { Outcome::Stopped } else { Outcome::Unchanged };
                 let source = part.source.clone();
-                stacks.push(StackOutcome { stack: Some(stack.clone()), source, outcome, waits_for: String::new() });
+                stacks.push(StackOutcome {
+                    stack: Some(stack.clone()),
+                    source,
+                    outcome,
+                    waits_for: String::new(),
+                });
             }
         }
         for waiting in &planned.waiting {
@@ -95,7 +101,12 @@ impl PlannedStacks {
             if !self.stacks.iter().any(|own| own.outcome == Outcome::Waiting && own.source == *source) {
                 let waits_for = "waits for an output".to_owned();
                 self.stacks.retain(|own| own.source != *source);
-                self.stacks.push(StackOutcome { stack: None, source: source.clone(), outcome: Outcome::Waiting, waits_for });
+                self.stacks.push(StackOutcome {
+                    stack: None,
+                    source: source.clone(),
+                    outcome: Outcome::Waiting,
+                    waits_for,
+                });
             }
         }
         self
@@ -149,7 +160,8 @@ impl ApplyReport {
         }
         let error = ended.operation.error.as_ref();
         self.is_stopped = self.undoes || error.is_some_and(|error| error.code == WireCode::Canceled.as_str());
-        let Ok(StepResults { updates, failed }) = StepResults::read(session, &ended.operation.id).await else {
+        let Ok(StepResults { updates, failed }) = StepResults::read(session, &ended.operation.id).await
+        else {
             self.is_stopped = true;
             return;
         };
@@ -200,7 +212,9 @@ impl ApplyReport {
 
     /// Records that a waiting forma is given up, because one that it depends on has failed.
     pub(super) fn skip(&mut self, source: &str) {
-        for own in self.stacks.iter_mut().filter(|own| own.source == source && own.outcome == Outcome::Waiting) {
+        for own in
+            self.stacks.iter_mut().filter(|own| own.source == source && own.outcome == Outcome::Waiting)
+        {
             own.outcome = Outcome::Skipped;
         }
     }
@@ -227,7 +241,12 @@ impl ApplyReport {
 
     /// Prints the report, and returns the command's exit code, which is no success while a stack waits. `advice` says how
     /// to plan such a stack.
-    pub(super) fn conclude(self, exit: Exit, output: &FormaOutput, advice: &str) -> Result<Exit, CommandError> {
+    pub(super) fn conclude(
+        self,
+        exit: Exit,
+        output: &FormaOutput,
+        advice: &str,
+    ) -> Result<Exit, CommandError> {
         let is_waiting = self.has(Outcome::Waiting);
         if exit != Exit::Interrupted {
             self.print_stacks();
@@ -284,9 +303,7 @@ mod tests {
     fn planned(unchanged: &[&str], changed: &[&str], waiting: &[&str]) -> PlannedStacks {
         let change = |stack: &&str| json!({ "stack": stack, "logical_id": "f", "resource_type": "File", "action": "update" });
         let part = |stack: &&str| json!({ "source": format!("{stack}.pkl"), "stacks": [stack] });
-        let waits = |stack: &&str| {
-            json!({ "source": format!("{stack}.pkl"), "stacks": [], "waits_for": [{ "stack": "db", "output": "id" }] })
-        };
+        let waits = |stack: &&str| json!({ "source": format!("{stack}.pkl"), "stacks": [], "waits_for": [{ "stack": "db", "output": "id" }] });
         let plan = json!({
             "changes": changed.iter().map(change).collect::<Vec<_>>(),
             "parts": unchanged.iter().chain(changed).map(part).collect::<Vec<_>>(),

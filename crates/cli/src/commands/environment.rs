@@ -77,6 +77,9 @@ pub(super) fn select(global: &Global, command: &Command) -> Result<(), CommandEr
 
 /// Prints a note about the project after an error that it may have caused.
 pub(crate) fn explain(error: &CommandError) {
+    if let CommandError::ListedForma { error, .. } = error {
+        return explain(error);
+    }
     let context = context();
     let Ok(Some(project)) = context.project() else { return };
     let note = match (error, project.state()) {

@@ -21,7 +21,7 @@ use crate::parameters::ParameterError;
 use formwork_api::{ApiError, ClientError, TransportError};
 use formwork_client::env_file::EnvFileError;
 use formwork_client::error::{
-    EvalError, FileError, LoadError, Overrun, ProjectError, SchemaError, SessionError,
+    AllError, EvalError, FileError, LoadError, Overrun, ProjectError, SchemaError, SessionError,
 };
 use formwork_core_model::{Diagnostics, SourceMap};
 use formwork_http::TlsFailure;
@@ -41,6 +41,12 @@ pub(crate) enum CommandError {
     /// A forma's declarations are invalid.
     #[error("the forma is invalid")]
     Forma { diagnostics: Diagnostics, map: Box<SourceMap> },
+    /// The formae of a project cannot be loaded together.
+    #[error(transparent)]
+    AllFormae(Box<AllError>),
+    /// One of them cannot be loaded. `file` is its path in the project.
+    #[error("{error}")]
+    ListedForma { file: String, error: Box<CommandError> },
     /// A file's content cannot be used.
     #[error(transparent)]
     File(FileError),
@@ -161,6 +167,16 @@ impl From<FileError> for CommandError {
     }
 }
 
+impl From<AllError> for CommandError {
+    fn from(error: AllError) -> Self {
+        match error {
+            AllError::Load { file, error } => Self::ListedForma { file, error: Box::new((*error).into()) },
+            AllError::Whole(error) => (*error).into(),
+            other => Self::AllFormae(Box::new(other)),
+        }
+    }
+}
+
 impl From<LoadError> for CommandError {
     fn from(error: LoadError) -> Self {
         match error {
@@ -207,6 +223,8 @@ impl CommandError {
             ) => Exit::Usage,
             Self::Session(SessionError::Project(error)) if error.is_usage() => Exit::Usage,
             Self::Session(SessionError::ForeignOperation { .. }) => Exit::Conflict,
+            Self::AllFormae(error) if error.is_usage() => Exit::Usage,
+            Self::ListedForma { error, .. } => error.exit(),
             Self::Interrupted => Exit::Interrupted,
             _ => Exit::Failed,
         }
@@ -222,6 +240,8 @@ impl CommandError {
             }
             Self::Api { error, .. } => response_hint(error),
             Self::Refused { error, .. } => forma_hint(error).or_else(|| response_hint(error)),
+            Self::AllFormae(error) => error.hint(),
+            Self::ListedForma { error, .. } => error.hint(),
             Self::Config(error) => error.hint(),
             Self::Session(error) => error.hint(),
             Self::Pkl(PklError::Eval(EvalError::Schemas(SchemaError::Lookup(error)))) => error.hint(),

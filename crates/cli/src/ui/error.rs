@@ -26,6 +26,11 @@ pub(crate) fn print(error: &CommandError) {
             diagnostics.iter().for_each(|diagnostic| print_diagnostic(diagnostic, map));
         }
         CommandError::Pkl(PklError::Eval(EvalError::Evaluation(error))) => print_evaluation(error),
+        // The error may lie in a module that several formae import.
+        CommandError::ListedForma { file, error } => {
+            print(error);
+            return say(format_args!("note: the listed forma is `{}`", text::lines(file)));
+        }
         error => print_causes(error),
     }
     print_hint(error.hint().as_deref());

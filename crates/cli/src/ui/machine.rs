@@ -106,7 +106,9 @@ pub(crate) fn detail(error: &CommandError) -> ErrorDetail {
         CommandError::Forma { diagnostics, .. } | CommandError::Encoding { diagnostics, .. } => {
             ErrorDetail { meta: Some(details(diagnostics)), ..of(WireCode::ValidationFailed) }
         }
+        CommandError::ListedForma { error, .. } => detail(error),
         CommandError::Argument(_)
+        | CommandError::AllFormae(_)
         | CommandError::File(FileError::JsonForma { .. } | FileError::ProjectId { .. })
         | CommandError::Session(SessionError::Project(_))
         | CommandError::Parameter(_)

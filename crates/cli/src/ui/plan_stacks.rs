@@ -43,8 +43,11 @@ pub(super) fn lines(planned: &Plan, summary: &Summary<'_>, style: Styles) -> Vec
     }
     for waiting in &planned.waiting {
         let text = waits_for(waiting).style(style.warning).to_string();
-        let names =
-            if waiting.stacks.is_empty() { std::slice::from_ref(&waiting.source) } else { &waiting.stacks[..] };
+        let names = if waiting.stacks.is_empty() {
+            std::slice::from_ref(&waiting.source)
+        } else {
+            &waiting.stacks[..]
+        };
         lines.extend(names.iter().map(|name| (name.clone(), text.clone())));
     }
     lines

@@ -152,7 +152,10 @@ impl<'a> Summary<'a> {
 
     /// Whether applying the plan would succeed and do nothing.
     pub(super) fn is_empty(&self) -> bool {
-        !self.changes_anything() && !self.records() && self.planned.refusals.is_empty() && self.planned.waiting.is_empty()
+        !self.changes_anything()
+            && !self.records()
+            && self.planned.refusals.is_empty()
+            && self.planned.waiting.is_empty()
     }
 
     /// The plan's first line, and a second if that needs explaining.
@@ -309,41 +312,36 @@ impl<'a> Summary<'a> {
 
 /// The number of these changes and settings for each action. Those that delete objects have the style `danger`.
 pub(super) fn count(changes: &[&Change], settings: &[&SettingChange], danger: Style) -> String {
-        let counted = |count: usize, action: &ShownAction, words: &str| {
-            let tone = if deletes(action) { danger } else { Style::new() };
-            (count > 0).then(|| format!("{count} {words}").style(tone).to_string())
-        };
-        let count_inner = |action: &str| {
-            let all = changes.iter().flat_map(|change| &change.details.inner_changes);
-            all.filter(|inner| inner.action == action).count()
-        };
-        let mut parts = Vec::new();
-        let mut inner = Vec::new();
-        for (action, _, words) in &ACTIONS {
-            let total = settings.len();
-            if *action == ShownAction::NoOp && total > 0 {
-                let noun = if settings.iter().all(|setting| setting.kind == "output") {
-                    "output"
-                } else {
-                    "setting"
-                };
-                parts.push(format!("{total} {noun}{} to change", if total == 1 { "" } else { "s" }));
-            }
-            let listed = changes.iter().filter(|change| listed_action(change) == *action);
-            // A data source is no resource, so a new stack has nothing that is unchanged.
-            let count = listed
-                .filter(|change| {
-                    *action != ShownAction::NoOp || !super::is_data_source(&change.resource_type)
-                })
-                .count();
-            parts.extend(counted(count, action, words));
-            inner.extend(counted(count_inner(action.as_str()), action, words));
+    let counted = |count: usize, action: &ShownAction, words: &str| {
+        let tone = if deletes(action) { danger } else { Style::new() };
+        (count > 0).then(|| format!("{count} {words}").style(tone).to_string())
+    };
+    let count_inner = |action: &str| {
+        let all = changes.iter().flat_map(|change| &change.details.inner_changes);
+        all.filter(|inner| inner.action == action).count()
+    };
+    let mut parts = Vec::new();
+    let mut inner = Vec::new();
+    for (action, _, words) in &ACTIONS {
+        let total = settings.len();
+        if *action == ShownAction::NoOp && total > 0 {
+            let noun =
+                if settings.iter().all(|setting| setting.kind == "output") { "output" } else { "setting" };
+            parts.push(format!("{total} {noun}{} to change", if total == 1 { "" } else { "s" }));
         }
-        inner.extend(counted(count_inner(INVOKE), &ShownAction::from(INVOKE), "to invoke"));
-        if !inner.is_empty() {
-            parts.push(format!("in modules: {}", inner.join(", ")));
-        }
-        parts.join(" · ")
+        let listed = changes.iter().filter(|change| listed_action(change) == *action);
+        // A data source is no resource, so a new stack has nothing that is unchanged.
+        let count = listed
+            .filter(|change| *action != ShownAction::NoOp || !super::is_data_source(&change.resource_type))
+            .count();
+        parts.extend(counted(count, action, words));
+        inner.extend(counted(count_inner(action.as_str()), action, words));
+    }
+    inner.extend(counted(count_inner(INVOKE), &ShownAction::from(INVOKE), "to invoke"));
+    if !inner.is_empty() {
+        parts.push(format!("in modules: {}", inner.join(", ")));
+    }
+    parts.join(" · ")
 }
 
 /// The unmanaged objects that go with the object of a change, whose resource is shown as `label`.

@@ -19,16 +19,17 @@ pub(super) async fn report(session: &Session, arguments: &Drift) -> Result<Value
         properties: &arguments.property,
         mode: "reconcile",
         from: arguments.all.from.as_deref(),
-        done: &[],
-        failed: &[],
+        ..AllInput::default()
     };
-    let forma = load_as_applied(session, input, arguments.project_id.as_ref(), false).await?.evaluated.forma;
+    let loaded = load_as_applied(session, input, arguments.project_id.as_ref(), false).await?;
+    let forma = loaded.evaluated.forma;
     let mut whole = json!({ "drifted": false, "stacks": [] });
     for part in &forma.parts {
         add(&mut whole, declared::report(session, arguments, &forma.alone(part)).await?);
     }
-    for waiting in &forma.waiting {
-        warn(&format!("`{}` was not checked, because it needs an output that does not exist", waiting.source));
+    for member in loaded.members.iter().filter(|own| forma.parts.iter().all(|part| part.source != own.source))
+    {
+        warn(&format!("`{}` was not checked, because it has not been applied", member.source));
     }
     let place = |stack: &str, type_name: &str, label: &str, property: Option<&str>| {
         source::place_in(&forma, stack, type_name, label, property)
@@ -58,6 +59,9 @@ mod tests {
         let mut whole = json!({ "drifted": false, "stacks": [] });
         add(&mut whole, json!({ "drifted": true, "stacks": ["a"], "incomplete": true, "busy": ["b"] }));
         add(&mut whole, json!({ "drifted": false, "stacks": ["c"] }));
-        assert_eq!(whole, json!({ "drifted": true, "stacks": ["a", "c"], "incomplete": true, "busy": ["b"] }));
+        assert_eq!(
+            whole,
+            json!({ "drifted": true, "stacks": ["a", "c"], "incomplete": true, "busy": ["b"] })
+        );
     }
 }

@@ -88,7 +88,9 @@ async fn report(
         }
     };
     if let Some(source) = source {
-        locate(&decode(&found)?, &mut found, &|stack, type_name, label, property| source.place(stack, type_name, label, property));
+        locate(&decode(&found)?, &mut found, &|stack, type_name, label, property| {
+            source.place(stack, type_name, label, property)
+        });
     }
     Ok(found)
 }
@@ -138,8 +140,7 @@ fn locate(report: &DriftReport, json: &mut Value, find: FindPlace<'_>) {
     let stack = report.stack.as_deref().unwrap_or_default();
     for (resource, json) in report.resources.iter().zip(items(json, "resources")) {
         let put = |into: &mut Value, property: Option<&str>| {
-            if let Some(place) = find(stack, &resource.resource_type, &resource.logical_id, property)
-            {
+            if let Some(place) = find(stack, &resource.resource_type, &resource.logical_id, property) {
                 into["place"] = serde_json::json!(SourcePlace::from(&place));
             }
         };

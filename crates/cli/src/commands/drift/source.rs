@@ -78,7 +78,9 @@ impl Source {
     ) -> Option<SourceRange> {
         match &self.parsed {
             ParsedSource::Template(_, document) => document.declared_at(label, property),
-            ParsedSource::Forma(_, evaluated) => place_in(&evaluated.forma, stack, type_name, label, property),
+            ParsedSource::Forma(_, evaluated) => {
+                place_in(&evaluated.forma, stack, type_name, label, property)
+            }
         }
     }
 
@@ -245,9 +247,17 @@ impl Source {
 }
 
 /// The source location of a forma's resource, or of one of its properties.
-pub(super) fn place_in(forma: &Forma, stack: &str, type_name: &str, label: &str, property: Option<&str>) -> Option<SourceRange> {
+pub(super) fn place_in(
+    forma: &Forma,
+    stack: &str,
+    type_name: &str,
+    label: &str,
+    property: Option<&str>,
+) -> Option<SourceRange> {
     let resource = forma.resources.iter().find(|resource| {
-        resource.label.as_str() == label && resource.type_name.as_str() == type_name && *resource.stack == *stack
+        resource.label.as_str() == label
+            && resource.type_name.as_str() == type_name
+            && *resource.stack == *stack
     });
     forma.declared_at(resource?, property)
 }

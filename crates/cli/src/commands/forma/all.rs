@@ -3,7 +3,9 @@
 //! A forma that needs an output which does not exist yet *waits*. `apply` plans it in a later *round*.
 
 use super::refresh::RefreshOption;
-use super::{apply_request, apply_workflow, check_no_stack_left_behind, lookups, selection, unfinished_import};
+use super::{
+    apply_request, apply_workflow, check_no_stack_left_behind, lookups, selection, unfinished_import,
+};
 use crate::args::{FormaApply, FormaDecisions, MaybeForma};
 use crate::commands::answer::send_request;
 use crate::commands::apply_report::ApplyReport;
@@ -43,7 +45,7 @@ impl Rounds {
             let is_blocked = member.upstream.iter().any(|source| blocking.contains(source));
             if is_blocked || report.is_incomplete(&member.source) {
                 blocking.push(member.source);
-self.failed.push(member.file);
+                self.failed.push(member.file);
             } else {
                 self.done.push(member.file);
             }
@@ -69,8 +71,7 @@ pub(super) fn input(given: &MaybeForma) -> AllInput<'_> {
         properties: &given.property,
         mode: "reconcile",
         from: given.all.from.as_deref(),
-        done: &[],
-        failed: &[],
+        ..AllInput::default()
     }
 }
 
@@ -142,7 +143,9 @@ async fn run_rounds(
         let plans = report.plans();
         let exit = match Box::pin(run_round(session, arguments, evaluated, &rounds, report)).await {
             Err(CommandError::Refused { error, .. })
-                if reads == UpstreamReads::None && report.plans() == plans && all::is_outdated_lookup(&error) =>
+                if reads == UpstreamReads::None
+                    && report.plans() == plans
+                    && all::is_outdated_lookup(&error) =>
             {
                 reads = UpstreamReads::AsPlan;
                 continue;
@@ -231,12 +234,14 @@ async fn check(
     check_no_stack_left_behind(session, forma, arguments.project_id.as_deref()).await?;
     #[cfg(feature = "terraform")]
     {
-        let calls = forma.resources.iter().filter(|own| own.type_name.as_str() == formwork_model::MODULE_TYPE);
+        let calls =
+            forma.resources.iter().filter(|own| own.type_name.as_str() == formwork_model::MODULE_TYPE);
         let sources = calls.filter_map(|call| Some(&forma.part_of(&call.stack)?.source));
         let sources: std::collections::BTreeSet<&String> = sources.collect();
         for part in forma.parts.iter().filter(|part| sources.contains(&part.source)) {
             let Some(member) = members.iter().find(|member| member.source == part.source) else { continue };
-            crate::commands::root::check_backends(session, arguments, &member.file, &forma.alone(part)).await?;
+            crate::commands::root::check_backends(session, arguments, &member.file, &forma.alone(part))
+                .await?;
         }
         super::sent_code::send(session, forma, arguments.project_id.as_deref()).await?;
     }

@@ -459,12 +459,17 @@ async fn load_for_destroy(
     let input = &arguments.forma;
     let project_id = arguments.project_id.as_ref();
     if input.all.is_given() {
-        let loaded = all::load_as_applied(session, all::input(input), project_id, arguments.take_over).await?;
+        let loaded =
+            all::load_as_applied(session, all::input(input), project_id, arguments.take_over).await?;
         return Ok((loaded.evaluated, all::flag(input.all.from.as_deref())));
     }
     let file = file.ok_or_else(|| CommandError::Argument("pass a forma or `--query`".to_owned()))?;
-    let load = |lookups: &Lookups| load_forma(file, &input.var_files, &input.property, "destroy", "none", lookups);
-    Ok((lookups::as_applied(session, project_id, arguments.take_over, load)?, format!(" {}", quoted_path(file))))
+    let load =
+        |lookups: &Lookups| load_forma(file, &input.var_files, &input.property, "destroy", "none", lookups);
+    Ok((
+        lookups::as_applied(session, project_id, arguments.take_over, load)?,
+        format!(" {}", quoted_path(file)),
+    ))
 }
 
 /// Ends a destroy that has nothing left to do, because it has finished an interrupted one.

@@ -57,7 +57,12 @@ async fn validate_all(session: &Session, arguments: &Validate) -> Result<Exit, C
 }
 
 /// Prints that `name` is valid, and which of its parts were not checked.
-fn print_valid(arguments: &Validate, mut answer: Value, name: &str, unchecked: Unchecked) -> Result<Exit, CommandError> {
+fn print_valid(
+    arguments: &Validate,
+    mut answer: Value,
+    name: &str,
+    unchecked: Unchecked,
+) -> Result<Exit, CommandError> {
     let mut reservation = "";
     if !unchecked.lookups.is_empty() {
         answer["unchecked_lookups"] = unchecked.lookups.into();

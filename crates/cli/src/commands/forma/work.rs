@@ -284,7 +284,12 @@ impl PlanWorkflow<'_> {
     }
 
     /// Ends a command that only plans. A forma that waits counts as a change.
-    fn end_preview(&self, mut response: Value, planned: &FormaResult, changed: bool) -> Result<Exit, CommandError> {
+    fn end_preview(
+        &self,
+        mut response: Value,
+        planned: &FormaResult,
+        changed: bool,
+    ) -> Result<Exit, CommandError> {
         let is_waiting = !planned.plan.waiting.is_empty();
         if is_waiting {
             response["changes_required"] = true.into();
@@ -593,7 +598,8 @@ impl PlanWorkflow<'_> {
         if operation.status == OperationStatus::Succeeded {
             self.print_outputs(session, request, &stacks, Some(formation_id)).await;
         }
-        let exit = exit_code(session, operation.status == OperationStatus::Succeeded, operation.error.as_ref());
+        let exit =
+            exit_code(session, operation.status == OperationStatus::Succeeded, operation.error.as_ref());
         Box::pin(report.settle(session, &ended, exit)).await;
         Ok(exit)
     }

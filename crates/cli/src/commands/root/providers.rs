@@ -35,7 +35,9 @@ pub(crate) async fn prepare(command: &Command) -> Result<(), CommandError> {
     }
     let files = match command {
         // The command itself reports a list that cannot be read.
-        Command::Static(command) if all_flags(command).is_some() => listed_files(&context()).unwrap_or_default(),
+        Command::Static(command) if all_flags(command).is_some() => {
+            listed_files(&context()).unwrap_or_default()
+        }
         _ => Vec::from_iter(context().subject),
     };
     let projects: BTreeSet<PathBuf> =

@@ -59,7 +59,8 @@ fn outcomes(document: &Value) -> Vec<String> {
         let name = own["source"].as_str().and_then(|source| Path::new(source).file_stem()?.to_str());
         format!("{} {}", name.expect("a source"), own["outcome"].as_str().expect("an outcome"))
     };
-    let mut lines: Vec<String> = document["stack_outcomes"].as_array().expect("a list").iter().map(line).collect();
+    let mut lines: Vec<String> =
+        document["stack_outcomes"].as_array().expect("a list").iter().map(line).collect();
     lines.sort();
     lines
 }

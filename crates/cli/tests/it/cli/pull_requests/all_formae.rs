@@ -9,8 +9,12 @@ pub(super) fn stacks_that_waited_need_a_second_approval(team: &Team) {
     let root = team.home.path().join("estate");
     fs::create_dir(&root).expect("created");
     for runner in [&team.planner, &team.applier] {
-        let write = |name: &str, text: &str| team.home.write(&format!("{}/infra/{name}", runner.directory), text);
-        write("formwork.json", r#"{"id": "shop", "environments": {"prod": {}}, "formae": ["app.pkl", "db.pkl"]}"#);
+        let write =
+            |name: &str, text: &str| team.home.write(&format!("{}/infra/{name}", runner.directory), text);
+        write(
+            "formwork.json",
+            r#"{"id": "shop", "environments": {"prod": {}}, "formae": ["app.pkl", "db.pkl"]}"#,
+        );
         write("db.pkl", &forma(&root, "db", "5432"));
         write("app.pkl", &forma(&root, "app", &output("db", "sum")));
     }
