@@ -101,7 +101,9 @@ pub use large_answer::LargeAnswer;
 pub use lookup::{Lookup, LookupAnswer, LookupRequest, PlannedOutputs, PlannedOutputsAnswer, RecordedLookup};
 pub use managed::{MANAGED_BY, ManagedBy, WARNING};
 pub use operation::{FormationEvent, FormationOperation, Operation, OperationPlan, PlannedStep, SavedPlan};
-pub use overview::{LastOperation, Overview, ResourceOverview, StackOverview, StateGraph, StateGraphNode};
+pub use overview::{
+    LastOperation, Overview, ResourceOverview, StackName, StackOverview, StateGraph, StateGraphNode,
+};
 pub use page::Page;
 pub use plan::{
     CauseLink, Graph, GraphEdge, GraphNode, PlanChange, PlanDiff, PlanResult, UnauthorizedAction,

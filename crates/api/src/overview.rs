@@ -10,6 +10,28 @@ use utoipa::ToSchema;
 pub struct Overview {
     /// Those that the caller may see, by name.
     pub stacks: Vec<StackOverview>,
+    /// How many there are on all pages. Only for a request with `limit` or `offset`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub total: Option<u64>,
+    /// For a request with `names`, in place of `stacks`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub names: Vec<StackName>,
+    /// For a request with `names`: the types of their resources, sorted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub types: Vec<String>,
+}
+
+/// The name of a stack or a formation.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct StackName {
+    /// Its name.
+    pub name: String,
+    /// Its id, if it is a formation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub formation_id: Option<String>,
+    /// Whether the caller may plan it, and so see its drift.
+    pub may_plan: bool,
 }
 
 /// A stack or a formation.
@@ -24,6 +46,9 @@ pub struct StackOverview {
     /// Its description.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
+    /// The environment that it belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
     /// How many resources it has.
     pub resources: u64,
     /// The types of its resources, sorted.

@@ -116,7 +116,10 @@ pub use inventory::{
     StackDrift, Stats, TerraformObject, Vitals,
 };
 pub use objects::{Owner, Projects, Resources};
-pub use overview::{GraphQuery, Overview, ResourceFilter, StackSummary, StateGraph, StateNode};
+pub use overview::{
+    GraphQuery, Overview, ResourceFilter, StackFilter, StackStatus, StackSummary, StateGraph, StateNode,
+    VisibleStack,
+};
 pub use rules::{Replay, ReplayedOperation, Rules};
 
 pub use formwork_services::types::catalog::{InstalledPlugin, OutsideTypes, PluginTypes, ResourceTypes};

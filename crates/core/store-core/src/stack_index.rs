@@ -3,8 +3,9 @@
 //! The store derives these links from the document at each write, because a plan that an earlier release saved brings
 //! its own writes along. The migration to format 11 derives them for the records that exist.
 
-use crate::{Link, ListQuery, StoredObject};
-use formwork_core_model::{Json, ProjectId, sha256_hex};
+use crate::{Link, ListQuery, Reader, StoreError, StoredObject};
+use formwork_core_model::{Json, ProjectId, StackId, sha256_hex};
+use std::collections::BTreeSet;
 
 /// The object type of the records of stacks.
 pub const STACK_TYPE: &str = "forma_stack";
@@ -31,6 +32,19 @@ impl StackFacet<'_> {
     /// The query for the stacks of a project that have this facet.
     pub fn query(self, project: &ProjectId) -> ListQuery {
         ListQuery::of_type(STACK_TYPE).in_project(project).linked(self.link(project))
+    }
+
+    /// The ids of those stacks. No record is read.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn ids(
+        self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeSet<StackId>, StoreError> {
+        let linked = reader.links_to(&self.link(project).to, usize::MAX).await?;
+        Ok(linked.into_iter().map(|(id, ..)| id.into()).collect())
     }
 
     fn link(self, project: &ProjectId) -> Link {

@@ -45,6 +45,8 @@ pub struct TargetUse {
     pub label: Option<String>,
     /// The type and the target.
     pub at: TypeAtTarget,
+    /// How many of its rows have that type there.
+    pub rows: usize,
 }
 
 impl TargetUse {

@@ -20,9 +20,9 @@ import {
   status,
   table,
 } from "./parts.js";
-import { loadStacks } from "./stacks.js";
+import { loadStackNames } from "./stacks.js";
 
-/** @import { AuditEvent, Screen, Stack } from "./types.js" */
+/** @import { AuditEvent, Screen, StackName } from "./types.js" */
 
 /** The words for each kind of entry. An entry of any other kind is named after its action. @type {Record<string, string>} */
 const KINDS = {
@@ -67,7 +67,7 @@ function callerCell({ caller, entry }) {
   return html`<span title=${entry.actor}>${clean(title)}</span><div class="quiet">${clean(more.filter(Boolean).join(" · "))}</div>`;
 }
 
-/** @param {AuditEvent} event @param {Stack[]} stacks */
+/** @param {AuditEvent} event @param {StackName[]} stacks */
 function subjectCell({ stack: named, entry: { subject, detail } }, stacks) {
   const formation = stacks.find((known) => known.formation_id === subject)?.name;
   /** @type {string[]} */
@@ -82,7 +82,7 @@ function subjectCell({ stack: named, entry: { subject, detail } }, stacks) {
   return parts.length ? parts.map((part, at) => html`${at ? " · " : ""}${part}`) : none;
 }
 
-/** @param {AuditEvent} event @param {Stack[]} stacks */
+/** @param {AuditEvent} event @param {StackName[]} stacks */
 const auditRow = (event, stacks) => [
   actionCell(event),
   callerCell(event),
@@ -91,7 +91,7 @@ const auditRow = (event, stacks) => [
   html`<time datetime=${event.entry.at}>${date(event.entry.at)}</time>`,
 ];
 
-/** @param {{data: AuditEvent[], next?: number}} page @param {Stack[]} stacks */
+/** @param {{data: AuditEvent[], next?: number}} page @param {StackName[]} stacks */
 function entriesView({ data, next }, stacks) {
   const rows = data.map((event) => auditRow(event, stacks));
   if (rows.length) return table("Audit log", ["Action", "Caller", "Subject", "Decision", "Time"], rows);
@@ -104,7 +104,7 @@ function entriesView({ data, next }, stacks) {
 export async function auditScreen() {
   const title = "Audit log";
   const query = Object.fromEntries(["caller", "kind", "stack", "allowed", "before"].map((name) => [name, param(name)]));
-  const stacks = await loadStacks();
+  const stacks = await loadStackNames();
   const formation_id = stacks.find((stack) => stack.name === query.stack)?.formation_id;
   const page = await getInProject("audit/events", { ...query, ...period(), formation_id, limit: PAGE }).catch((error) =>
     error instanceof ApiError && error.status === 403 ? undefined : Promise.reject(error),

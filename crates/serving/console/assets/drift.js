@@ -18,10 +18,10 @@ import {
   stackChoice,
   status,
 } from "./parts.js";
-import { loadStacks } from "./stacks.js";
+import { loadStackNames } from "./stacks.js";
 import { DRIFT_LEGEND, driftValues } from "./values.js";
 
-/** @import { Drift, Page, Screen, Stack, StateEntry, Visit } from "./types.js" */
+/** @import { Drift, Page, Screen, StackName, StateEntry, Visit } from "./types.js" */
 /** @typedef {{checked: number, failed: number, skipped: number, unseen?: {name: string, resources: number, reason: string}[]}} Sync */
 
 /** @param {Drift} drift @param {StateEntry} [entry] The resource, if the card links to it. */
@@ -51,8 +51,8 @@ function syncNotice({ checked, failed, skipped, unseen = [] }) {
 /** @param {Visit} visit @returns {Promise<Screen>} */
 export async function driftScreen(visit) {
   const query = { drifted: true, stack: param("stack"), limit: PAGE, offset: offset() };
-  /** @type {[Page<StateEntry>, Stack[]]} */
-  let [page, stacks] = await Promise.all([getInProject("overview/resources", query), loadStacks()]);
+  /** @type {[Page<StateEntry>, StackName[]]} */
+  let [page, stacks] = await Promise.all([getInProject("overview/resources", query), loadStackNames()]);
   /** @type {Sync | undefined} */
   let sync;
   const action = new Action(visit);

@@ -7,7 +7,7 @@ import { GraphCanvas, MOST_ARROWS, markIcon } from "./graph_canvas.js";
 import { collapsedAtFirst, countMarks, fold, groupsOf } from "./graph_groups.js";
 import { here, href, navigate, param, to } from "./location.js";
 import { choice, empty, heading, notice } from "./parts.js";
-import { loadStacks } from "./stacks.js";
+import { loadStack, loadStackNames } from "./stacks.js";
 
 /** @import { Query } from "./api.js" */
 /** @import { Group } from "./graph_groups.js" */
@@ -240,10 +240,10 @@ const chooseStack = (/** @type {Event} */ event) =>
 
 /** @param {Visit} visit @returns {Promise<Screen>} */
 export async function graphScreen(visit) {
-  const stacks = await loadStacks();
+  const stacks = await loadStackNames();
   const name = param("stack") || stacks[0]?.name;
   if (!name) return { title: "Graph", view: () => html`${heading("Graph")}${empty("No stacks")}` };
-  const stack = stacks.find((other) => other.name === name);
+  const stack = await loadStack(name);
   const graph = await loadGraph(name, stack);
   const drawing = graph.nodes.length ? new GraphView(graph, name, visit) : undefined;
   const chosen = drawing?.chosen;

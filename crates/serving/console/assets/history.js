@@ -22,7 +22,7 @@ import {
   table,
   tabs,
 } from "./parts.js";
-import { loadStacks } from "./stacks.js";
+import { loadStackNames } from "./stacks.js";
 
 /** @import { Command, Page, Screen } from "./types.js" */
 
@@ -99,7 +99,7 @@ export async function historyScreen() {
   };
   const [{ Commands: commands, More: more }, stacks] = await Promise.all([
     getInProject("commands/status", query),
-    loadStacks(),
+    loadStackNames(),
   ]);
   const states = choice(
     "State",

@@ -26,22 +26,22 @@ import {
   status,
   table,
 } from "./parts.js";
-import { loadStacks } from "./stacks.js";
+import { loadChoices, loadStackNames } from "./stacks.js";
 import { DRIFT_LEGEND, members, value } from "./values.js";
 
-/** @import { Blame, BlamedProperty, Drift, Page, Screen, Stack, StateEntry, Visit } from "./types.js" */
+/** @import { Blame, BlamedProperty, Drift, Page, Screen, StackName, StateEntry, Visit } from "./types.js" */
 
 /** @param {Drift} drift */
 const driftBadge = (drift) => badge("orange", drift.status === "gone" ? "Drifted: gone" : "Drifted");
 
-/** @param {StateEntry} entry @param {Stack[]} stacks */
+/** @param {StateEntry} entry @param {StackName[]} stacks */
 function driftCell(entry, stacks) {
   if (entry.drift) return driftBadge(entry.drift);
-  const mayPlan = stacks.some((stack) => stack.name === entry.stack && stack.drifted !== undefined);
+  const mayPlan = stacks.some((stack) => stack.name === entry.stack && stack.may_plan);
   return html`<span class="quiet unbroken">${mayPlan ? "None known" : "Not permitted"}</span>`;
 }
 
-/** @param {StateEntry} entry @param {Stack[]} stacks */
+/** @param {StateEntry} entry @param {StackName[]} stacks */
 const resourceRow = (entry, stacks) => [
   html`<a class="name" href=${to.resource(entry.address)}>${clean(entry.label)}</a>`,
   driftCell(entry, stacks),
@@ -51,9 +51,8 @@ const resourceRow = (entry, stacks) => [
   entry.id ? html`<code>${clean(entry.id)}</code>` : none,
 ];
 
-/** @param {Stack[]} stacks */
-function typeChoice(stacks) {
-  const types = [...new Set(stacks.flatMap((stack) => stack.types ?? []))].toSorted();
+/** @param {string[]} types */
+function typeChoice(types) {
   return choice("Type", "type", [
     ["", "All types"],
     ...types.map((type) => /** @type {[string, string]} */ ([type, type])),
@@ -69,18 +68,18 @@ const DRIFT_OPTIONS = [
 /** @returns {Promise<Screen>} */
 export async function resourcesScreen() {
   const filter = { search: param("search"), stack: param("stack"), type: param("type"), drifted: param("drifted") };
-  /** @type {[Page<StateEntry>, Stack[]]} */
-  const [page, stacks] = await Promise.all([
+  /** @type {[Page<StateEntry>, {names: StackName[], types: string[]}]} */
+  const [page, { names: stacks, types }] = await Promise.all([
     getInProject("overview/resources", { ...filter, objects: true, limit: PAGE, offset: offset() }),
-    loadStacks(),
+    loadChoices(),
   ]);
   const searched = stacks.filter((stack) => !filter.stack || stack.name === filter.stack);
-  const hidden = filter.drifted === "true" ? searched.filter((stack) => stack.drifted === undefined).length : 0;
+  const hidden = filter.drifted === "true" ? searched.filter((stack) => !stack.may_plan).length : 0;
   const columns = ["Label", "Drift", "Last step", "Type", "Stack", "Native id"];
   const rows = page.data.map((entry) => resourceRow(entry, stacks));
   const view = () => html`
     ${heading("Resources", { about: plural(page.total, "resource") })}
-    ${filters([field("Search", "search", "search", "Label, type or id"), stackChoice(stacks), typeChoice(stacks), choice("Drift", "drifted", DRIFT_OPTIONS)])}
+    ${filters([field("Search", "search", "search", "Label, type or id"), stackChoice(stacks), typeChoice(types), choice("Drift", "drifted", DRIFT_OPTIONS)])}
     ${hidden ? notice("blue", `Not searched: ${plural(hidden, "stack")}`, "To see a stack's drift, you need the permission to plan it.") : nothing}
     ${rows.length ? table("Resources", columns, rows) : empty("No resources match")}
     ${pager(page)}`;
@@ -97,7 +96,7 @@ async function loadDrift({ address, stack, type, label }) {
 
 /** The state of a resource of a stack or a formation. @param {string} address @returns {Promise<StateEntry | undefined>} */
 async function loadEntry(address) {
-  const stack = (await loadStacks()).find((it) => address.startsWith(`${it.name}/`));
+  const stack = (await loadStackNames()).find((it) => address.startsWith(`${it.name}/`));
   const found = await ifVisible(getInProject("state", { address, formation_id: stack?.formation_id }));
   return found?.find((/** @type {StateEntry} */ it) => it.address === address) ?? found?.[0];
 }

@@ -28,9 +28,9 @@ import {
   tabs,
 } from "./parts.js";
 import { PlanView } from "./plan.js";
-import { loadStacks } from "./stacks.js";
+import { loadStackNames } from "./stacks.js";
 
-/** @import { Page, Review, Screen, Stack, Visit } from "./types.js" */
+/** @import { Page, Review, Screen, StackName, Visit } from "./types.js" */
 
 const STATUSES = ["", "pending", "approved", "applied", "rejected", "outdated"];
 /** The most reviews of one status on a stack's page. */
@@ -94,8 +94,8 @@ export async function waitingReviews(stack) {
 export async function reviewsScreen() {
   const chosen = param("status");
   const query = { status: chosen, stack: param("stack"), limit: PAGE, offset: offset() };
-  /** @type {[Page<Review>, Stack[]]} */
-  const [page, stacks] = await Promise.all([getInProject("reviews", query), loadStacks()]);
+  /** @type {[Page<Review>, StackName[]]} */
+  const [page, stacks] = await Promise.all([getInProject("reviews", query), loadStackNames()]);
   const view = () => html`
     ${heading("Reviews", { about: "Plans that wait for a person's approval, and those that were decided." })}
     ${tabs(

@@ -5,14 +5,30 @@ import { ApiError, get, getInProject, ifVisible, route } from "./api.js";
 import { clean, number, plural } from "./format.js";
 import { commandTable } from "./history.js";
 import { href, offset, param, to } from "./location.js";
-import { PAGE, ago, badge, empty, facts, field, filters, heading, none, pager, prose, status, table } from "./parts.js";
+import { PAGE, ago, badge, choice, empty, facts, field, filters, heading, none, pager, prose, status, table } from "./parts.js";
 import { waitingReviews } from "./reviews.js";
 import { members } from "./values.js";
 
-/** @import { Outputs, Screen, Stack, Visit } from "./types.js" */
+/** @import { Outputs, Screen, Stack, StackName, Visit } from "./types.js" */
 
-/** The stacks and formations that the user may see. @returns {Promise<Stack[]>} */
-export const loadStacks = async () => (await ifVisible(getInProject("overview")))?.stacks ?? [];
+/** The names of the stacks and formations that the user may see, and their types. @returns {Promise<{names: StackName[], types: string[]}>} */
+export async function loadChoices() {
+  const { names = [], types = [] } = (await ifVisible(getInProject("overview", { names: true }))) ?? {};
+  return { names, types };
+}
+
+export const loadStackNames = async () => (await loadChoices()).names;
+
+/** @param {string} name @returns {Promise<Stack | undefined>} */
+export const loadStack = async (name) => (await ifVisible(getInProject("overview", { stack: name })))?.stacks[0];
+
+/** @type {[string, string][]} */
+const STATUSES = [
+  ["", "Any"],
+  ["failed", "Failed"],
+  ["running", "Running"],
+  ["drifted", "Drifted"],
+];
 
 /** @param {Stack} stack */
 const marks = (stack) =>
@@ -42,6 +58,7 @@ const figure = (label, count, url, tone = "") =>
 
 const stackRow = (/** @type {Stack} */ it) => [
   html`<span class="badges"><a class="name" href=${to.stack(it.name)}>${clean(it.name)}</a>${marks(it)}</span><div class="quiet">${clean(it.description ?? "")}</div>`,
+  it.environment ? html`<a href=${href("", { environment: it.environment })}>${clean(it.environment)}</a>` : none,
   size(it),
   lastOperation(it),
   drift(it),
@@ -50,36 +67,37 @@ const stackRow = (/** @type {Stack} */ it) => [
 
 /** @returns {Promise<Screen>} */
 export async function stacksScreen() {
-  const [stacks, pending] = await Promise.all([
-    loadStacks(),
+  const filter = { search: param("search"), environment: param("environment"), status: param("status") };
+  const [page, pending] = await Promise.all([
+    ifVisible(getInProject("overview", { ...filter, limit: PAGE, offset: offset() })),
     ifVisible(getInProject("reviews", { status: "pending", limit: 1 })),
   ]);
-  const sum = (/** @type {"resources" | "drifted"} */ name) => stacks.reduce((total, it) => total + (it[name] ?? 0), 0);
-  const view = () => {
-    const search = param("search").toLowerCase();
-    const found = stacks.filter((it) => it.name.toLowerCase().includes(search));
-    const shown = found.slice(offset(), offset() + PAGE);
-    return html`
-      ${heading("Stacks")}
-      <div class="figures">
-        ${figure("Stacks", stacks.length, href(""))}${figure("Resources", sum("resources"), href("resources"))}
-        ${figure("Drifted", sum("drifted"), href("drift"), "orange")}
-        ${figure("Pending reviews", pending?.total ?? 0, href("reviews", { status: "pending" }), "blue")}
-      </div>
-      ${stacks.length > 10 || search ? filters(field("Search", "search", "search", "Name")) : nothing}
-      ${
-        shown.length
-          ? table("Stacks", ["Stack", "Size", "Last operation", "Drift", "Expires"], shown.map(stackRow))
-          : empty(
-              "No stacks",
-              search
-                ? "No name matches."
-                : prose("Create one with `formwork apply`, or ask an admin for permission to see one."),
-            )
-      }
-      ${pager({ total: found.length, offset: offset(), limit: PAGE })}`;
-  };
-  return { title: "Stacks", view, filtersLocally: true };
+  /** @type {{stacks: Stack[], total: number}} */
+  const { stacks, total } = page ?? { stacks: [], total: 0 };
+  const isFiltered = Object.values(filter).some(Boolean);
+  const sum = (/** @type {"resources" | "drifted"} */ name) => stacks.reduce((all, it) => all + (it[name] ?? 0), 0);
+  // The sums of one page among several would mislead.
+  const sums =
+    !isFiltered && stacks.length === total
+      ? html`${figure("Resources", sum("resources"), href("resources"))}${figure("Drifted", sum("drifted"), href("drift"), "orange")}`
+      : nothing;
+  const fields = [
+    field("Search", "search", "search", "Name"),
+    field("Environment", "environment", "search", "Name"),
+    choice("Status", "status", STATUSES),
+  ];
+  const columns = ["Stack", "Environment", "Size", "Last operation", "Drift", "Expires"];
+  const advice = "Create one with `formwork apply`, or ask an admin for permission to see one.";
+  const view = () => html`
+    ${heading("Stacks")}
+    <div class="figures">
+      ${figure(isFiltered ? "Matching stacks" : "Stacks", total, href(""))}${sums}
+      ${figure("Pending reviews", pending?.total ?? 0, href("reviews", { status: "pending" }), "blue")}
+    </div>
+    ${total > 1 || isFiltered ? filters(fields) : nothing}
+    ${stacks.length ? table("Stacks", columns, stacks.map(stackRow)) : empty("No stacks", isFiltered ? "None matches." : prose(advice))}
+    ${pager({ total, offset: offset(), limit: PAGE })}`;
+  return { title: "Stacks", view };
 }
 
 /** @param {Stack} stack @returns {Promise<Outputs | undefined>} */
@@ -91,7 +109,7 @@ async function loadOutputs({ name, formation_id }) {
 
 /** @param {Visit} visit @returns {Promise<Screen>} */
 export async function stackScreen({ id: name }) {
-  const stack = (await loadStacks()).find((it) => it.name === name);
+  const stack = await loadStack(name);
   if (!stack) throw new ApiError(404, `There is no stack \`${name}\` that you may see.`);
   const [outputs, reviews, history] = await Promise.all([
     loadOutputs(stack),

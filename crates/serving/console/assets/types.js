@@ -24,9 +24,10 @@
 
 /**
  * @typedef {{name: string, formation_id?: string, description?: string, resources: number, types?: string[], drifted?: number,
- *   expires_at?: string, requires_approval: boolean,
+ *   environment?: string, expires_at?: string, requires_approval: boolean,
  *   last_operation?: {id: string, command: string, state: string, started_at: string}}} Stack
  */
+/** @typedef {{name: string, formation_id?: string, may_plan: boolean}} StackName */
 /** @typedef {{stack: string, outputs: Record<string, Json>, unavailable?: string[], secret?: string[], source_file?: string}} Outputs */
 /**
  * @typedef {{logical_id: string, resource_type: string, status: string, reason?: string, place?: Place,

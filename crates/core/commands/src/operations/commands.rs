@@ -125,7 +125,8 @@ impl CommandState {
         }
     }
 
-    fn of(record: &OperationRecord) -> Self {
+    /// The state that a record shows. It does not show whether a running command was asked to stop.
+    pub fn of(record: &OperationRecord) -> Self {
         let canceled = WireCode::Canceled.as_str();
         match (record.status, &record.failure) {
             (OperationStatus::Pending, _) => Self::NotStarted,
@@ -251,9 +252,12 @@ impl Operations {
             found.truncate(limit);
             self.secrets.redact_failures(&mut found, &mut []).await?;
             let mut commands = Vec::with_capacity(found.len());
+            let ids: Vec<OperationId> = found.iter().map(|record| record.id.clone()).collect();
+            let first_events = self.reader.first_events(&ids).await?;
             for record in found {
                 let state = self.command_state(&record).await?;
-                let state_edit = state_edit(&self.reader.events(&record.id, 0, 1).await?);
+                let state_edit =
+                    state_edit(first_events.get(&record.id).map_or(&[][..], std::slice::from_ref));
                 commands.push(CommandView { state, state_edit, record, updates: None });
             }
             Ok(CommandList { commands, more })

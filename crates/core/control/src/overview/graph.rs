@@ -67,7 +67,7 @@ impl Overview {
     ) -> BoxFuture<'a, Result<StateGraph, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, query.project_id)?;
-            let stacks = self.visible(principal, &project).await?;
+            let stacks = self.visible(principal, &project, None).await?;
             let stack = stacks.iter().find(|stack| stack.is_called(query.stack));
             let stack = stack.ok_or_else(|| ControlError::not_found("Stack", query.stack))?;
             let mut rows = self.listed(stack).await?;

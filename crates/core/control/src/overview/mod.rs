@@ -2,70 +2,48 @@
 
 mod graph;
 mod resources;
+mod stacks;
 
 pub use graph::{GraphQuery, StateGraph, StateNode};
 pub use resources::ResourceFilter;
+pub use stacks::{StackFilter, StackStatus, StackSummary};
 
-use formwork_access::authorise;
-use formwork_access::operations::follows;
-use formwork_access::stacks::{PLAN, stack_request};
+use formwork_access::authorise::{self, AccessRequest};
+use formwork_access::stacks::{FORMATION_SRN_TYPE, LIST, PLAN, stack_request};
 use formwork_commands::forma::FormaStacks;
-use formwork_commands::forma::stacks::{StackRecord, expiry};
-use formwork_commands::formation::live_formations;
-use formwork_commands::operations::{CommandView, Operations};
-use formwork_core_model::{ProjectId, Row, StackId, Timestamp, TypeName};
-use formwork_deploy::approval::Requirements;
+use formwork_commands::formation::live_names;
+use formwork_commands::operations::Operations;
+use formwork_core_model::{ProjectId, Row, StackId, TypeName};
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_deploy::pipeline::Pipeline;
+use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{HistoryKey, Reader};
+use formwork_store_core::{KeyRange, Reader, STACK_LABEL_KEY, STACK_TYPE, UseFilter};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// How many of a stack's operations are searched for one that the caller may follow.
-const MAX_SEARCHED: usize = 100;
-
-/// A stack or a formation, as one caller sees it.
+/// A stack or a formation whose state the caller may read.
 #[derive(Clone, Debug)]
-pub struct StackSummary {
+pub struct VisibleStack {
+    /// Its id.
+    pub id: StackId,
     /// Its name.
     pub name: String,
-    /// Its id, if it is a formation.
-    pub formation: Option<StackId>,
-    /// Its description.
-    pub description: Option<String>,
-    /// How many resources it has.
-    pub resources: usize,
-    /// The types of its resources.
-    pub types: BTreeSet<TypeName>,
-    /// How many of its resources had drifted at their last sync; `None` unless the caller may plan it.
-    pub drifted: Option<usize>,
-    /// When a TTL policy destroys it.
-    pub expires_at: Option<Timestamp>,
-    /// Whether its changes need an approved review.
-    pub requires_approval: bool,
-    /// Its latest operation that the caller may follow.
-    pub last_operation: Option<CommandView>,
-}
-
-/// A stack or a formation whose state the caller may read.
-struct VisibleStack {
-    id: StackId,
-    name: String,
-    /// `None` for a formation.
-    record: Option<StackRecord>,
-    may_plan: bool,
+    /// Whether it is a formation.
+    pub is_formation: bool,
+    /// Whether the caller may plan it, and so see its drift.
+    pub may_plan: bool,
 }
 
 impl VisibleStack {
     /// Whether this is its name or, for a formation, its id.
     fn is_called(&self, name: &str) -> bool {
-        self.name == name || self.record.is_none() && self.id.as_str() == name
+        self.name == name || self.is_formation && self.id.as_str() == name
     }
 }
 
@@ -94,65 +72,59 @@ impl Overview {
         }
     }
 
-    /// The stacks and formations that the principal may see, by name.
+    /// The stacks and formations that the principal may see, by name, and the types of their resources. No row is read.
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`.
-    pub fn stacks<'a>(
+    pub fn names<'a>(
         &'a self,
         principal: &'a Principal,
         project: Option<&'a ProjectId>,
-    ) -> BoxFuture<'a, Result<Vec<StackSummary>, ControlError>> {
+    ) -> BoxFuture<'a, Result<(Vec<VisibleStack>, BTreeSet<TypeName>), ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
-            let required = Requirements::load(&*self.reader, &project).await?;
-            let named = self.stacks.policies_in(&project).await?;
-            let mut summaries = Vec::new();
-            for stack in self.visible(principal, &project).await? {
-                let rows = self.live_rows(&stack).await?;
-                let known = KnownDrift::load(&*self.reader, &stack.id).await?;
-                let drifted =
-                    || rows.iter().filter_map(|row| self.pipeline.drift.stored_drift(row, &known)).count();
-                let expiry = stack
-                    .record
-                    .as_ref()
-                    .filter(|record| !record.doc.policies_paused)
-                    .and_then(|record| expiry::end(&named.acting_on(&record.doc), record.created_at));
-                summaries.push(StackSummary {
-                    last_operation: self.last_operation(principal, &project, &stack).await?,
-                    resources: rows.len(),
-                    types: rows.iter().map(|row| row.type_name.clone()).collect(),
-                    drifted: stack.may_plan.then(drifted),
-                    expires_at: expiry.map(|expiry| expiry.at),
-                    requires_approval: required.stacks.contains_key(&stack.name),
-                    formation: stack.record.is_none().then_some(stack.id),
-                    description: stack.record.and_then(|record| record.doc.description),
-                    name: stack.name,
-                });
-            }
-            Ok(summaries)
+            let stacks = self.visible(principal, &project, None).await?;
+            let filter = UseFilter::Stacks(stacks.iter().map(|stack| stack.id.clone()).collect());
+            let mut uses = self.reader.target_uses(&project, filter).await?;
+            uses.retain(|used| !used.is_unknown());
+            Ok((stacks, uses.into_iter().map(|used| used.at.type_name).collect()))
         })
     }
 
-    /// The stacks and formations that the caller may read, by name. A stack comes before a formation of the same name.
+    /// The stacks and formations that the caller may read, or only those that are `called` so, by name. A stack comes before a
+    /// formation of the same name.
     async fn visible(
         &self,
         principal: &Principal,
         project: &ProjectId,
+        called: Option<&str>,
     ) -> Result<Vec<VisibleStack>, ControlError> {
-        let mut all = Vec::new();
-        for record in self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await? {
-            let id = record.id.clone();
-            let name = record.doc.label.clone();
-            let may_plan = authorise::may(principal, &stack_request(PLAN, project, &name));
-            all.push(VisibleStack { id, name, record: Some(record), may_plan });
+        let mut labels = KeyRange::all(project, STACK_TYPE, STACK_LABEL_KEY);
+        if let Some(name) = called {
+            labels = KeyRange { from: name.to_owned(), limit: 1, ..labels };
         }
-        for record in live_formations(&*self.reader, project).await? {
-            if authorise::may(principal, &record.access_request("formations:GetFormation")) {
-                let may_plan = authorise::may(principal, &record.access_request("formations:PlanFormation"));
-                all.push(VisibleStack { id: record.id, name: record.doc.name, record: None, may_plan });
+        let mut all = Vec::new();
+        for (name, id) in self.reader.key_range(labels).await? {
+            let may = |action| authorise::may(principal, &stack_request(action, project, &name));
+            if may(LIST) {
+                all.push(VisibleStack { id: id.into(), is_formation: false, may_plan: may(PLAN), name });
             }
         }
+        // Only the records show the environment that a command line has selected.
+        if principal.via.selection.is_some() {
+            let selected = self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await?;
+            let selected: BTreeSet<StackId> = selected.into_iter().map(|record| record.id).collect();
+            all.retain(|stack| selected.contains(&stack.id));
+        }
+        for (name, id) in self.reader.key_range(live_names(project)).await? {
+            let srn = Srn::new(project, FORMATION_SRN_TYPE, &id);
+            let may = |action| authorise::may(principal, &AccessRequest::new(action, project, srn.clone()));
+            if may("formations:GetFormation") {
+                let may_plan = may("formations:PlanFormation");
+                all.push(VisibleStack { id: id.into(), name, is_formation: true, may_plan });
+            }
+        }
+        all.retain(|stack| called.is_none_or(|name| stack.is_called(name)));
         all.sort_by(|left, right| left.name.cmp(&right.name));
         Ok(all)
     }
@@ -171,26 +143,5 @@ impl Overview {
             return Ok(None);
         }
         Ok(Some(KnownDrift::load(&*self.reader, &stack.id).await?))
-    }
-
-    /// The latest operation on a stack that the caller may follow.
-    async fn last_operation(
-        &self,
-        principal: &Principal,
-        project: &ProjectId,
-        stack: &VisibleStack,
-    ) -> Result<Option<CommandView>, ControlError> {
-        let key = HistoryKey::of_stack(project, &stack.name);
-        // The latest one is nearly always the answer.
-        for limit in [1, MAX_SEARCHED] {
-            let entries = self.reader.history(&key, None, limit).await?;
-            let mut records = entries.into_iter().filter_map(|entry| entry.operation.ok());
-            if let Some(record) =
-                records.find(|record| record.stacks.contains(&stack.id) && follows(principal, record))
-            {
-                return Ok(self.operations.listed(vec![record], 1).await?.commands.pop());
-            }
-        }
-        Ok(None)
     }
 }

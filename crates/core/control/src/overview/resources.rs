@@ -56,8 +56,7 @@ impl Overview {
         Box::pin(async move {
             let project = authorise::project_of(principal, filter.project_id.as_ref())?;
             let search = filter.search.as_deref().map(str::to_lowercase);
-            let mut stacks = self.visible(principal, &project).await?;
-            stacks.retain(|stack| filter.stack.as_deref().is_none_or(|name| stack.is_called(name)));
+            let mut stacks = self.visible(principal, &project, filter.stack.as_deref()).await?;
             stacks.retain(|stack| stack.may_plan || !filter.drifted);
             let mut page: Page<ResourceWithDrift> = Page { items: Vec::new(), total: 0 };
             for stack in stacks {

@@ -233,7 +233,7 @@ impl Approvals {
         let filter = UseFilter::Targets(labels.iter().map(|label| label.as_str().into()).collect());
         let mut shared = SharedTargets::new();
         let mut read = BTreeSet::new();
-        for TargetUse { stack, label, at } in self.reader.target_uses(project, filter).await? {
+        for TargetUse { stack, label, at, .. } in self.reader.target_uses(project, filter).await? {
             let Some(name) = label.filter(|name| !required.stacks.contains_key(name)) else { continue };
             if sharers == Sharers::First && shared.contains_key(at.target.as_str())
                 || !read.insert(stack.clone())

@@ -31,7 +31,7 @@ impl IndexTables for MemTables<'_> {
     fn target_uses(&mut self, project: &ProjectId, filter: &UseFilter) -> StoreResult<Vec<TargetUse>> {
         let values = filter.values();
         let mut found = Vec::new();
-        for ((stack, at), _) in self.state.stack_targets.iter() {
+        for ((stack, at), rows) in self.state.stack_targets.iter() {
             let value = match filter {
                 UseFilter::Targets(_) => at.target.as_str(),
                 UseFilter::Types(_) => at.type_name.as_str(),
@@ -43,7 +43,7 @@ impl IndexTables for MemTables<'_> {
             {
                 let label = record.keys.iter().find(|key| key.key == STACK_LABEL_KEY);
                 let label = label.map(|key| key.value.clone());
-                found.push(TargetUse { stack: stack.clone(), label, at: at.clone() });
+                found.push(TargetUse { stack: stack.clone(), label, at: at.clone(), rows: *rows });
             }
         }
         Ok(found)

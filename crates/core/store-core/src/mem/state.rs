@@ -77,7 +77,7 @@ state! {
     row_objects: Table<(RowId, OwnedObject), ()>,
     owners: Table<(OwnedObject, RowId), ()>,
     /// How many rows of a stack have a type at a target.
-    stack_targets: Table<(StackId, TypeAtTarget), u64>,
+    stack_targets: Table<(StackId, TypeAtTarget), usize>,
     row_slots: Table<(RowId, SlotId), Sealed>,
     events: Table<u64, Arc<Event>>,
     operation_events: Table<(OperationId, u64), ()>,

@@ -146,7 +146,7 @@ impl IndexTables for SqlTables<'_> {
         };
         let sql = format!(
             "{WANTED} SELECT s.stack, s.target, s.type, \
-             (SELECT k.value FROM object_keys k WHERE k.object = s.stack AND k.key = {{1}}) \
+             (SELECT k.value FROM object_keys k WHERE k.object = s.stack AND k.key = {{1}}), s.resources \
              FROM wanted w CROSS JOIN stack_targets s WHERE s.{column} = w.value \
              AND (SELECT o.project FROM objects o WHERE o.id = s.stack) = {{2}}"
         );
@@ -156,6 +156,7 @@ impl IndexTables for SqlTables<'_> {
                 stack: row.text(0)?.into(),
                 label: row.maybe_text(3)?.map(str::to_owned),
                 at: TypeAtTarget { target: row.text(1)?.into(), type_name: row.text(2)?.into() },
+                rows: usize::try_from(row.number(4)?).unwrap_or(usize::MAX),
             })
         })?;
         found.sort_unstable();

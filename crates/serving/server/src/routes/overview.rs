@@ -5,6 +5,7 @@ use super::{Id, RouteResult, drift, json, page, state};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::endpoint::{Endpoint, PAGING};
+use crate::failure::ApiFailure;
 use crate::openapi::{page_of, reference};
 use crate::parameter::Parameter;
 use crate::query::Query;
@@ -14,6 +15,37 @@ use axum::http::{Method, StatusCode};
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::ProjectId;
+
+/// The parameters of the list of stacks. Without any, it has all stacks.
+const OF_STACKS: [Parameter; 7] = [
+    Parameter {
+        name: "stack",
+        kind: "string",
+        doc: "Only those with this name, or the formation with this id.",
+    },
+    Parameter {
+        name: "search",
+        kind: "string",
+        doc: "Only those whose name contains this text, in any case.",
+    },
+    Parameter { name: "environment", kind: "string", doc: "Only those of this environment." },
+    Parameter {
+        name: "status",
+        kind: "string",
+        doc: "Only those that are `failed`, `running` or `drifted`.",
+    },
+    Parameter {
+        name: "limit",
+        kind: "integer",
+        doc: "How many items: 1 to 100. All if neither this nor `offset` is given.",
+    },
+    PAGING[1],
+    Parameter {
+        name: "names",
+        kind: "boolean",
+        doc: "List only the names of all, and the types of their resources.",
+    },
+];
 
 const SEARCH: Parameter = Parameter {
     name: "search",
@@ -62,6 +94,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     };
     vec![
         view("/overview", "getOverview", "Summarise the stacks and formations of a project", get(stacks))
+            .query(OF_STACKS)
             .answers(200, reference("Overview")),
         view("/overview/resources", "searchResources", "Search the resources in the state", get(resources))
             .query([SEARCH, STACK, TYPE, DRIFTED, OBJECTS])
@@ -74,19 +107,53 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-/// Summarises each stack and formation of a project.
+/// Summarises the stacks and formations of a project.
 async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
-    let found = app.control.overview().stacks(&principal, project.as_ref()).await?;
+    let text = |parameter| query.text(parameter).map(str::to_owned);
+    let filter = control::StackFilter {
+        project_id: query.text(PROJECT.name).map(ProjectId::from),
+        stack: text("stack"),
+        search: text("search"),
+        environment: text("environment"),
+        status: query.text("status").map(status).transpose()?,
+    };
     let mut overview = wire::Overview::default();
-    overview.stacks = found.into_iter().map(stack).collect();
+    if query.flag("names", false)? {
+        let (stacks, types) = app.control.overview().names(&principal, filter.project_id.as_ref()).await?;
+        overview.names = stacks.into_iter().map(name).collect();
+        overview.types = types.iter().map(ToString::to_string).collect();
+        return json(StatusCode::OK, &overview);
+    }
+    let is_paged = query.text("limit").or(query.text("offset")).is_some();
+    let slice = query.slice()?;
+    let limit = if is_paged { slice.limit } else { usize::MAX };
+    let found = app.control.overview().stack_page(&principal, &filter, limit, slice.offset).await?;
+    overview.total = is_paged.then_some(found.total as u64);
+    overview.stacks = found.items.into_iter().map(stack).collect();
     json(StatusCode::OK, &overview)
+}
+
+fn status(text: &str) -> Result<control::StackStatus, ApiFailure> {
+    let all = control::StackStatus::NAMED;
+    all.iter().find(|(name, _)| *name == text).map(|(_, status)| *status).ok_or_else(|| {
+        let names = all.map(|(name, _)| format!("`{name}`")).join(", ");
+        ApiFailure::validation(format!("`status` must be one of {names}"))
+    })
+}
+
+fn name(stack: control::VisibleStack) -> wire::StackName {
+    let mut view = wire::StackName::default();
+    view.formation_id = stack.is_formation.then(|| stack.id.to_string());
+    view.name = stack.name;
+    view.may_plan = stack.may_plan;
+    view
 }
 
 fn stack(stack: control::StackSummary) -> wire::StackOverview {
     let mut view = wire::StackOverview::default();
     view.name = stack.name;
     view.description = stack.description;
+    view.environment = stack.environment;
     view.types = stack.types.iter().map(ToString::to_string).collect();
     view.formation_id = stack.formation.map(|id| id.to_string());
     view.resources = stack.resources as u64;

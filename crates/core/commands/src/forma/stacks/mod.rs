@@ -140,7 +140,7 @@ pub(super) struct FormerStack {
 
 impl StackDoc {
     /// The project directory and the environment that the stack belongs to.
-    pub(crate) fn owner(&self) -> Owner {
+    pub fn owner(&self) -> Owner {
         let environment = self.source_environment.as_ref().map(ToString::to_string);
         Owner { project: self.source_project.clone(), environment }
     }

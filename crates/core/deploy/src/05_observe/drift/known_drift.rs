@@ -4,7 +4,7 @@
 
 use formwork_core_model::{Generation, NativeId, ProjectId, Row, RowId, StackId, Timestamp};
 use formwork_services::records::damaged::to_replace;
-use formwork_store_core::{ObjectWrite, Original, Reader, Record, StoreError};
+use formwork_store_core::{ObjectWrite, Original, Reader, Record, StoreError, StoredObject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -61,7 +61,19 @@ impl KnownDrift {
     /// Reads the record. A stack without one has no findings.
     pub async fn load(reader: &dyn Reader, stack: &StackId) -> Result<Self, StoreError> {
         let id = record_id(stack);
-        let record = DriftDoc::load(reader, &id).await?;
+        let found = reader.object(&id).await?;
+        Self::decode(id, found)
+    }
+
+    /// Reads the records of several stacks at once, in their order.
+    pub async fn load_several(reader: &dyn Reader, stacks: &[StackId]) -> Result<Vec<Self>, StoreError> {
+        let ids: Vec<String> = stacks.iter().map(record_id).collect();
+        let mut found = reader.objects_by_id(&ids).await?;
+        ids.iter().map(|id| Self::decode(id.clone(), found.remove(id))).collect()
+    }
+
+    fn decode(id: String, found: Option<StoredObject>) -> Result<Self, StoreError> {
+        let record = DriftDoc::decode_found(found)?;
         let (findings, original) = record.map(|record| (record.doc.findings, record.original)).unzip();
         Ok(Self { id, original, findings: findings.unwrap_or_default(), is_damaged: false })
     }

@@ -1,0 +1,280 @@
+//! Summaries of a project's stacks, a page at a time. Of the stacks outside the page, only the names are read, unless a
+//! status selects them.
+
+use super::{Overview, VisibleStack};
+use formwork_access::authorise;
+use formwork_access::operations::follows;
+use formwork_commands::forma::stacks::{StackDoc, StackRecord, expiry};
+use formwork_commands::formation::{FormationRecord, live_formations};
+use formwork_commands::operations::{CommandState, CommandView};
+use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp, TypeName};
+use formwork_deploy::approval::Requirements;
+use formwork_deploy::observe::drift::known_drift::KnownDrift;
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_store_core::{HistoryKey, Page, Record as _, StackFacet, UseFilter};
+use futures_util::future::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How many of a stack's operations are searched for one that the caller may follow.
+const MAX_SEARCHED: usize = 100;
+
+/// The most rows that are held at a time, unless one stack has more.
+const MAX_ROWS: usize = 20_000;
+
+/// A stack or a formation, as one caller sees it.
+#[derive(Clone, Debug)]
+pub struct StackSummary {
+    /// Its name.
+    pub name: String,
+    /// Its id, if it is a formation.
+    pub formation: Option<StackId>,
+    /// Its description.
+    pub description: Option<String>,
+    /// The environment that it belongs to.
+    pub environment: Option<String>,
+    /// How many resources it has.
+    pub resources: usize,
+    /// The types of its resources.
+    pub types: BTreeSet<TypeName>,
+    /// How many of its resources had drifted at their last sync; `None` unless the caller may plan it.
+    pub drifted: Option<usize>,
+    /// When a TTL policy destroys it.
+    pub expires_at: Option<Timestamp>,
+    /// Whether its changes need an approved review.
+    pub requires_approval: bool,
+    /// Its latest operation that the caller may follow.
+    pub last_operation: Option<CommandView>,
+}
+
+/// The stacks and formations to list.
+#[derive(Clone, Debug, Default)]
+pub struct StackFilter {
+    /// The project.
+    pub project_id: Option<ProjectId>,
+    /// Only those with this name, or the formation with this id.
+    pub stack: Option<String>,
+    /// Only those whose name contains this text, in any case.
+    pub search: Option<String>,
+    /// Only those of this environment.
+    pub environment: Option<String>,
+    /// Only those with this status.
+    pub status: Option<StackStatus>,
+}
+
+/// A condition that may need somebody's attention. A stack can have several.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StackStatus {
+    /// Its last operation has failed.
+    Failed,
+    /// Its last operation has not ended.
+    Running,
+    /// Its last sync found drift.
+    Drifted,
+}
+
+impl StackStatus {
+    /// Each status, with its name in the API.
+    pub const NAMED: [(&str, Self); 3] =
+        [("failed", Self::Failed), ("running", Self::Running), ("drifted", Self::Drifted)];
+
+    /// Whether a last operation gives a stack this status; `None` if that does not depend on operations.
+    fn follows_from(self, last: Option<&OperationRecord>) -> Option<bool> {
+        match self {
+            Self::Failed => Some(last.is_some_and(|last| CommandState::of(last) == CommandState::Failed)),
+            Self::Running => Some(last.is_some_and(|last| !last.status.is_final())),
+            Self::Drifted => None,
+        }
+    }
+
+    fn applies_to(self, stack: &StackSummary) -> bool {
+        let last = stack.last_operation.as_ref().map(|last| &last.record);
+        self.follows_from(last).unwrap_or_else(|| stack.drifted > Some(0))
+    }
+}
+
+impl Overview {
+    /// All stacks and formations that the principal may see, by name.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`.
+    pub fn stacks<'a>(
+        &'a self,
+        principal: &'a Principal,
+        project: Option<&'a ProjectId>,
+    ) -> BoxFuture<'a, Result<Vec<StackSummary>, ControlError>> {
+        Box::pin(async move {
+            let filter = StackFilter { project_id: project.cloned(), ..StackFilter::default() };
+            Ok(self.stack_page(principal, &filter, usize::MAX, 0).await?.items)
+        })
+    }
+
+    /// A page of those that pass a filter.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`.
+    pub fn stack_page<'a>(
+        &'a self,
+        principal: &'a Principal,
+        filter: &'a StackFilter,
+        limit: usize,
+        offset: usize,
+    ) -> BoxFuture<'a, Result<Page<StackSummary>, ControlError>> {
+        Box::pin(async move {
+            let project = authorise::project_of(principal, filter.project_id.as_ref())?;
+            let mut stacks = self.visible(principal, &project, filter.stack.as_deref()).await?;
+            if let Some(search) = filter.search.as_deref().map(str::to_lowercase) {
+                stacks.retain(|stack| stack.name.to_lowercase().contains(&search));
+            }
+            if let Some(environment) = &filter.environment {
+                let members = self.members_of(&project, environment).await?;
+                stacks.retain(|stack| members.contains(&stack.id));
+            }
+            match filter.status {
+                None => {}
+                Some(status) if status.follows_from(None).is_some() => {
+                    let last = self.last_operations(principal, &project, &stacks).await?;
+                    stacks.retain(|stack| status.follows_from(last.get(&stack.id)) == Some(true));
+                }
+                Some(status) => {
+                    let mut all = self.summaries(principal, &project, &stacks).await?;
+                    all.retain(|stack| status.applies_to(stack));
+                    return Ok(page_of(all, limit, offset));
+                }
+            }
+            let Page { items, total } = page_of(stacks, limit, offset);
+            Ok(Page { items: self.summaries(principal, &project, &items).await?, total })
+        })
+    }
+
+    /// The stacks and formations of an environment.
+    async fn members_of(
+        &self,
+        project: &ProjectId,
+        environment: &str,
+    ) -> Result<BTreeSet<StackId>, ControlError> {
+        let mut formations = live_formations(&*self.reader, project).await?;
+        formations.retain(|record| {
+            record.doc.environment.as_ref().is_some_and(|own| own.to_string() == environment)
+        });
+        let mut members = StackFacet::Environment(environment).ids(&*self.reader, project).await?;
+        members.extend(formations.into_iter().map(|record| record.id));
+        Ok(members)
+    }
+
+    /// Summarises some stacks, in their order. One that was destroyed meanwhile is left out.
+    async fn summaries(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        stacks: &[VisibleStack],
+    ) -> Result<Vec<StackSummary>, ControlError> {
+        let required = Requirements::load(&*self.reader, project).await?;
+        let named = self.stacks.policies_in(project).await?;
+        let last = self.last_operations(principal, project, stacks).await?;
+        let commands = self.commands_of(&last).await?;
+        let mut summaries = Vec::new();
+        for batch in self.batches(project, stacks).await? {
+            let ids: Vec<StackId> = batch.iter().map(|stack| stack.id.clone()).collect();
+            let names: Vec<String> = ids.iter().map(ToString::to_string).collect();
+            let mut records = self.reader.objects_by_id(&names).await?;
+            let mut rows =
+                self.reader.rows_of_stacks(&ids).await?.into_iter().filter(Row::is_live).peekable();
+            let known = KnownDrift::load_several(&*self.reader, &ids).await?;
+            for (stack, known) in batch.iter().zip(known) {
+                let rows: Vec<Row> =
+                    std::iter::from_fn(|| rows.next_if(|row| row.stack == stack.id)).collect();
+                let Some(object) = records.remove(stack.id.as_str()) else { continue };
+                let (record, environment) = if stack.is_formation {
+                    (None, FormationRecord::decode(object)?.doc.environment.map(|name| name.to_string()))
+                } else {
+                    let record = StackRecord::from(StackDoc::decode(object)?);
+                    let environment = record.doc.owner().environment;
+                    (Some(record), environment)
+                };
+                let drifted =
+                    || rows.iter().filter_map(|row| self.pipeline.drift.stored_drift(row, &known)).count();
+                let expiry = (record.as_ref())
+                    .filter(|record| !record.doc.policies_paused)
+                    .and_then(|record| expiry::end(&named.acting_on(&record.doc), record.created_at));
+                summaries.push(StackSummary {
+                    name: stack.name.clone(),
+                    formation: stack.is_formation.then(|| stack.id.clone()),
+                    environment,
+                    resources: rows.len(),
+                    types: rows.iter().map(|row| row.type_name.clone()).collect(),
+                    drifted: stack.may_plan.then(drifted),
+                    expires_at: expiry.map(|expiry| expiry.at),
+                    requires_approval: required.stacks.contains_key(&stack.name),
+                    last_operation: last.get(&stack.id).and_then(|record| commands.get(&record.id)).cloned(),
+                    description: record.and_then(|record| record.doc.description),
+                });
+            }
+        }
+        Ok(summaries)
+    }
+
+    /// Splits some stacks into runs whose rows can be read at once.
+    async fn batches<'s>(
+        &self,
+        project: &ProjectId,
+        stacks: &'s [VisibleStack],
+    ) -> Result<Vec<&'s [VisibleStack]>, ControlError> {
+        let filter = UseFilter::Stacks(stacks.iter().map(|stack| stack.id.clone()).collect());
+        let mut sizes: BTreeMap<StackId, usize> = BTreeMap::new();
+        for used in self.reader.target_uses(project, filter).await? {
+            *sizes.entry(used.stack).or_default() += used.rows;
+        }
+        let mut held = 0;
+        let ends_batch = |stack: &VisibleStack| {
+            held += sizes.get(&stack.id).copied().unwrap_or_default();
+            let is_full = held >= MAX_ROWS;
+            if is_full {
+                held = 0;
+            }
+            is_full
+        };
+        Ok(stacks.split_inclusive(ends_batch).collect())
+    }
+
+    /// The latest operation on each stack that the caller may follow.
+    async fn last_operations(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        stacks: &[VisibleStack],
+    ) -> Result<BTreeMap<StackId, OperationRecord>, ControlError> {
+        let keys: Vec<HistoryKey> =
+            stacks.iter().map(|stack| HistoryKey::of_stack(project, &stack.name)).collect();
+        let newest = self.reader.newest_operations(&keys).await?;
+        let mut found = BTreeMap::new();
+        for (stack, key) in stacks.iter().zip(&keys) {
+            let fits =
+                |record: &OperationRecord| record.stacks.contains(&stack.id) && follows(principal, record);
+            // The latest one is nearly always the answer.
+            let mut last = newest.get(key).filter(|record| fits(record)).cloned();
+            if last.is_none() {
+                let entries = self.reader.history(key, None, MAX_SEARCHED).await?;
+                last = entries.into_iter().filter_map(|entry| entry.operation.ok()).find(fits);
+            }
+            found.extend(last.map(|record| (stack.id.clone(), record)));
+        }
+        Ok(found)
+    }
+
+    /// The last operations of some stacks, as commands.
+    async fn commands_of(
+        &self,
+        last: &BTreeMap<StackId, OperationRecord>,
+    ) -> Result<BTreeMap<OperationId, CommandView>, ControlError> {
+        let distinct: BTreeMap<&OperationId, &OperationRecord> =
+            last.values().map(|record| (&record.id, record)).collect();
+        let records = distinct.into_values().cloned().collect();
+        let listed = self.operations.listed(records, usize::MAX).await?;
+        Ok(listed.commands.into_iter().map(|command| (command.record.id.clone(), command)).collect())
+    }
+}
+
+fn page_of<T>(all: Vec<T>, limit: usize, offset: usize) -> Page<T> {
+    Page { total: all.len(), items: all.into_iter().skip(offset).take(limit).collect() }
+}
