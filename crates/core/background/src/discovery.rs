@@ -356,7 +356,7 @@ impl Discovery {
         // Load the former secret paths after the rows: if an object has just left the rows, its record exists by then.
         let mut secret_paths = former_secrets::load(&*self.reader, project).await?;
         for (type_name, digests) in &secrets.digests {
-            secret_paths.add_digests(type_name, &Vec::from_iter(digests.iter().cloned()));
+            secret_paths.add_digests(type_name, &Vec::from_iter(digests.clone()));
         }
         Ok(DiscoverRequest {
             project: project.clone(),

@@ -13,6 +13,7 @@ mod emergencies;
 mod emptied_stacks;
 mod field_hints;
 mod generators;
+mod growth;
 mod guarded_places;
 mod hints;
 mod inferences;

@@ -2,8 +2,13 @@
 
 use crate::world::{Cloud, World, forma};
 use crate::{MINUTE, Paused};
-use formwork_control::{DestroySelector, DriftFound, GraphQuery, Principal, ResourceFilter};
-use formwork_core_model::{Json, Secret, WireCode};
+use formwork_control::{
+    DestroySelector, DriftFound, EnvironmentName, GraphQuery, Principal, ResourceFilter, StackFilter,
+    StackStatus,
+};
+use formwork_core_model::{Json, OperationErrorCode, Secret, WireCode};
+use formwork_plugin::Operation;
+use formwork_scripted_plugin::How;
 use formwork_store::{ListQuery, MemOptions, MemStore, Store};
 use serde_json::json;
 use std::sync::Arc;
@@ -28,6 +33,43 @@ impl World {
             self.control.overview().resources(principal, &filter, 100, 0).await.unwrap().items.into_iter();
         found.map(|(entry, drift)| (entry.label, matches!(drift.unwrap().found, DriftFound::Gone))).collect()
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn stacks_come_in_pages_and_can_be_filtered() {
+    let world = World::with(Cloud::default(), forma("web", 2)).await;
+    for stack in ["db", "cache"] {
+        let mut request = world.request(forma(stack, 1));
+        request.options.environment = Some(EnvironmentName::new("prod").unwrap());
+        let applied = world.control.formae().apply(&world.admin, request).await.unwrap();
+        world.succeeds(&applied.operation.unwrap()).await;
+    }
+    world.put("db0", "edited");
+    world.sync().await;
+    let refusal = How::Refuse(OperationErrorCode::InvalidRequest, "no".to_owned());
+    world.provider.next(Operation::Create, "web2", refusal);
+    let applied = world.control.formae().apply(&world.admin, world.request(forma("web", 3))).await;
+    world.control.operations().wait(&applied.unwrap().operation.unwrap()).await.unwrap();
+    let reader = world.caller("ada", &[allow("stacks:ListStacks", "db")]);
+    let page = async |principal, filter: StackFilter, offset| {
+        let found = world.control.overview().stack_page(principal, &filter, 2, offset).await.unwrap();
+        json!([found.total, found.items.iter().map(|stack| &stack.name).collect::<Vec<_>>()])
+    };
+    let all = StackFilter::default;
+    let of_prod = || StackFilter { environment: Some("prod".to_owned()), ..all() };
+    let that_are = |status| StackFilter { status: Some(status), ..all() };
+
+    assert_eq!(page(&world.admin, all(), 1).await, json!([3, ["db", "web"]]));
+    assert_eq!(page(&world.admin, of_prod(), 0).await, json!([2, ["cache", "db"]]));
+    assert_eq!(page(&world.admin, that_are(StackStatus::Drifted), 0).await, json!([1, ["db"]]));
+    assert_eq!(page(&world.admin, that_are(StackStatus::Failed), 0).await, json!([1, ["web"]]));
+    let search = StackFilter { search: Some("WE".to_owned()), ..all() };
+    assert_eq!(page(&world.admin, search, 0).await, json!([1, ["web"]]));
+    let missing = StackFilter { stack: Some("d".to_owned()), ..all() };
+    assert_eq!(page(&world.admin, missing, 0).await, json!([0, []]));
+    // A total counts only what the caller may see.
+    assert_eq!(page(&reader, of_prod(), 0).await, json!([1, ["db"]]));
+    assert_eq!(page(&reader, that_are(StackStatus::Drifted), 0).await, json!([0, []]));
 }
 
 #[tokio::test(start_paused = true)]

@@ -109,11 +109,11 @@ pub async fn a_read_of_several_gives_the_same_as_single_reads(world: &dyn World)
     let stacks: Vec<StackId> = names.iter().map(|name| name.as_str().into()).collect();
     let singly = [reader.rows(&"b".into()).await.unwrap(), reader.rows(&"a".into()).await.unwrap()];
     assert_eq!(reader.rows_of_stacks(&stacks).await.unwrap(), singly.concat());
-    assert_eq!(Vec::from_iter(reader.objects_by_id(&names).await.unwrap().into_keys()), ["a"]);
+    assert_eq!(reader.objects_by_id(&names).await.unwrap().into_keys().collect::<Vec<_>>(), ["a"]);
 
     let keys = [HistoryKey::new("test", "", ""), HistoryKey::new("test", "", "none")];
     let newest = reader.newest_operations(&keys).await.unwrap();
     assert_eq!((newest.len(), &newest[&keys[0]].id), (1, &id("3")));
     let first = reader.first_events(&[id("3"), id("none")]).await.unwrap();
-    assert_eq!(Vec::from_iter(first.into_values()), reader.events(&id("3"), 0, 1).await.unwrap());
+    assert_eq!(first.into_values().collect::<Vec<_>>(), reader.events(&id("3"), 0, 1).await.unwrap());
 }

@@ -51,12 +51,12 @@ impl IndexTables for MemTables<'_> {
 
     fn used_types(&mut self) -> StoreResult<Vec<TypeName>> {
         let types = self.state.stack_targets.iter().map(|((_, at), _)| &at.type_name);
-        Ok(BTreeSet::from_iter(types).into_iter().cloned().collect())
+        Ok(types.collect::<BTreeSet<_>>().into_iter().cloned().collect())
     }
 
     fn used_targets(&mut self) -> StoreResult<Vec<TargetName>> {
         let targets = self.state.stack_targets.iter().map(|((_, at), _)| &at.target);
-        Ok(BTreeSet::from_iter(targets).into_iter().cloned().collect())
+        Ok(targets.collect::<BTreeSet<_>>().into_iter().cloned().collect())
     }
 
     fn key_range(&mut self, range: &KeyRange) -> StoreResult<Vec<(String, String)>> {

@@ -307,6 +307,7 @@ impl RowTables for MemTables<'_> {
         let rows = self.row_ids(stack).filter_map(|id| self.state.rows.get(id));
         let mut rows: Vec<_> = rows.map(|row| Row::clone(row)).collect();
         rows.sort_by_key(|row| row.position);
+        self.listed += rows.len();
         Ok(rows)
     }
 

@@ -87,6 +87,8 @@ struct Inner {
     durable: State,
     /// How many writes there were.
     writes: u64,
+    /// The count that [`MemStore::reads`] returns.
+    reads: u64,
     /// The scheduled faults, by the number of the write.
     faults: BTreeMap<u64, Fault>,
     /// Whether the process is dead.
@@ -133,6 +135,11 @@ impl MemStore {
     /// something counts as one.
     pub fn writes(&self) -> u64 {
         self.shared.lock().writes
+    }
+
+    /// Returns the number of reads, plus that of the rows and objects in the lists that they have returned.
+    pub fn reads(&self) -> u64 {
+        self.shared.lock().reads
     }
 
     /// Schedules a fault for the next write that has none yet.
@@ -206,7 +213,12 @@ impl Shared {
 
 impl Inner {
     fn tables<'a>(&'a mut self, options: &MemOptions) -> MemTables<'a> {
-        MemTables { state: &mut self.volatile, now: options.clock.now(), check_fence: options.check_fence }
+        MemTables {
+            state: &mut self.volatile,
+            now: options.clock.now(),
+            check_fence: options.check_fence,
+            listed: 0,
+        }
     }
 
     fn flush(&mut self, durability: Durability) {
@@ -217,7 +229,7 @@ impl Inner {
 
     /// Gives the leases of `stacks` to another owner, as a takeover by another process would.
     fn simulate_takeover(&mut self, stacks: &[StackId], now: Timestamp) -> Result<(), StoreError> {
-        let mut tables = MemTables { state: &mut self.volatile, now, check_fence: true };
+        let mut tables = MemTables { state: &mut self.volatile, now, check_fence: true, listed: 0 };
         for stack in stacks {
             let Some(mut lease) = tables.lease(stack)? else { continue };
             let Some(holder) = lease.holder else { continue };
@@ -236,6 +248,8 @@ struct MemTables<'a> {
     state: &'a mut State,
     now: Timestamp,
     check_fence: bool,
+    /// How many rows and objects it has returned in lists.
+    listed: usize,
 }
 
 impl Backend for MemStore {
@@ -271,7 +285,10 @@ impl Snapshots for MemStore {
         if inner.gone {
             return Err(Injected::Gone.error("reading"));
         }
-        let answer = job(&mut inner.tables(&self.shared.options));
+        let mut tables = inner.tables(&self.shared.options);
+        let answer = job(&mut tables);
+        let listed = tables.listed as u64;
+        inner.reads += 1 + listed;
         // A reading job changes nothing, and if it did, nobody would see it.
         inner.volatile.undo();
         answer

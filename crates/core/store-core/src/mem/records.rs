@@ -115,6 +115,7 @@ impl ObjectTables for MemTables<'_> {
             in_project && query.linked.as_ref().is_none_or(|link| kept.links.contains(link))
         });
         let Page { items, total } = page(wanted, query.limit, query.offset);
+        self.listed += items.len();
         Ok(Page { items: items.into_iter().map(|kept| kept.object.clone()).collect(), total })
     }
 

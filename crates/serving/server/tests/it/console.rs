@@ -172,6 +172,13 @@ async fn a_formation_is_in_the_overview_of_those_who_may_get_it() {
         (&json!(id), &json!(2), &json!(0))
     );
     assert_eq!(stack["last_operation"]["state"], "Success");
+    assert_eq!(world.get("/overview?limit=1&offset=1").await.body, json!({ "stacks": [], "total": 1 }));
+    let names = json!([{ "name": "s", "formation_id": id, "may_plan": true }]);
+    assert_eq!(
+        world.get("/overview?names=true").await.body,
+        json!({ "stacks": [], "names": names, "types": ["memory"] })
+    );
+    assert_eq!(world.get("/overview?status=odd").await.status, 400);
     let found = world.get("/overview/resources?stack=s&search=m1").await.body;
     assert_eq!((&found["total"], &found["data"][0]["address"]), (&json!(1), &json!("s/memory/M1")));
     let graph = world.get(&format!("/stacks/{id}/graph")).await.body;

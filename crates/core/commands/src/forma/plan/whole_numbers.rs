@@ -140,7 +140,7 @@ impl NumberCheck<'_> {
             {
                 continue;
             }
-            for record in origin.applied_stacks(&*self.reader, &plan.project).await? {
+            for record in origin.applied_stacks(self.reader, &plan.project).await? {
                 let old = &record.doc.label;
                 let suspects: Vec<_> = self
                     .numbers

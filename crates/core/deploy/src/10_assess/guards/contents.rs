@@ -209,7 +209,7 @@ impl Assessor {
         stacks: &BTreeSet<StackId>,
     ) -> Result<Vec<Row>, ControlError> {
         let loaded: BTreeSet<&RowId> = prepared.rows.iter().map(|row| &row.id).collect();
-        let mut others = self.reader.rows_of_stacks(&Vec::from_iter(stacks.iter().cloned())).await?;
+        let mut others = self.reader.rows_of_stacks(&Vec::from_iter(stacks.clone())).await?;
         others.retain(|row| !loaded.contains(&row.id));
         Ok(others)
     }
