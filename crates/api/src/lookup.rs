@@ -78,6 +78,9 @@ pub struct PlannedOutputs {
     pub changed_resources: BTreeMap<String, Vec<String>>,
     /// The targets that are created or changed.
     pub changed_targets: Vec<String>,
+    /// The names of the forma's `RootInputs` that are known only after the apply.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unknown_inputs: Vec<String>,
 }
 
 /// A lookup as a stack was last applied with it.

@@ -149,6 +149,15 @@ impl Context {
         of_subject.or_else(|| nearest_project(&std::env::current_dir().ok()?))
     }
 
+    /// The same context with the project of a directory, if that is one below its own, in the same environment.
+    #[must_use]
+    pub fn of_project_at(self, directory: &Path) -> Self {
+        match self.project().ok().flatten().map(|own| own.inner(directory)) {
+            Some(Ok(Some(inner))) => Self { project: Ok(Some(Arc::new(inner))), ..self },
+            _ => self,
+        }
+    }
+
     /// The name of the selected environment.
     pub fn environment(&self) -> Option<&str> {
         self.project().ok()??.environment()

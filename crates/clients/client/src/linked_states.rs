@@ -99,7 +99,12 @@ impl ReadingRoot<'_> {
             match judge(roots, neighbour, self.own_stacks) {
                 Ok(Some(root)) => linked.add(root, read),
                 Ok(None) => {}
-                Err(reason) => linked.doubts.push(Doubt { address: read.address, reason }),
+                Err(reason) => {
+                    if let (Reason::NoStack(_), Some(address)) = (&reason, &question.address) {
+                        lookups.note_missing_state(address);
+                    }
+                    linked.doubts.push(Doubt { address: read.address, reason });
+                }
             }
         }
         linked.doubts.dedup();

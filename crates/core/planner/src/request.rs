@@ -166,6 +166,8 @@ pub struct PlanOutput {
 pub enum WatchedValue {
     /// This one.
     Known(Json),
+    /// This one, which its resource is declared with. A reference to it is still unknown in the plan.
+    Expected(Json),
     /// A secret.
     Secret,
     /// Only the run can tell.

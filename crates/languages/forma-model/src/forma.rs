@@ -62,6 +62,9 @@ pub struct Forma {
     pub sensitive_variables: Vec<SensitiveVariable>,
     /// The Terraform states that its root modules take the place of.
     pub root_states: Vec<crate::RootState>,
+    /// For a request of planned outputs: references to its resources from roots downstream, by any names. The answer names
+    /// those that are not known before the apply.
+    pub root_inputs: IndexMap<Arc<str>, Expr>,
     /// The files that it was [merged](Self::merge) from, upstream first. Empty for a single forma. The parts have the
     /// `properties`, `inputs` and top-level `outputs` then.
     pub parts: Vec<crate::Part>,

@@ -49,6 +49,8 @@ pub struct PartOwner {
     pub project: String,
     /// The file, relative to that project.
     pub file: String,
+    /// The project's selected environment, if it has any.
+    pub environment: Option<String>,
 }
 
 impl Part {

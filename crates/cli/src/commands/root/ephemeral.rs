@@ -30,7 +30,7 @@ pub(crate) fn supply(session: &Session, command: &Command) {
         _ => false,
     };
     if may_run_root {
-        for (source, variables) in roots_of_project() {
+        for (source, variables) in super::projects().iter().flat_map(|project| roots_of(project)) {
             let names = variables.ephemeral_names();
             let values = of_environment(|name| names.iter().any(|own| own == name));
             context().ephemeral.supply(EphemeralValues { source: Some(source), ..values });
@@ -46,8 +46,9 @@ pub(crate) fn supply_for_plan(plan: &str, arguments: &FormaApply) -> Result<(), 
         add_names(&serde_json::from_str(plan).unwrap_or_default(), &mut names);
     }
     // The plan of a destroy has no declaration.
-    let roots = roots_of_project();
-    names.extend(roots.iter().flat_map(|(_, variables)| variables.ephemeral_names()));
+    let roots = context().pkl_project().map(|project| roots_of(&project)).unwrap_or_default();
+    let below: Vec<_> = super::projects().iter().skip(1).flat_map(|project| roots_of(project)).collect();
+    names.extend(roots.iter().chain(&below).flat_map(|(_, variables)| variables.ephemeral_names()));
     let other = given.property.iter().find(|flag| !names.contains(&flag.name));
     if other.is_some() || names.is_empty() && !given.var_files.paths.is_empty() {
         let flag = other.map_or_else(|| "--var-file".to_owned(), |flag| format!("--property {}", flag.name));
@@ -125,12 +126,11 @@ fn of_environment(wanted: impl Fn(&str) -> bool) -> EphemeralValues {
     values
 }
 
-/// The source and the variables of each root of the nearest project. One that cannot be read has none, which its run reports.
-fn roots_of_project() -> Vec<(String, Variables)> {
-    let Some(project) = context().pkl_project() else { return Vec::new() };
-    let lock = Lock::read(&project).ok().flatten().unwrap_or_default();
+/// The source and the variables of each root of a project. One that cannot be read has none, which its run reports.
+fn roots_of(project: &Path) -> Vec<(String, Variables)> {
+    let lock = Lock::read(project).ok().flatten().unwrap_or_default();
     let read = |source: &String| {
-        let root = Root::read(&project, &project.join(source)).ok()?;
+        let root = Root::read(project, &project.join(source)).ok()?;
         let variables = Variables::of_files(&root, &[]).ok()?;
         Some((root.source, variables))
     };

@@ -15,6 +15,8 @@ pub(super) use variables::automatic_files;
 use super::{module, provider};
 use crate::error::{CommandError, ModuleError};
 use crate::ui::notice;
+use formwork_client::forma::all::listed_files;
+use formwork_client::project::definition::nearest_project;
 use formwork_client::project::lock::{self, Lock};
 use formwork_client::project::modules;
 use formwork_client::roots::{RootDescription, RootRequest};
@@ -115,6 +117,19 @@ impl Root {
         }
         Ok(is_new)
     }
+}
+
+/// The directory of the command's project, followed by those of the projects below it that have formae which it lists.
+fn projects() -> Vec<PathBuf> {
+    let context = crate::context::context();
+    let mut all = Vec::from_iter(context.pkl_project());
+    for file in listed_files(&context).unwrap_or_default() {
+        let project = file.canonicalize().ok().and_then(|file| nearest_project(file.parent()?));
+        if let Some(project) = project.filter(|project| !all.contains(project)) {
+            all.push(project);
+        }
+    }
+    all
 }
 
 /// Creates the directory of installed modules. A session loads the plugin that runs them only if it finds that or a provider.

@@ -12,7 +12,7 @@ use formwork_client::project::definition::nearest_project;
 use formwork_client::project::lock::{self, Lock, LockedPlugin};
 use formwork_module_install::Bundle;
 use formwork_provider_install::{Address, Constraint, TERRAFORM_LOCK, TerraformLock, Version};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// Installs and locks the providers that the roots of a command's project have come to need. A session knows only the
@@ -26,12 +26,11 @@ pub(crate) async fn prepare(command: &Command) -> Result<(), CommandError> {
     }
     // A saved plan has chosen its providers, and only its roots may have to be installed.
     if matches!(command, Command::Static(Static::Apply(arguments)) if arguments.plan.is_some()) {
-        let lock = context().pkl_project().and_then(|project| Lock::read(&project).ok()?);
-        return if lock.is_some_and(|lock| !lock.roots().is_empty()) {
-            super::create_store()
-        } else {
-            Ok(())
+        let projects = super::projects();
+        let has_roots = |project: &PathBuf| {
+            Lock::read(project).is_ok_and(|lock| lock.is_some_and(|lock| !lock.roots().is_empty()))
         };
+        return if projects.iter().any(has_roots) { super::create_store() } else { Ok(()) };
     }
     let files = match command {
         // The command itself reports a list that cannot be read.
@@ -42,10 +41,35 @@ pub(crate) async fn prepare(command: &Command) -> Result<(), CommandError> {
     };
     let projects: BTreeSet<PathBuf> =
         files.iter().filter_map(|file| nearest_project(file.canonicalize().ok()?.parent()?)).collect();
-    for directory in projects {
-        prepare_project(&directory).await?;
+    for directory in &projects {
+        prepare_project(directory).await?;
+    }
+    if matches!(command, Command::Static(command) if all_flags(command).is_some()) {
+        crate::context::use_providers(shared_versions(&projects)?);
     }
     Ok(())
+}
+
+/// The locked versions of the providers of several projects. One plan has one version of each, and a newer one would write
+/// states that the other project could not read alone.
+fn shared_versions(projects: &BTreeSet<PathBuf>) -> Result<BTreeMap<String, String>, CommandError> {
+    let mut versions: BTreeMap<String, (String, &Path)> = BTreeMap::new();
+    for project in projects {
+        let Ok(Some(lock)) = Lock::read(project) else { continue };
+        for (name, version) in lock.provider_versions() {
+            let (known, first) = versions.entry(name.clone()).or_insert_with(|| (version.clone(), project));
+            if *known != version {
+                return Err(CommandError::Unavailable(format!(
+                    "`{}` locks {name} {known} and `{}` locks {version}, but one plan has one version of a provider. Upgrade \
+                     the older one with `tofu init -upgrade -backend=false` in its root module, or else with `formwork \
+                     provider upgrade`",
+                    first.display(),
+                    project.display()
+                )));
+            }
+        }
+    }
+    Ok(versions.into_iter().map(|(name, (version, _))| (name, version)).collect())
 }
 
 /// The same for the project in one directory.

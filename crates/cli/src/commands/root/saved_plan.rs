@@ -120,9 +120,30 @@ async fn check_root(source: &str, checksum: &str, verb: &str) -> Result<(), Comm
         planned_in.as_ref().is_none_or(|other| !other.is_dir() || checkouts::are_of_one_project(own, other))
             || checkouts::was_seen_in(&directory, checksum, own)
     };
-    let own = context().pkl_project().filter(is_clone);
-    let mut projects = own.into_iter().chain(planned_in);
-    let Some(project) = projects.find(|project| project.join(source).is_dir()) else { return Ok(()) };
+    let has_root = |project: &PathBuf| project.join(source).is_dir();
+    let mut projects: Vec<PathBuf> =
+        super::projects().into_iter().filter(is_clone).filter(has_root).collect();
+    if projects.is_empty() {
+        projects.extend(planned_in.filter(has_root));
+    }
+    // Roots that were imported separately all have the source `.`, so any of them may be meant.
+    let mut refusal = None;
+    let mut is_found = false;
+    for project in &projects {
+        match check_in(project, source, checksum, verb).await {
+            Ok(()) => is_found = true,
+            // The listing project is the least likely, and comes first.
+            Err(error) => refusal = Some(error),
+        }
+    }
+    refusal.filter(|_| !is_found).map_or(Ok(()), Err)
+}
+
+/// Checks one root in one project, and records that it runs there.
+async fn check_in(project: &Path, source: &str, checksum: &str, verb: &str) -> Result<(), CommandError> {
+    let directory = modules::store()?;
+    let store = Store::new(directory.clone(), modules::CLASS_FILE);
+    let installed = store.intact(checksum);
     let again = format!("Check out the commit that was planned, or run `{} {verb}` again", hint::program());
     if let Some(planned) = installed {
         if let Some(file) = planned.difference_from(&project.join(source)) {
@@ -132,7 +153,7 @@ async fn check_root(source: &str, checksum: &str, verb: &str) -> Result<(), Comm
             )));
         }
     } else {
-        let Some(planned) = packaged(&project, source, checksum).await? else {
+        let Some(planned) = packaged(project, source, checksum).await? else {
             return Err(CommandError::Unavailable(format!(
                 "the plan was made for other code: the files or the remote modules of the root module `{source}` differ in \
                  `{}`. {again}, without uncommitted files in the root's directory. If the plan's variables name files, \
@@ -143,24 +164,26 @@ async fn check_root(source: &str, checksum: &str, verb: &str) -> Result<(), Comm
         };
         store.install_unaccepted(&planned).map_err(ModuleError::from)?;
     }
-    checkouts::record(&directory, checksum, &project)
+    checkouts::record(&directory, checksum, project)
         .map_err(|source| CommandError::Write { path: directory.join(checksum), source })
 }
 
 /// The version of a root that has this checksum, if its checkout has that.
 async fn packaged(project: &Path, source: &str, checksum: &str) -> Result<Option<Bundle>, CommandError> {
     let root = Root::read(project, &project.join(source))?;
-    let mut options = root.options(&Variables::of_files(&root, &environment_files(&root))?, true)?;
+    let var_files = context().of_project_at(project).var_files(&[]);
+    let mut options =
+        root.options(&Variables::of_files(&root, &environment_files(&root, &var_files))?, true)?;
     // The plan took the environment's own files as variables, so its package lacks them.
-    options.excluded.extend(context().var_files(&[]).iter().filter_map(|path| path.canonicalize().ok()));
+    options.excluded.extend(var_files.iter().filter_map(|path| path.canonicalize().ok()));
     Ok(root.bundle(options, None).await?.0.narrowed_to(checksum, &root.directory))
 }
 
 /// The variable files that the selected environment names for a root. Their values may name files of its package.
-fn environment_files(root: &Root) -> Vec<PathBuf> {
+fn environment_files(root: &Root, var_files: &[PathBuf]) -> Vec<PathBuf> {
     let mut files = Vec::new();
-    for path in context().var_files(&[]) {
-        let values: Value = serde_json::from_str(&text::read(&path).unwrap_or_default()).unwrap_or_default();
+    for path in var_files {
+        let values: Value = serde_json::from_str(&text::read(path).unwrap_or_default()).unwrap_or_default();
         let named = values["rootVarFiles"].as_array().into_iter().flatten().filter_map(Value::as_str);
         files.extend(named.map(|name| root.directory.join(name)).filter(|file| file.is_file()));
     }

@@ -45,6 +45,8 @@ pub(crate) struct LookupTrace {
     pub(crate) resources: BTreeSet<(String, String)>,
     /// The stored targets at which it has read data sources.
     pub(crate) targets: BTreeSet<String>,
+    /// The addresses of the states that its roots read, and whose roots are in the checkout but have no stack.
+    pub(crate) missing_states: BTreeSet<String>,
     pub(crate) reads_data: bool,
     /// The kind of the lookup that the server has rejected.
     pub(crate) rejected: Option<LookupKind>,

@@ -10,6 +10,13 @@ impl Lookups {
         matches!(self.source, AnswerSource::Server(_))
     }
 
+    /// Notes that a root reads the state of one that has no stack yet, so that `--all` can apply that one first.
+    pub(crate) fn note_missing_state(&self, address: &str) {
+        if let Some(gate) = &self.gate {
+            gate.trace().missing_states.insert(address.to_owned());
+        }
+    }
+
     /// The roots that have, or may have, a state.
     pub(crate) fn imported_roots(&self, question: &StateQuestion) -> Result<Vec<ImportedRoot>, ClientError> {
         let AnswerSource::Server(server) = &self.source else { return Ok(Vec::new()) };

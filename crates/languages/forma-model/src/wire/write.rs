@@ -95,6 +95,7 @@ fn write_forma(forma: &Forma, secrets: Secrets) -> Json {
         ("KnownStacks", json!(known(&forma.known_stacks))),
         ("KnownTargets", json!(known(&forma.known_targets))),
         ("Outputs", outputs(&forma.outputs, secrets)),
+        ("RootInputs", outputs(&forma.root_inputs, secrets)),
         ("HasIgnoredOutputs", json!(forma.has_ignored_outputs.then_some(true))),
         ("SourceInputs", if secrets == Secrets::Clear { json!(forma.inputs) } else { Json::Null }),
         (

@@ -265,6 +265,7 @@ async fn planned_outputs(
     for (stack, labels) in planned.changed_resources {
         view.changed_resources.insert(stack, labels.into_iter().collect());
     }
+    view.unknown_inputs = planned.unknown_inputs;
     view.changed_targets.extend(planned.changed_targets);
     let mut answer = wire::PlannedOutputsAnswer::default();
     answer.planned_outputs = Some(view);

@@ -7,6 +7,7 @@ use super::attempt::{Attempt, Ending, Evaluator, Purpose};
 use super::files::{self, ListedFile};
 use super::graph::{Graph, Name};
 use super::planned::Planned;
+use super::root_inputs::RootInput;
 use super::{AllFormae, AllInput, Member};
 use crate::context::{BoxFuture, Context};
 use crate::error::{AllError, LoadError};
@@ -202,7 +203,7 @@ impl<'a> Assembly<'a> {
             }
             members.push(member);
         }
-        let mut evaluated = merged(parts)?;
+        let mut evaluated = self.merged(parts)?;
         evaluated.forma.waiting = waiting;
         Ok((AllFormae { evaluated, members, skipped }, self.evaluator.unchecked.into_iter().collect()))
     }
@@ -393,7 +394,12 @@ impl<'a> Assembly<'a> {
         if is_apply {
             let mut unplanned = self.providers(at, &attempt.trace);
             unplanned.retain(|other| self.is_included(*other) && !self.planned.formae.contains(other));
+            let inputs = self.root_inputs(at);
+            let unasked =
+                inputs.iter().filter(|(_, input)| !self.planned.asked_inputs.contains(&input.name()));
+            unplanned.extend(unasked.map(|(owner, _)| *owner));
             changing = self.changes_read(at, &attempt.trace);
+            changing.extend(self.awaited_by_roots(at, &attempt.trace));
             if !unplanned.is_empty() {
                 return self.plan(unplanned).map(Some);
             }
@@ -446,6 +452,33 @@ impl<'a> Assembly<'a> {
         found
     }
 
+    /// The references of a read forma's roots into other formae that are included, each with that forma.
+    fn root_inputs(&self, at: usize) -> Vec<(usize, RootInput)> {
+        let State::Read(attempt) = &self.entries[at].state else { return Vec::new() };
+        let Ending::Evaluated(forma) = &attempt.ending else { return Vec::new() };
+        let with_owner = |input: RootInput| {
+            let owner = self.graph.owner(&Name::Stack(input.stack.clone()))?;
+            self.is_included(owner).then_some((owner, input))
+        };
+        RootInput::all(forma).into_iter().filter_map(with_owner).collect()
+    }
+
+    /// The things without which a forma's roots cannot be planned: unknown inputs, and roots whose states they read.
+    fn awaited_by_roots(&self, at: usize, trace: &LookupTrace) -> BTreeSet<Awaited> {
+        let mut found = BTreeSet::new();
+        for (_, input) in self.root_inputs(at) {
+            let name = input.name();
+            if self.planned.unknown_inputs.contains(&name) && self.planned.changes_stack(&input.stack) {
+                let output = name.strip_prefix(&format!("{}/", input.stack)).map(str::to_owned);
+                found.insert(Awaited { stack: input.stack, output });
+            }
+        }
+        let owners =
+            trace.missing_states.iter().filter_map(|own| self.graph.owner(&Name::State(own.clone())));
+        found.extend(owners.filter(|owner| self.is_included(*owner)).flat_map(|owner| self.whole(owner)));
+        found
+    }
+
     fn was_applied(&self, at: usize) -> bool {
         self.applied.iter().flatten().any(|stack| {
             self.entries[at].listed.has_applied(stack) || self.graph.stacks(at).any(|own| own == stack.stack)
@@ -462,7 +495,14 @@ impl<'a> Assembly<'a> {
                 self.planned.formae.insert(at);
             }
         }
-        Ok(Step::Plan(Box::new(merged(parts)?)))
+        let mut evaluated = self.merged(parts)?;
+        // One plan answers for all roots that are read by now.
+        let inputs: Vec<_> = self.positions().flat_map(|at| self.root_inputs(at)).collect();
+        for (_, input) in inputs.into_iter().filter(|(owner, _)| wanted.contains(owner)) {
+            evaluated.forma.root_inputs.insert(input.name().into(), input.value());
+            self.planned.asked_inputs.insert(input.name());
+        }
+        Ok(Step::Plan(Box::new(evaluated)))
     }
 
     /// Finds out more about the names that keep every remaining forma from being settled.
@@ -477,10 +517,17 @@ impl<'a> Assembly<'a> {
             }
             return Ok(None);
         }
-        let unresolved = self.unresolved_of(&open);
+        let mut unresolved = self.unresolved_of(&open);
         if unresolved.is_empty() {
             return Err(self.cycle(&open));
         }
+        // Only a whole evaluation shows the states of a forma's roots, so these names are the last to be given up.
+        let is_state = |name: &Name| matches!(name, Name::State(_));
+        if unresolved.iter().all(is_state) {
+            self.resolve_states(&open, unresolved);
+            return Ok(None);
+        }
+        unresolved.retain(|name| !is_state(name));
         let opaque = self.opaque();
         if opaque.is_empty() || self.evaluator.purpose != Purpose::Apply {
             self.graph.assume_outside(unresolved);
@@ -510,6 +557,21 @@ impl<'a> Assembly<'a> {
         Ok(None)
     }
 
+    /// Lets a reader of an undeclared state wait for the formae that could not be evaluated, since one may have that root.
+    fn resolve_states(&mut self, open: &BTreeSet<usize>, states: BTreeSet<Name>) {
+        let blockers: Vec<usize> =
+            self.positions().filter(|at| self.blocks(*at) && !self.entries[*at].is_evaluated).collect();
+        let is_reader =
+            |at: &usize| self.entries[*at].earlier.is_none() && self.graph.unresolved(*at).next().is_some();
+        match open.iter().copied().find(is_reader).filter(|_| !blockers.is_empty()) {
+            Some(at) => {
+                self.entries[at].is_selected = true;
+                self.conclude(at, self.blocked_by(&blockers));
+            }
+            None => self.graph.assume_outside(states),
+        }
+    }
+
     fn unresolved_of(&self, formae: &BTreeSet<usize>) -> BTreeSet<Name> {
         formae.iter().flat_map(|at| self.graph.unresolved(*at)).cloned().collect()
     }
@@ -522,11 +584,16 @@ impl<'a> Assembly<'a> {
         });
         AllError::Cycle { links: links.collect() }
     }
-}
 
-fn merged(parts: Vec<(String, Forma, Vec<Arc<str>>)>) -> Result<Evaluated, AllError> {
-    let forma = Forma::merge(parts).map_err(|MergeError { diagnostics, map }| {
-        AllError::Whole(Box::new(LoadError::Invalid { diagnostics, map }))
-    })?;
-    Ok(Evaluated { drawn: Arc::new(forma.drawable()), forma })
+    fn merged(&self, parts: Vec<(String, Forma, Vec<Arc<str>>)>) -> Result<Evaluated, AllError> {
+        let mut forma = Forma::merge(parts).map_err(|MergeError { diagnostics, map }| {
+            AllError::Whole(Box::new(LoadError::Invalid { diagnostics, map }))
+        })?;
+        for listed in self.entries.iter().map(|entry| &entry.listed).filter(|own| own.owner.is_some()) {
+            if let Some(part) = forma.parts.iter_mut().find(|part| part.source == listed.source) {
+                part.owner.clone_from(&listed.owner);
+            }
+        }
+        Ok(Evaluated { drawn: Arc::new(forma.drawable()), forma })
+    }
 }

@@ -4,6 +4,7 @@ use crate::context::{Context, Notice, Observer};
 use crate::error::{AllError, Overrun};
 use crate::project_file::Project;
 use formwork_api::StackOutputs;
+use formwork_forma::PartOwner;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,6 +17,8 @@ pub(super) struct ListedFile {
     pub(super) source: String,
     /// The positions of those that it is declared to come after.
     pub(super) after: BTreeSet<usize>,
+    /// Its own project, if it is in one below the listing one.
+    pub(super) owner: Option<PartOwner>,
     pub(super) context: Context,
 }
 
@@ -33,16 +36,23 @@ pub(super) fn listed(context: &Context) -> Result<Vec<ListedFile>, AllError> {
     for forma in formae {
         let path = project.directory().join(&forma.source);
         let mut context = context.clone().with_observer(Arc::clone(&observer));
+        let mut owner = None;
         // An imported root is a project of its own, with its own variable files.
         if let Some(inner) = project.inner(&path)? {
             if inner.names_state() && !inner.shares_state_with(project) {
                 return Err(AllError::OtherState { file: forma.source, path: inner.path().to_owned() });
             }
+            let real = path.canonicalize().unwrap_or_else(|_| path.clone());
+            owner = Some(PartOwner {
+                project: inner.id().to_owned(),
+                file: real.strip_prefix(inner.directory()).unwrap_or(&real).display().to_string(),
+                environment: inner.environment().map(str::to_owned),
+            });
             context.project = Ok(Some(Arc::new(inner)));
         }
         let file = path.strip_prefix(&here).unwrap_or(&path).to_owned();
         context.subject = Some(file.clone());
-        all.push(ListedFile { file, source: forma.source, after: forma.after, context });
+        all.push(ListedFile { file, source: forma.source, after: forma.after, owner, context });
     }
     Ok(all)
 }

@@ -12,6 +12,8 @@ pub(super) enum Name {
     Stack(String),
     Target(String),
     Policy(String),
+    /// The Terraform state with this address, whose place a root takes.
+    State(String),
 }
 
 impl fmt::Display for Name {
@@ -20,6 +22,7 @@ impl fmt::Display for Name {
             Self::Stack(label) => write!(formatter, "the stack `{label}`"),
             Self::Target(label) => write!(formatter, "the target `{label}`"),
             Self::Policy(label) => write!(formatter, "the policy `{label}`"),
+            Self::State(_) => formatter.write_str("the Terraform state"),
         }
     }
 }
@@ -37,6 +40,7 @@ impl Name {
         let mut names: BTreeSet<Self> = stacks.map(|label| Self::Stack(label.to_owned())).collect();
         names.extend(forma.targets.iter().map(|target| Self::Target(target.label.to_string())));
         names.extend(forma.policies.iter().map(|policy| Self::Policy(policy.label.to_string())));
+        names.extend(forma.root_states.iter().filter_map(|state| state.address.clone()).map(Self::State));
         names
     }
 
@@ -76,7 +80,8 @@ impl Name {
     /// The names that an evaluation's lookups depend on.
     pub(super) fn looked_up_by(trace: &LookupTrace) -> impl Iterator<Item = Self> + '_ {
         let stacks = trace.stacks.iter().chain(trace.resources.iter().map(|(stack, _)| stack));
-        stacks.cloned().map(Self::Stack).chain(trace.targets.iter().cloned().map(Self::Target))
+        let states = trace.missing_states.iter().cloned().map(Self::State);
+        stacks.cloned().map(Self::Stack).chain(states).chain(trace.targets.iter().cloned().map(Self::Target))
     }
 }
 

@@ -9,6 +9,7 @@
 //! | `attempt.rs` | evaluate one forma, and find out whether it reads an unknown output |
 //! | `graph.rs` | which forma declares the names that another one needs; cycles |
 //! | `planned.rs` | the planned outputs and changes so far |
+//! | `root_inputs.rs` | the references that must be known before a root is planned |
 //! | `assembly.rs` | the order of evaluations and plans, and who waits |
 
 mod assembly;
@@ -16,6 +17,7 @@ mod attempt;
 mod files;
 mod graph;
 mod planned;
+mod root_inputs;
 
 pub use crate::error::AllError;
 

@@ -12,6 +12,9 @@ use std::sync::Arc;
 pub(super) struct Planned {
     /// The positions of the formae.
     pub(super) formae: BTreeSet<usize>,
+    /// The names of the inputs of roots that a plan was asked about, and of those that it does not know.
+    pub(super) asked_inputs: BTreeSet<String>,
+    pub(super) unknown_inputs: BTreeSet<String>,
     outputs: BTreeMap<String, Arc<Json>>,
     changed_resources: BTreeMap<String, Vec<String>>,
     changed_targets: BTreeSet<String>,
@@ -25,6 +28,7 @@ impl Planned {
         self.outputs.extend(planned.outputs.into_iter().map(|(stack, values)| (stack, Arc::new(values))));
         self.changed_resources.extend(planned.changed_resources);
         self.changed_targets.extend(planned.changed_targets);
+        self.unknown_inputs.extend(planned.unknown_inputs);
         Ok(())
     }
 

@@ -30,6 +30,8 @@ pub struct PlannedOutputs {
     pub changed_resources: BTreeMap<String, BTreeSet<String>>,
     /// The targets that it creates or changes.
     pub changed_targets: BTreeSet<String>,
+    /// The names of the [`Forma::root_inputs`] that are known only after the apply.
+    pub unknown_inputs: Vec<String>,
 }
 
 /// The references that the planner must resolve for the planned outputs of a forma.
@@ -38,7 +40,7 @@ pub(in crate::forma) fn watched_references(forma: &Forma) -> Vec<Ref> {
         return Vec::new();
     }
     let public = forma.all_outputs().filter(|output| !is_secret(output.value));
-    public.flat_map(|output| references(output.value)).collect()
+    public.map(|output| output.value).chain(forma.root_inputs.values()).flat_map(references).collect()
 }
 
 /// The stacks whose outputs a forma decides.
@@ -66,6 +68,14 @@ impl OutputForecast<'_> {
         for stack in own_stacks(self.forma) {
             let outputs = self.of_stack(&stack, &mut rows).await?;
             all.outputs.insert(stack, outputs);
+        }
+        let is_unknown = |reference: &Ref| {
+            matches!(self.foreseen(reference), Some(WatchedValue::Unknown | WatchedValue::Expected(_)))
+        };
+        for (name, value) in &self.forma.root_inputs {
+            if references(value).iter().any(is_unknown) {
+                all.unknown_inputs.push(name.to_string());
+            }
         }
         let plan = &self.planned.plan;
         let is_change =
@@ -150,7 +160,9 @@ impl OutputForecast<'_> {
                 return shown(rows, reference);
             }
             match self.foreseen(reference) {
-                Some(WatchedValue::Known(value)) => Operand::Known(value.clone()),
+                Some(WatchedValue::Known(value) | WatchedValue::Expected(value)) => {
+                    Operand::Known(value.clone())
+                }
                 _ => Operand::Pending,
             }
         };

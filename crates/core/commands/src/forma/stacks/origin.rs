@@ -45,8 +45,9 @@ impl Origin {
     /// This origin with the file of a part, and with its project if it has one of its own.
     #[must_use]
     pub(in crate::forma) fn of_part(&self, part: Option<&Part>) -> Self {
-        if let Some(PartOwner { project, file }) = part.and_then(|part| part.owner.clone()) {
-            return Self { project: Some(project), file: Some(file), ..self.clone() };
+        if let Some(PartOwner { project, file, environment }) = part.and_then(|part| part.owner.clone()) {
+            let environment = environment.and_then(|name| EnvironmentName::new(&name).ok());
+            return Self { project: Some(project), file: Some(file), environment, take_over: self.take_over };
         }
         let file = part.map(|part| &part.source).or(self.file.as_ref());
         Self { file: file.cloned(), ..self.clone() }

@@ -37,9 +37,13 @@ impl Resolver<'_, '_> {
             RefValue::Value(_) if declared.is_none() && self.has_drifted(node, reference) => {
                 RefValue::Unknown
             }
-            RefValue::Unknown => declared
-                .filter(|value| self.is_returned_as_sent(node, reference, value))
-                .map_or(RefValue::Unknown, |value| select(value, reference.json.as_ref())),
+            RefValue::Unknown => {
+                let expected = declared.filter(|value| self.is_returned_as_sent(node, reference, value));
+                match expected.map_or(RefValue::Unknown, |value| select(value, reference.json.as_ref())) {
+                    RefValue::Value(value) => return WatchedValue::Expected(value),
+                    other => other,
+                }
+            }
             known => known,
         };
         match value {

@@ -1,0 +1,55 @@
+//! The values that roots take from other stacks by reference. Terraform cannot plan a root while one of them is unknown.
+
+use formwork_core_model::group::{CallView, is_module_call};
+use formwork_core_model::{Expr, ExprLeaf, Part, Ref, RefTarget};
+use formwork_forma::Forma;
+
+/// A reference in a root's properties to a resource of another stack.
+#[derive(Clone)]
+pub(super) struct RootInput {
+    pub(super) stack: String,
+    reference: Ref,
+}
+
+impl RootInput {
+    /// Those of a forma's roots.
+    pub(super) fn all(forma: &Forma) -> Vec<Self> {
+        let mut found = Vec::new();
+        for call in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
+            if CallView::of(&call.properties).is_root() {
+                add(&call.properties, &mut found);
+            }
+        }
+        found
+    }
+
+    /// Its name among [`Forma::root_inputs`], such as `database/main.port`.
+    pub(super) fn name(&self) -> String {
+        self.reference.to_string()
+    }
+
+    pub(super) fn value(&self) -> Expr {
+        Expr::Leaf(ExprLeaf::Ref(self.reference.clone()))
+    }
+}
+
+fn add(value: &Expr, found: &mut Vec<RootInput>) {
+    let input = |reference: &Ref| match &reference.to {
+        RefTarget::Resource { stack: Some(key), .. } => {
+            Some(RootInput { stack: key.name.to_string(), reference: reference.clone() })
+        }
+        _ => None,
+    };
+    value.for_each_leaf(&mut |_, leaf| match leaf {
+        ExprLeaf::Ref(reference) => found.extend(input(reference)),
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
+            for part in parts {
+                if let Part::Ref(reference) = part {
+                    found.extend(input(reference));
+                }
+            }
+        }
+        ExprLeaf::Once(inner) => add(inner, found),
+        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
+    });
+}
