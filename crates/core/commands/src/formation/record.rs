@@ -88,7 +88,7 @@ pub struct FormationDoc {
     pub declared_properties: DeclaredProperties,
     /// The environment that it belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) environment: Option<EnvironmentName>,
+    pub environment: Option<EnvironmentName>,
     /// The last deploy, if it has failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<FailedDeploy>,
