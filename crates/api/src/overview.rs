@@ -57,6 +57,9 @@ pub struct StackOverview {
     /// How many of its resources had drifted at their last sync. Only for a caller who may plan it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drifted: Option<u64>,
+    /// The upstreams that have changed a value since it was applied with it. Only for a caller who may plan it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub behind: Vec<crate::ChangedUpstream>,
     /// When a TTL policy destroys it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<Time>,

@@ -139,7 +139,7 @@ macro_rules! with_error_codes {
             /// The parts of a forma that depend on a lookup were not checked.
             LookupNotChecked("lookup-not-checked", 200, 0, "lookup-not-checked.md")
                 refines Diagnostic(DiagnosticCode::EvaluationFailed);
-            /// Another stack has looked up the outputs of one that is destroyed.
+            /// Another stack uses a value that the plan changes.
             OutputsInUse("outputs-in-use", 200, 0, "outputs-in-use.md")
                 refines Diagnostic(DiagnosticCode::DependentNotDeclared);
             /// A forma declares something that it does not list.

@@ -3,8 +3,10 @@
 use crate::watched_stacks::StackRef;
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
+use formwork_commands::forma::FormaStacks;
+use formwork_commands::forma::upstream::{ChangedUpstream, Upstreams};
 use formwork_commands::formation::Formations;
-use formwork_core_model::{Generation, Json, ProjectId, Row, RowId, Timestamp};
+use formwork_core_model::{Generation, Json, ProjectId, Row, RowId, Timestamp, sha256_hex};
 use formwork_deploy::observe::drift::known_drift::{KnownDrift, Seen};
 use formwork_forma_model::is_forma_stack;
 use formwork_platform::work::Event;
@@ -18,39 +20,94 @@ use std::collections::BTreeMap;
 /// The most resources that an event lists.
 const MAX_LISTED: usize = 50;
 
+/// The findings of a sync about one stack.
+pub(crate) struct Findings {
+    /// Each object that it has read, with the generation of its row.
+    pub(crate) seen: BTreeMap<RowId, (Generation, Seen)>,
+    pub(crate) behind: Option<Behind>,
+}
+
+/// The finding that a stack is behind.
+pub(crate) struct Behind {
+    upstreams: Vec<ChangedUpstream>,
+    /// It differs once the stack was applied, so that falling behind again is announced again.
+    mark: String,
+}
+
+impl Behind {
+    /// Compares a stack, which has these rows, with its upstreams. A damaged record must not stop a sync, and is only logged.
+    pub(crate) async fn find(
+        stacks: &FormaStacks,
+        project: &ProjectId,
+        stack: &StackRef,
+        rows: &[Row],
+    ) -> Option<Self> {
+        if !is_forma_stack(&stack.id) {
+            return None;
+        }
+        Self::compare(stacks, project, &stack.name, rows).await.unwrap_or_else(|error| {
+            tracing::warn!(%error, stack = stack.name, "cannot compare a stack with its upstreams");
+            None
+        })
+    }
+
+    async fn compare(
+        stacks: &FormaStacks,
+        project: &ProjectId,
+        label: &str,
+        rows: &[Row],
+    ) -> Result<Option<Self>, ControlError> {
+        let Some(record) = stacks.known_stack(project, label).await?.record else { return Ok(None) };
+        let upstreams = Upstreams::new(stacks, project).changed(&record.doc, rows).await?;
+        if upstreams.is_empty() {
+            return Ok(None);
+        }
+        let values: Vec<_> = upstreams.iter().map(|upstream| (&upstream.name, &upstream.values)).collect();
+        let revisions: u64 = rows.iter().map(|row| row.revision).sum();
+        let mark = sha256_hex(json!([values, record.doc, revisions]).to_string().as_bytes());
+        Ok(Some(Self { upstreams, mark }))
+    }
+}
+
 /// Updates a stack's known drift and queues webhooks for new drift.
-///
-/// `seen` has each object that the sync has read, with the generation of its row.
 pub(crate) async fn record(
     store: &dyn Store,
     notifier: &Notifier,
     project: &ProjectId,
     stack: &StackRef,
-    seen: BTreeMap<RowId, (Generation, Seen)>,
+    findings: Findings,
     now: Timestamp,
 ) -> Result<(), ControlError> {
+    let Findings { seen, behind } = findings;
     if seen.is_empty() {
         return Ok(());
     }
     let reader = store.reader();
     let known = KnownDrift::load_to_update(&*reader, &stack.id).await?;
-    if known.is_empty() && seen.values().all(|(_, seen)| *seen == Seen::AsApplied) {
+    if known.is_empty() && behind.is_none() && seen.values().all(|(_, seen)| *seen == Seen::AsApplied) {
         return Ok(());
     }
     let rows = reader.rows(&stack.id).await?;
-    let Some((write, new)) = known.updated(project, &rows, &seen, now) else { return Ok(()) };
+    let mark = behind.as_ref().map(|behind| behind.mark.clone());
+    let is_known = known.behind() == mark.as_deref();
+    let upstreams = behind.filter(|_| !is_known).map(|behind| behind.upstreams).unwrap_or_default();
+    let Some((write, new)) = known.updated(project, &rows, &seen, mark, now) else { return Ok(()) };
     let mut deliveries = Vec::new();
-    if !new.is_empty() {
+    if !new.is_empty() || !upstreams.is_empty() {
         let (resource_type, resource_id, request) = if is_forma_stack(&stack.id) {
             ("stack", stack.name.as_str(), stack_request(PLAN, project, &stack.name))
         } else {
             ("formation", stack.id.as_str(), Formations::planning(project, Some(&stack.id)))
         };
-        let data = &event_data(&stack.name, &new);
+        let data = &event_data(&stack.name, &new, &[]);
         let event = Event { project, name: "stacks.drift.detected", resource_type, resource_id, data };
         let audience = notifier.audience(event, now).await?;
         // Only subscribers who may plan the stack are told of its drift.
-        deliveries = audience.writes(|principal| authorise::may(principal, &request).then(|| data.clone()));
+        deliveries = audience.writes(|principal| {
+            let seen_by = |upstream: &ChangedUpstream| upstream.clone().seen_by(principal, project);
+            let upstreams: Vec<_> = upstreams.iter().map(seen_by).collect();
+            authorise::may(principal, &request).then(|| event_data(&stack.name, &new, &upstreams))
+        });
     }
     let stack = stack.id.clone();
     let job = Box::new(move |tx: &mut dyn DomainTx| {
@@ -74,7 +131,7 @@ pub(crate) async fn record(
 }
 
 /// The payload of the event `stacks.drift.detected`.
-fn event_data(stack: &str, new: &[(&Row, Seen)]) -> Json {
+fn event_data(stack: &str, new: &[(&Row, Seen)], behind: &[ChangedUpstream]) -> Json {
     let resource = |(row, seen): &(&Row, Seen)| {
         let status = if *seen == Seen::Gone { "gone" } else { "changed" };
         json!({ "type": row.type_name, "label": row.label, "status": status })
@@ -82,10 +139,37 @@ fn event_data(stack: &str, new: &[(&Row, Seen)]) -> Json {
     let named = |(row, seen): &(&Row, Seen)| {
         format!("{} was {}", row.label, if *seen == Seen::Gone { "deleted" } else { "changed" })
     };
-    json!({
-        "summary": format!("New drift in {stack}: {}", some_names(&new.iter().map(named).collect::<Vec<_>>())),
+    let mut findings: Vec<String> = new.iter().map(named).collect();
+    for upstream in behind {
+        findings.push(format!("it is behind {}", upstream.name.as_deref().unwrap_or("a hidden stack")));
+    }
+    let mut data = json!({
+        "summary": format!("New drift in {stack}: {}", some_names(&findings)),
         "stack": stack,
         "count": new.len(),
         "resources": new.iter().take(MAX_LISTED).map(resource).collect::<Json>(),
-    })
+    });
+    if !behind.is_empty() {
+        let entry =
+            |upstream: &ChangedUpstream| json!({ "upstream": upstream.name, "values": upstream.values });
+        data["behind"] = behind.iter().map(entry).collect();
+    }
+    data
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_event_of_a_stack_that_is_behind_names_its_upstream() {
+        let upstream = ChangedUpstream {
+            name: Some("db".to_owned()),
+            is_formation: false,
+            values: ["port".to_owned()].into(),
+        };
+        let data = event_data("app", &[], &[upstream]);
+        assert_eq!(data["summary"], "New drift in app: it is behind db");
+        assert_eq!(data["behind"], json!([{ "upstream": "db", "values": ["port"] }]));
+    }
 }

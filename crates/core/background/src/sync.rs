@@ -313,6 +313,11 @@ impl Syncer {
         let mut report = Synchronized::default();
         let (own_targets, mut rows): (Vec<Row>, Vec<Row>) =
             self.reader.rows(&stack.id).await?.into_iter().partition(Row::is_target);
+        let behind = if rows.iter().any(|row| is_wanted(&stack.name, row)) {
+            new_drift::Behind::find(&self.stacks, sync.project, stack, &rows).await
+        } else {
+            None
+        };
         rows.retain(|row| is_wanted(&stack.name, row));
         if !rows.is_empty() {
             self.pipeline.versions.follow([stack.id.clone()].into()).await?;
@@ -360,8 +365,9 @@ impl Syncer {
         while let Some(one) = syncs.next().await {
             report.add(one?);
         }
-        let seen = std::mem::take(&mut report.seen);
-        new_drift::record(&*self.store, &self.notifier, sync.project, stack, seen, self.clock.now()).await?;
+        let findings = new_drift::Findings { seen: std::mem::take(&mut report.seen), behind };
+        new_drift::record(&*self.store, &self.notifier, sync.project, stack, findings, self.clock.now())
+            .await?;
         Ok(report)
     }
 

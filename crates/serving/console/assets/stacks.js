@@ -28,6 +28,7 @@ const STATUSES = [
   ["failed", "Failed"],
   ["running", "Running"],
   ["drifted", "Drifted"],
+  ["behind", "Behind"],
 ];
 
 /** @param {Stack} stack */
@@ -41,6 +42,12 @@ const drift = ({ name, drifted }) =>
     : drifted === 0
       ? html`<span class="quiet">None known</span>`
       : none;
+
+/** @param {Stack} stack */
+const driftOrLag = (stack) => {
+  const upstreams = (stack.behind ?? []).map((it) => badge("orange", `Behind ${clean(it.upstream ?? "a hidden stack")}`));
+  return upstreams.length ? html`<span class="badges">${stack.drifted ? drift(stack) : nothing}${upstreams}</span>` : drift(stack);
+};
 
 /** @param {Stack} stack */
 const lastOperation = ({ last_operation: last }) =>
@@ -61,7 +68,7 @@ const stackRow = (/** @type {Stack} */ it) => [
   it.environment ? html`<a href=${href("", { environment: it.environment })}>${clean(it.environment)}</a>` : none,
   size(it),
   lastOperation(it),
-  drift(it),
+  driftOrLag(it),
   it.expires_at ? ago(it.expires_at) : none,
 ];
 
@@ -128,7 +135,8 @@ export async function stackScreen({ id: name }) {
       ${facts([
         ["Size", size(stack)],
         ["Last operation", lastOperation(stack)],
-        ["Drift", drift(stack)],
+        ["Drift", driftOrLag(stack)],
+        ["Changed upstream; apply to catch up", stack.behind?.flatMap((it) => it.values).map(clean).join(", ")],
         ["Expires", stack.expires_at && ago(stack.expires_at)],
         ["Source", outputs?.source_file && html`<code>${clean(outputs.source_file)}</code>`],
         ["Outputs without a value", outputs?.unavailable?.map(clean).join(", ")],

@@ -24,7 +24,7 @@
 
 /**
  * @typedef {{name: string, formation_id?: string, description?: string, resources: number, types?: string[], drifted?: number,
- *   environment?: string, expires_at?: string, requires_approval: boolean,
+ *   environment?: string, behind?: {upstream?: string, values: string[]}[], expires_at?: string, requires_approval: boolean,
  *   last_operation?: {id: string, command: string, state: string, started_at: string}}} Stack
  */
 /** @typedef {{name: string, formation_id?: string, may_plan: boolean}} StackName */

@@ -152,7 +152,7 @@ const TOOLS: &[Tool] = &[
                       the edits yourself.",
         inputs: &[FILE, VARIABLES, ("stack", "string", "Only this stack or formation"), OFFSET],
         required: &[],
-        outputs: "drifted? incomplete? resources[] edits[] by_hand[] next text",
+        outputs: "drifted? incomplete? resources[] behind[] edits[] by_hand[] next text",
         is_open_world: true,
     },
     Tool {

@@ -5,6 +5,7 @@ use super::{Overview, VisibleStack};
 use formwork_access::authorise;
 use formwork_access::operations::follows;
 use formwork_commands::forma::stacks::{StackDoc, StackRecord, expiry};
+use formwork_commands::forma::upstream::{ChangedUpstream, Upstreams};
 use formwork_commands::formation::{FormationRecord, live_formations};
 use formwork_commands::operations::{CommandState, CommandView};
 use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp, TypeName};
@@ -39,6 +40,8 @@ pub struct StackSummary {
     pub types: BTreeSet<TypeName>,
     /// How many of its resources had drifted at their last sync; `None` unless the caller may plan it.
     pub drifted: Option<usize>,
+    /// The upstreams that it is behind; none unless the caller may plan it.
+    pub behind: Vec<ChangedUpstream>,
     /// When a TTL policy destroys it.
     pub expires_at: Option<Timestamp>,
     /// Whether its changes need an approved review.
@@ -71,23 +74,32 @@ pub enum StackStatus {
     Running,
     /// Its last sync found drift.
     Drifted,
+    /// It is behind an upstream.
+    Behind,
 }
 
 impl StackStatus {
     /// Each status, with its name in the API.
-    pub const NAMED: [(&str, Self); 3] =
-        [("failed", Self::Failed), ("running", Self::Running), ("drifted", Self::Drifted)];
+    pub const NAMED: [(&str, Self); 4] = [
+        ("failed", Self::Failed),
+        ("running", Self::Running),
+        ("drifted", Self::Drifted),
+        ("behind", Self::Behind),
+    ];
 
     /// Whether a last operation gives a stack this status; `None` if that does not depend on operations.
     fn follows_from(self, last: Option<&OperationRecord>) -> Option<bool> {
         match self {
             Self::Failed => Some(last.is_some_and(|last| CommandState::of(last) == CommandState::Failed)),
             Self::Running => Some(last.is_some_and(|last| !last.status.is_final())),
-            Self::Drifted => None,
+            Self::Drifted | Self::Behind => None,
         }
     }
 
     fn applies_to(self, stack: &StackSummary) -> bool {
+        if self == Self::Behind {
+            return !stack.behind.is_empty();
+        }
         let last = stack.last_operation.as_ref().map(|last| &last.record);
         self.follows_from(last).unwrap_or_else(|| stack.drifted > Some(0))
     }
@@ -173,6 +185,7 @@ impl Overview {
         let named = self.stacks.policies_in(project).await?;
         let last = self.last_operations(principal, project, stacks).await?;
         let commands = self.commands_of(&last).await?;
+        let mut upstreams = Upstreams::new(&self.stacks, project);
         let mut summaries = Vec::new();
         for batch in self.batches(project, stacks).await? {
             let ids: Vec<StackId> = batch.iter().map(|stack| stack.id.clone()).collect();
@@ -192,6 +205,11 @@ impl Overview {
                     let environment = record.doc.owner().environment;
                     (Some(record), environment)
                 };
+                let mut behind = Vec::new();
+                if let Some(record) = record.as_ref().filter(|_| stack.may_plan) {
+                    let changed = upstreams.changed(&record.doc, &rows).await?;
+                    behind.extend(changed.into_iter().map(|upstream| upstream.seen_by(principal, project)));
+                }
                 let drifted =
                     || rows.iter().filter_map(|row| self.pipeline.drift.stored_drift(row, &known)).count();
                 let expiry = (record.as_ref())
@@ -204,6 +222,7 @@ impl Overview {
                     resources: rows.len(),
                     types: rows.iter().map(|row| row.type_name.clone()).collect(),
                     drifted: stack.may_plan.then(drifted),
+                    behind,
                     expires_at: expiry.map(|expiry| expiry.at),
                     requires_approval: required.stacks.contains_key(&stack.name),
                     last_operation: last.get(&stack.id).and_then(|record| commands.get(&record.id)).cloned(),

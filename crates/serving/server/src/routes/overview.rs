@@ -32,7 +32,7 @@ const OF_STACKS: [Parameter; 7] = [
     Parameter {
         name: "status",
         kind: "string",
-        doc: "Only those that are `failed`, `running` or `drifted`.",
+        doc: "Only those that are `failed`, `running`, `drifted` or `behind`.",
     },
     Parameter {
         name: "limit",
@@ -158,6 +158,7 @@ fn stack(stack: control::StackSummary) -> wire::StackOverview {
     view.formation_id = stack.formation.map(|id| id.to_string());
     view.resources = stack.resources as u64;
     view.drifted = stack.drifted.map(|count| count as u64);
+    view.behind = stack.behind.iter().map(super::drift::changed_upstream).collect();
     view.expires_at = stack.expires_at.map(Into::into);
     view.requires_approval = stack.requires_approval;
     view.last_operation = stack.last_operation.map(|last| {

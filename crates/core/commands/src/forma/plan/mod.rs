@@ -147,9 +147,9 @@ impl From<ShownPlan> for PlannedForma {
             is_rejected,
             stacks,
             object_marks,
+            users,
             refresh,
             rule_checks,
-            users,
             ..Self::past(plan, hash, changes)
         }
     }

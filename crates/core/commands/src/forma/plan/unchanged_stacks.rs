@@ -8,7 +8,7 @@ use super::checks::CommandChecks;
 use super::{notes, selection, stack_labels};
 use crate::forma::stacks::confirmed_parts;
 use crate::forma::stacks::settings::SettingChange;
-use crate::forma::upstream::catch_up;
+use crate::forma::upstream::{catch_up, declared_stacks};
 use crate::forma::{ApplyForma, Formae};
 use formwork_core_model::{Action, Diagnostic, Patch, ProjectId, RowRef, StackId, Step, is_target_stack};
 use formwork_deploy::assess::{AssessRequest, Preview};
@@ -141,7 +141,9 @@ async fn preview_whole(
     request: &ApplyForma,
 ) -> Result<(Preview, Vec<Diagnostic>), ControlError> {
     let clearance = &formae.planner.authorise(principal, project, Purpose::Plan, &request.forma).await?;
-    let (prepared, mut checks) = formae.applies.prepare_with_rotations(clearance, project, request).await?;
+    let (mut prepared, mut checks) =
+        formae.applies.prepare_with_rotations(clearance, project, request).await?;
+    prepared.declared_stacks = declared_stacks(&request.forma, &prepared.plan);
     let warnings = std::mem::take(&mut checks.warnings);
     // These are about the narrowed plan.
     let options =

@@ -48,17 +48,12 @@ fn is_of_outputs(lookup: &Lookup) -> bool {
     lookup.kind != LookupKind::Data
 }
 
-/// The labels of a forma's stacks, also of those that its plan leaves out because they do not change.
-fn all_labels(forma: &Forma) -> BTreeSet<String> {
+/// The stacks that a forma declares, also those that its plan leaves out because they do not change or have to wait.
+pub(in crate::forma) fn declared_stacks(forma: &Forma, plan: &Plan) -> BTreeSet<StackId> {
     let mut labels = stack_labels(forma);
     labels.extend(forma.parts.iter().flat_map(|part| &part.stacks).map(ToString::to_string));
-    labels
-}
-
-/// The stacks that a forma declares, or lists as waiting.
-pub(in crate::forma) fn declared_stacks(forma: &Forma, plan: &Plan) -> BTreeSet<StackId> {
-    let waiting = forma.waiting.iter().flat_map(|waiting| &waiting.stacks).map(ToString::to_string);
-    all_labels(forma).into_iter().chain(waiting).map(|label| stack_id(&plan.project, &label)).collect()
+    labels.extend(forma.waiting.iter().flat_map(|waiting| &waiting.stacks).map(ToString::to_string));
+    labels.iter().map(|label| stack_id(&plan.project, label)).collect()
 }
 
 /// Adds to the plan of an apply the writes that record the values which its stacks take from others.

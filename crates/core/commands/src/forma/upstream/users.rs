@@ -194,7 +194,10 @@ impl UserFinder<'_> {
 
     /// Adds the stacks with a row that refers to a value of `stack` which changes, and that the plan does not update.
     async fn add_references(&self, stack: &StackId, uses: &mut Uses) -> Result<(), ControlError> {
-        if !self.has_work(stack) {
+        // Nothing refers to a new row yet.
+        let changes_row =
+            |step: &Step| step.stack == *stack && is_work(step) && step.row.existing().is_some();
+        if !self.plan.steps.iter().any(changes_row) {
             return Ok(());
         }
         let mut inbound = self.reader.inbound(stack).await?;

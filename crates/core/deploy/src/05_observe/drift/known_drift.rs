@@ -36,6 +36,8 @@ pub enum Seen {
 #[derive(Serialize, Deserialize)]
 struct DriftDoc {
     findings: BTreeMap<RowId, DriftFinding>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    behind: Option<String>,
 }
 
 impl Record for DriftDoc {
@@ -49,6 +51,8 @@ pub struct KnownDrift {
     /// `None` until it is first written.
     original: Option<Original>,
     findings: BTreeMap<RowId, DriftFinding>,
+    /// If the last sync found the stack behind an upstream, a mark of that finding.
+    behind: Option<String>,
     /// Whether it must be replaced, even if a sync finds nothing.
     is_damaged: bool,
 }
@@ -74,8 +78,9 @@ impl KnownDrift {
 
     fn decode(id: String, found: Option<StoredObject>) -> Result<Self, StoreError> {
         let record = DriftDoc::decode_found(found)?;
+        let behind = record.as_ref().and_then(|record| record.doc.behind.clone());
         let (findings, original) = record.map(|record| (record.doc.findings, record.original)).unzip();
-        Ok(Self { id, original, findings: findings.unwrap_or_default(), is_damaged: false })
+        Ok(Self { id, original, findings: findings.unwrap_or_default(), behind, is_damaged: false })
     }
 
     /// Reads the record for a sync, which replaces a damaged one.
@@ -83,7 +88,8 @@ impl KnownDrift {
         let id = record_id(stack);
         let (doc, original) = to_replace::<DriftDoc>(reader.object(&id).await?);
         let is_damaged = doc.is_none() && original.is_some();
-        Ok(Self { id, original, findings: doc.map(|doc| doc.findings).unwrap_or_default(), is_damaged })
+        let (findings, behind) = doc.map(|doc| (doc.findings, doc.behind)).unwrap_or_default();
+        Ok(Self { id, original, findings, behind, is_damaged })
     }
 
     /// The write that deletes the record, with its stack.
@@ -101,7 +107,12 @@ impl KnownDrift {
 
     /// Whether there is neither a finding nor damage.
     pub fn is_empty(&self) -> bool {
-        self.findings.is_empty() && !self.is_damaged
+        self.findings.is_empty() && self.behind.is_none() && !self.is_damaged
+    }
+
+    /// The mark of the finding that the stack is behind an upstream, if the last sync had one.
+    pub fn behind(&self) -> Option<&str> {
+        self.behind.as_deref()
     }
 
     /// Returns the write that records a sync, and the rows whose drift is new; `None` if nothing differs. `rows` are
@@ -112,6 +123,7 @@ impl KnownDrift {
         project: &ProjectId,
         rows: &'r [Row],
         seen: &BTreeMap<RowId, (Generation, Seen)>,
+        behind: Option<String>,
         now: Timestamp,
     ) -> Option<(ObjectWrite, Vec<(&'r Row, Seen)>)> {
         let mut findings = BTreeMap::new();
@@ -135,9 +147,9 @@ impl KnownDrift {
             };
             findings.insert(row.id.clone(), finding);
         }
-        if findings == self.findings && !self.is_damaged {
+        if findings == self.findings && behind == self.behind && !self.is_damaged {
             return None;
         }
-        Some((DriftDoc { findings }.write(&self.id, Some(project), self.original.as_ref()), new))
+        Some((DriftDoc { findings, behind }.write(&self.id, Some(project), self.original.as_ref()), new))
     }
 }
