@@ -102,3 +102,20 @@ fn a_plan_file_does_not_cover_the_stacks_that_waited() {
     golden!("end_of_an_apply_with_waiting_stacks", ending);
     assert!(content(&home, "app").is_some() && content(&home, "audit").is_none());
 }
+
+#[test]
+fn a_destroy_by_query_deletes_a_stack_after_the_one_that_looked_it_up() {
+    let home = project(r#"{"id": "site-1"}"#);
+    fs::create_dir(home.path().join("site/stacks")).expect("created");
+    declare(&home, "web", "80");
+    declare(&home, "alarm", &output("web", "value"));
+    run(&home, "apply stacks/web.pkl --yes").ok();
+    run(&home, "apply stacks/alarm.pkl --yes").ok();
+
+    // A folder in its place makes the consumer's delete fail.
+    let consumer = home.path().join("site/out/alarm");
+    fs::remove_file(&consumer).expect("removed");
+    fs::create_dir_all(consumer.join("inner")).expect("created");
+    run(&home, "destroy --query stack:* --yes").exits(1);
+    assert_eq!(content(&home, "web").as_deref(), Some("80"));
+}
