@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod all_formae;
+
 use formwork_client::context::{Context, Notice, Observer};
 use formwork_client::error::{LoadError, UsageError};
 use formwork_client::forma::{self, Evaluated, FormaInput};

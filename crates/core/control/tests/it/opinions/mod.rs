@@ -3,6 +3,7 @@
 mod content;
 mod export;
 mod lookups;
+mod planned_outputs;
 mod provider;
 mod refresh;
 mod rereads;
