@@ -84,7 +84,7 @@ pub(crate) use files::{
 };
 pub(crate) use forma::{
     Consumer, ExtractAs, FormaApply, FormaDecisions, FormaDestroy, FormaDiscover, FormaEval, FormaExtract,
-    FormaOutput, FormaSync, Inventory, InventoryList, Machine,
+    FormaOutput, FormaSync, Inventory, InventoryList, Machine, MaybeForma,
 };
 pub(crate) use formation::{
     ApplyPlan, CreateFormation, Decisions, DeleteFormation, DiffFormationRevisions, FormationId,
