@@ -55,4 +55,11 @@ fn a_root_follows_the_outputs_of_the_stack_that_has_its_remote_state() {
     assert!(!followed.contains("replace"), "{followed}");
     assert_eq!(canary::found(&SECRETS, followed.as_bytes()), [""; 0]);
     applied.assert_stores_no_secret();
+
+    // Together they need only a list, and each can still be applied alone.
+    applied.home.write("formwork.json", r#"{"project": "both", "formae": ["app", "tf"]}"#);
+    applied.home.write("tf/main.tf", BASE.replace("terraform_data.database.output", "\"host-three\""));
+    applied.run("apply --all --yes").ok();
+    assert_eq!(applied.run("output address --stack app").ok().stdout.trim(), "host-three:80");
+    applied.run("plan app/main.pkl --detailed-exitcode").ok();
 }
