@@ -117,8 +117,8 @@ pub use inventory::{
 };
 pub use objects::{Owner, Projects, Resources};
 pub use overview::{
-    GraphQuery, Overview, ResourceFilter, StackFilter, StackStatus, StackSummary, StateGraph, StateNode,
-    VisibleStack,
+    GraphQuery, Overview, ResourceFilter, StackFilter, StackNames, StackStatus, StackSummary, StateGraph,
+    StateNode, VisibleStack,
 };
 pub use rules::{Replay, ReplayedOperation, Rules};
 

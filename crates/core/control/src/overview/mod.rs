@@ -47,6 +47,15 @@ impl VisibleStack {
     }
 }
 
+/// The values that a caller can filter lists by.
+#[derive(Clone, Debug)]
+pub struct StackNames {
+    /// The stacks and formations, by name.
+    pub stacks: Vec<VisibleStack>,
+    /// The types of their resources.
+    pub types: BTreeSet<TypeName>,
+}
+
 /// Summarises the stacks, the resources and the references of a project.
 pub struct Overview {
     reader: Arc<dyn Reader>,
@@ -80,14 +89,14 @@ impl Overview {
         &'a self,
         principal: &'a Principal,
         project: Option<&'a ProjectId>,
-    ) -> BoxFuture<'a, Result<(Vec<VisibleStack>, BTreeSet<TypeName>), ControlError>> {
+    ) -> BoxFuture<'a, Result<StackNames, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
             let stacks = self.visible(principal, &project, None).await?;
             let filter = UseFilter::Stacks(stacks.iter().map(|stack| stack.id.clone()).collect());
             let mut uses = self.reader.target_uses(&project, filter).await?;
             uses.retain(|used| !used.is_unknown());
-            Ok((stacks, uses.into_iter().map(|used| used.at.type_name).collect()))
+            Ok(StackNames { stacks, types: uses.into_iter().map(|used| used.at.type_name).collect() })
         })
     }
 

@@ -24,7 +24,7 @@ impl Estate {
     async fn of(others: usize) -> Self {
         let clock = Arc::new(Paused(Instant::now()));
         let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
-        let on_scope = Box::new(|config: &Json| Ok(Scope::new(as_text(&config["Zone"]).to_string())));
+        let on_scope = Box::new(|config: &Json| Ok(Scope::new(as_text(&config["Zone"]))));
         let cloud = Cloud { on_scope: Some(on_scope), ..Cloud::default() };
         let world = World::over(store.clone(), clock, cloud).await;
         world.apply(site("own")).await.unwrap();

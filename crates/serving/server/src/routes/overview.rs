@@ -119,7 +119,8 @@ async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query)
     };
     let mut overview = wire::Overview::default();
     if query.flag("names", false)? {
-        let (stacks, types) = app.control.overview().names(&principal, filter.project_id.as_ref()).await?;
+        let control::StackNames { stacks, types } =
+            app.control.overview().names(&principal, filter.project_id.as_ref()).await?;
         overview.names = stacks.into_iter().map(name).collect();
         overview.types = types.iter().map(ToString::to_string).collect();
         return json(StatusCode::OK, &overview);
@@ -158,7 +159,7 @@ fn stack(stack: control::StackSummary) -> wire::StackOverview {
     view.formation_id = stack.formation.map(|id| id.to_string());
     view.resources = stack.resources as u64;
     view.drifted = stack.drifted.map(|count| count as u64);
-    view.behind = stack.behind.iter().map(super::drift::changed_upstream).collect();
+    view.behind = stack.behind.iter().map(drift::changed_upstream).collect();
     view.expires_at = stack.expires_at.map(Into::into);
     view.requires_approval = stack.requires_approval;
     view.last_operation = stack.last_operation.map(|last| {
