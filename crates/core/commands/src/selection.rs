@@ -5,8 +5,8 @@
 //!
 //! A *project* here is a directory of Pkl files, and an *environment* is one of its sets of variables, such as `prod`.
 
-use crate::forma::stacks::{StackDoc, all_stacks};
-use crate::formation::{FormationRecord, live_formations};
+use crate::forma::stacks::{STACK, StackDoc, StackRecord, all_stacks};
+use crate::formation::{FormationRecord, FormationStatus, live_formations};
 use formwork_access::authorise;
 use formwork_access::operations::stacks_of;
 use formwork_access::stacks::{LIST, stack_request};
@@ -245,8 +245,20 @@ pub(crate) async fn check_operation_environment(
     record: &OperationRecord,
 ) -> Result<(), ControlError> {
     let Some(selection) = principal.via.selection.as_deref() else { return Ok(()) };
-    let query = Query::default();
-    let operations = SelectedOperations::load(reader, principal, &record.project, &query).await?;
+    let ids: Vec<String> = record.stacks.iter().map(ToString::to_string).collect();
+    let mut owners = BTreeMap::new();
+    for object in reader.objects_by_id(&ids).await?.into_values() {
+        if object.type_name == STACK {
+            let stack = StackRecord::decode(object)?;
+            owners.insert(stack.id, stack.doc.owner());
+            continue;
+        }
+        let formation = FormationRecord::decode(object)?;
+        if formation.doc.status != FormationStatus::Deleted {
+            owners.insert(formation.id.clone(), Owner::of_formation(&formation));
+        }
+    }
+    let operations = SelectedOperations { reader, selection: Some(selection), in_query: Vec::new(), owners };
     let owners = operations.owners_of(record).await?;
     if owners.iter().any(|owner| owner.is_in(selection)) {
         return Ok(());
