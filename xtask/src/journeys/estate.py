@@ -244,7 +244,7 @@ class Estate:
             developer.write("infra/apps/billing.pkl", developer.read("infra/apps/billing.pkl") + NEW_FILE % ("rates", "billing.rates", '"flat"'))
             developer.push("Change the port, and add rates")
             result = self.formwork(developer, "dev", "apply", "--all", "--yes", "--json", code=FAILED).json()
-        outcomes = {stack["stack"].removesuffix("-dev"): stack["outcome"] for stack in result["stacks"]}
+        outcomes = {stack["stack"].removesuffix("-dev"): stack["outcome"] for stack in result["stack_outcomes"]}
         expected = dict.fromkeys(STACKS, "finished") | {"network": "unchanged", "billing": "failed"}
         require(outcomes == expected, f"the apply reports {outcomes}")
         missing = [line for line in self.release.listing() if line not in dev.listing() and "billing.env" not in line]
