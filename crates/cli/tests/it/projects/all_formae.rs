@@ -112,10 +112,9 @@ fn a_destroy_by_query_deletes_a_stack_after_the_one_that_looked_it_up() {
     run(&home, "apply stacks/web.pkl --yes").ok();
     run(&home, "apply stacks/alarm.pkl --yes").ok();
 
-    // A folder in its place makes the consumer's delete fail.
-    let consumer = home.path().join("site/out/alarm");
-    fs::remove_file(&consumer).expect("removed");
-    fs::create_dir_all(consumer.join("inner")).expect("created");
-    run(&home, "destroy --query stack:* --yes").exits(1);
-    assert_eq!(content(&home, "web").as_deref(), Some("80"));
+    // Each delete has a line for its start and one for its end.
+    let progress = run(&home, "destroy --query type:LOCAL::* --yes").ok().stderr;
+    let deleted = progress.lines().filter_map(|line| line.split_once("delete LOCAL::FS::File "));
+    let labels: Vec<&str> = deleted.filter_map(|(_, rest)| rest.split(' ').next()).collect();
+    assert_eq!(labels, ["alarm", "alarm", "web", "web"], "{progress}");
 }

@@ -100,7 +100,7 @@ async fn saved(world: &World, request: &ApplyForma) -> String {
 }
 
 async fn destroy_all(world: &World) -> OperationStatus {
-    let what = DestroySelector::Found("stack:*".to_owned());
+    let what = DestroySelector::Found("label:*0".to_owned());
     let request =
         DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
     end(world, world.control.formae().destroy(&world.admin, &request).await.unwrap()).await
