@@ -145,7 +145,7 @@ fn flag_of_edit(unknown: &[String]) -> Option<&'static str> {
     })
 }
 
-fn too_old(flag: &str) -> CommandError {
+pub(super) fn too_old(flag: &str) -> CommandError {
     CommandError::Server(format!("the server is too old for `{flag}`; upgrade and restart it"))
 }
 
