@@ -74,7 +74,11 @@ fn behind(stack: &DriftReport, style: Styles) -> String {
     }
     if !text.is_empty() {
         let command = match &stack.source_file {
-            Some(file) => format!("run `formwork apply {}` in its project", super::text::shell_word(file)),
+            Some(file) => {
+                let command =
+                    format!("run `formwork apply {}` in its project", super::text::shell_word(file));
+                super::hint::with_profile(&command)
+            }
             None => "apply its forma".to_owned(),
         };
         let _ = writeln!(text, "      {}", clean(&format!("to catch up, {command}")).style(style.quiet));

@@ -53,7 +53,8 @@ pub struct StackUser {
 }
 
 /// A warning for each upstream and effect. `project` is the project directory that the request comes from.
-pub(crate) fn warnings(users: &[StackUser], project: Option<&str>) -> Vec<Diagnostic> {
+pub(crate) fn warnings(users: &[StackUser], project: Option<&str>, is_of_formation: bool) -> Vec<Diagnostic> {
+    let alternative = if is_of_formation { "" } else { "; or plan all stacks together with `--all`" };
     let mut groups: BTreeMap<(&str, ValueEffect), Vec<&StackUser>> = BTreeMap::new();
     for user in users {
         groups.entry((&user.upstream, user.effect)).or_default().push(user);
@@ -80,10 +81,7 @@ pub(crate) fn warnings(users: &[StackUser], project: Option<&str>) -> Vec<Diagno
             }
             ValueEffect::Changed | ValueEffect::Unknown => (
                 uses(if effect == ValueEffect::Changed { "changes" } else { "may change" }),
-                format!(
-                    "afterwards, {}; or plan all stacks together with `--all`",
-                    apply_them(&visible, project)
-                ),
+                format!("afterwards, {}{alternative}", apply_them(&visible, project)),
             ),
         };
         let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message);
@@ -133,7 +131,7 @@ mod tests {
             user(ValueEffect::Changed, "port", None),
             user(ValueEffect::Removed, "zone", None),
         ];
-        let found = warnings(&users, Some("shop"));
+        let found = warnings(&users, Some("shop"), false);
         let lines: Vec<&str> = found
             .iter()
             .flat_map(|warning| [&*warning.message, warning.hint.as_deref().unwrap_or("")])

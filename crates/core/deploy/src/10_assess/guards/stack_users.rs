@@ -41,7 +41,8 @@ pub(super) async fn check(
     }
     users.sort();
     users.dedup();
-    assessment.warn(warnings(&users, context.options.source.project.as_deref()));
+    let project = context.options.source.project.as_deref();
+    assessment.warn(warnings(&users, project, prepared.is_of_formation(conventions)));
     assessment.users = users;
     Ok(())
 }
