@@ -219,9 +219,11 @@ impl ApplyReport {
         }
     }
 
-    /// Prints the outcome of each stack.
+    /// Prints the outcome of each stack, unless the plan has just said that all are unchanged.
     pub(super) fn print_stacks(&self) {
-        ui::write(format_args!("{}", self.render(Styles::new())));
+        if self.stacks.iter().any(|own| own.outcome != Outcome::Unchanged) {
+            ui::write(format_args!("{}", self.render(Styles::new())));
+        }
     }
 
     fn render(&self, style: Styles) -> String {
@@ -236,7 +238,7 @@ impl ApplyReport {
             };
             (own.stack.as_ref().unwrap_or(&own.source).clone(), text.style(tone).to_string())
         };
-        plan_stacks::render(&self.stacks.iter().map(line).collect::<Vec<_>>(), style)
+        plan_stacks::render("Result", &self.stacks.iter().map(line).collect::<Vec<_>>(), style)
     }
 
     /// Prints the report, and returns the command's exit code, which is no success while a stack waits. `advice` says how
@@ -322,7 +324,7 @@ mod tests {
         report.skip("cdn.pkl");
         report.begin(planned(&[], &["app"], &["web"]), None);
         insta::assert_snapshot!(strip_str(&report.render(Styles::new())).to_string().trim(), @r"
-        Stacks
+        Result
           net       unchanged
           db        finished
           cdn.pkl   skipped after a failure

@@ -39,7 +39,9 @@ pub(super) fn render(lookups: &[Lookup], is_whole: bool) -> String {
         let count = if is_whole { values.len() } else { values.len().min(MAX_VALUES) };
         left_out += values.len() - count;
         for (name, value) in &values[..count] {
-            line(&mut text, format!("      {} = {}", literal::key(name), literal::inline(value)));
+            let is_unknown = formwork_forma::Lookup::is_unknown(value);
+            let shown = if is_unknown { "(known after apply)".to_owned() } else { literal::inline(value) };
+            line(&mut text, format!("      {} = {shown}", literal::key(name)));
         }
     }
     if is_cut || left_out > 0 {

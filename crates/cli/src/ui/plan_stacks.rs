@@ -75,12 +75,12 @@ pub(super) fn aligned(lines: &[StackLine]) -> Vec<String> {
     names.iter().zip(lines).map(line).collect()
 }
 
-/// The lines under their heading, after an empty one; nothing if there are none.
-pub(crate) fn render(lines: &[StackLine], style: Styles) -> String {
+/// The lines under a heading, after an empty one; nothing if there are none.
+pub(crate) fn render(heading: &str, lines: &[StackLine], style: Styles) -> String {
     if lines.is_empty() {
         return String::new();
     }
-    let mut text = format!("\n{}\n", "Stacks".style(style.strong));
+    let mut text = format!("\n{}\n", heading.style(style.strong));
     for line in aligned(lines) {
         let _ = writeln!(text, "  {line}");
     }

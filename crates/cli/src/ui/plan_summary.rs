@@ -185,7 +185,7 @@ impl<'a> Summary<'a> {
 
     /// The plan's last lines, after an empty one; nothing if it is of a single forma and changes nothing.
     pub(super) fn closing(&self, style: Styles) -> String {
-        let mut text = plan_stacks::render(&plan_stacks::lines(self.planned, self, style), style);
+        let mut text = plan_stacks::render("Stacks", &plan_stacks::lines(self.planned, self, style), style);
         if !self.changes_anything() {
             return text;
         }

@@ -115,7 +115,7 @@ pub(super) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
         hint::variables(&given.var_files, &given.property),
         super::project_flag(arguments.project_id.as_ref())
     );
-    report.conclude(exit, &arguments.output, &format!("once those outputs can be set, {}", hint::run(&again)))
+    report.conclude(exit, &arguments.output, &format!("to continue, {}", hint::run(&again)))
 }
 
 /// Runs rounds until no forma waits, or none that waits can be planned. Each forma is in at most one of them.

@@ -24,7 +24,7 @@ use crate::ui::hint;
 use crate::ui::machine::print;
 use crate::ui::progress::NextStep;
 use crate::ui::prompt::{answers_yes, is_attended};
-use crate::ui::{error, inventory as shown, plan, plan_report, say};
+use crate::ui::{error, inventory as shown, plan, plan_report, plan_stacks, say};
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{ErrorDetail, FormaCommand, Operation, ShownAction};
 
@@ -103,9 +103,15 @@ struct StartedRequest {
 
 impl StartedRequest {
     fn new(request: &FormaCommand, planned: &FormaResult, response: Value) -> Self {
+        let mut stacks = applied_outputs::stacks_of(request, planned);
+        // The outputs of a whole project would bury those that have changed.
+        if !planned.plan.parts.is_empty() {
+            let changed = plan_stacks::changed(&planned.plan);
+            stacks.retain(|stack| changed.contains(stack.as_str()));
+        }
         Self {
             response,
-            stacks: applied_outputs::stacks_of(request, planned),
+            stacks,
             is_incomplete: is_incomplete_rollback(planned),
             planned: PlannedStacks::of(&planned.plan),
         }

@@ -98,7 +98,7 @@ fn a_plan_file_does_not_cover_the_stacks_that_waited() {
     let home = estate();
     run(&home, "plan --all --plan-out first.plan").ok();
     let applied = run(&home, "apply --plan first.plan --yes --progress none").exits(1);
-    let (_, ending) = applied.stderr.rsplit_once("\n\nStacks\n").expect("the stacks");
+    let (_, ending) = applied.stderr.rsplit_once("\n\nResult\n").expect("the result");
     golden!("end_of_an_apply_with_waiting_stacks", ending);
     assert!(content(&home, "app").is_some() && content(&home, "audit").is_none());
 }
