@@ -1,5 +1,6 @@
 //! The declaration of a root that comes with a read, a destroy or the question of a drift check.
 
+use super::linked_states;
 use super::reading::moves;
 use super::variables::{DeclaredVariables, assigned_in, listed_ephemeral, names_set_by, values_of};
 use crate::failure::Failure;
@@ -8,7 +9,7 @@ use crate::module::call::{Call, INPUTS, ROOT_INPUTS};
 use crate::module::runner::{ResolvedCall, Runner};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_core_model::group::{EPHEMERAL_INPUTS, EphemeralValues, LINKED_STATES};
+use formwork_core_model::group::{EPHEMERAL_INPUTS, EphemeralValues};
 use formwork_model::module_call::{RESOURCES, inner_path, is_state_only, type_in};
 use formwork_model::{Json, Path};
 use formwork_plugin::PropertyChange;
@@ -54,13 +55,9 @@ impl Runner {
                 Err(Failure::Rejected(_)) if is_unplanned => return Ok(None),
                 module => module?,
             };
-            // The stacks that it reads may be gone, or about to change.
-            let links = Path::of([LINKED_STATES]);
-            if call.is_unknown_at(&links) || is_unplanned && !applied.properties[LINKED_STATES].is_null() {
-                call.unknown.retain(|path| !links.contains(path));
-                call.secret.retain(|path| !links.contains(path));
-                call.secret.extend(applied.secret.iter().filter(|path| links.contains(path)).cloned());
-                call.properties[LINKED_STATES] = applied.properties[LINKED_STATES].clone();
+            linked_states::fill_unknown(&mut call, |path, _| path.get(&applied.properties).cloned());
+            if is_unplanned {
+                linked_states::keep_applied(&mut call, applied);
             }
             let unknown = without_unknown(&mut call);
             let variables = DeclaredVariables::of(&module)?;

@@ -9,8 +9,8 @@ use crate::module::stored::CallState;
 use crate::schema::Type;
 use crate::value::state_json;
 use formwork_core_model::group::LINKED_STATES;
-use formwork_hcl::{Configuration, REMOTE_STATE, TopLevelBlock, literal, locating_settings};
-use formwork_model::{Json, Path};
+use formwork_hcl::{Configuration, REMOTE_STATE, StateConfig, TopLevelBlock, literal, locating_settings};
+use formwork_model::{Json, Path, Segment};
 use serde_json::{Map, json};
 use std::fmt::Write as _;
 
@@ -40,7 +40,8 @@ pub(super) fn of_call(call: &Call, stored: &CallState) -> Vec<LinkedState> {
         // A state has no null outputs, so that `defaults` apply to them.
         for (name, value) in link[OUTPUTS].as_object().into_iter().flatten().filter(|(_, own)| !own.is_null())
         {
-            let mut known = std::iter::once(&link[TYPES][name]).chain(types_in(&state, name));
+            let last = reads_in(&state).map(|read| &read["outputs"]["type"][1][name]);
+            let mut known = std::iter::once(&link[TYPES][name]).chain(last);
             let kind =
                 known.find(|kind| has_type(value, kind)).cloned().unwrap_or_else(|| implied_type(value));
             let is_secret =
@@ -61,6 +62,52 @@ pub(super) fn of_call(call: &Call, stored: &CallState) -> Vec<LinkedState> {
         });
     }
     all
+}
+
+/// Gives each unknown output of a call's links the value that `earlier` finds for its path and its link, or else none.
+pub(super) fn fill_unknown(call: &mut Call, earlier: impl Fn(&Path, &Json) -> Option<Json>) {
+    let links = Path::of([LINKED_STATES]);
+    let (own, others): (Vec<Path>, Vec<Path>) = call.unknown.drain(..).partition(|path| links.contains(path));
+    call.unknown = others;
+    for path in own {
+        let [_, Segment::Key(stack), _, Segment::Key(name)] = path.segments() else { continue };
+        let value = earlier(&path, &call.properties[LINKED_STATES][&**stack]).unwrap_or_default();
+        call.properties[LINKED_STATES][&**stack][OUTPUTS][&**name] = value;
+        // Only secret outputs are references.
+        if !call.secret.contains(&path) {
+            call.secret.push(path);
+        }
+    }
+}
+
+/// Adds the links of the last apply that a call lacks. Their stacks may have been destroyed first.
+pub(super) fn keep_applied(call: &mut Call, applied: &Call) {
+    for (stack, link) in applied.properties[LINKED_STATES].as_object().into_iter().flatten() {
+        if call.properties[LINKED_STATES][stack].is_null() {
+            call.properties[LINKED_STATES][stack] = link.clone();
+            let own = Path::of([LINKED_STATES, stack.as_str()]);
+            call.secret.extend(applied.secret.iter().filter(|path| own.contains(path)).cloned());
+        }
+    }
+}
+
+/// The value that a state has read for the output at a path, from the state that a link stands for.
+pub(super) fn last_read(state: &Json, link: &Json, path: &Path) -> Option<Json> {
+    let Some(Segment::Key(name)) = path.segments().last() else { return None };
+    let is_linked = |read: &&Json| {
+        let text = |key: &str| read[key].as_str().unwrap_or_default();
+        let setting = |key: &str| Some(read["config"]["value"][key].clone());
+        let config = StateConfig::new(text("backend"), text("workspace"), setting);
+        let spellings = link[SPELLINGS].as_array();
+        config.zip(spellings).is_some_and(|(config, all)| all.contains(&config.spelling().into()))
+    };
+    Some(reads_in(state).find(is_linked)?["outputs"]["value"][&**name].clone())
+}
+
+/// The attributes of each remote state in a state.
+fn reads_in(state: &Json) -> impl Iterator<Item = &Json> {
+    let reads = state["resources"].as_array().into_iter().flatten().filter(|own| own["type"] == REMOTE_STATE);
+    reads.filter_map(|read| read["instances"].as_array()).flatten().map(|instance| &instance["attributes"])
 }
 
 /// The paths of the links' values that a plan compares. The types only follow the outputs.
@@ -93,13 +140,6 @@ pub(in crate::module) fn output_types(stored: &CallState) -> Map<String, Json> {
         }
     }
     types
-}
-
-/// The types that the remote states in a root's own state have for outputs of this name.
-fn types_in<'s>(state: &'s Json, name: &'s str) -> impl Iterator<Item = &'s Json> {
-    let reads = state["resources"].as_array().into_iter().flatten().filter(|own| own["type"] == REMOTE_STATE);
-    let instances = reads.filter_map(|read| read["instances"].as_array()).flatten();
-    instances.map(move |instance| &instance["attributes"]["outputs"]["type"][1][name])
 }
 
 /// Whether a value can have a type without being converted.
@@ -220,6 +260,26 @@ mod tests {
         let outputs = outputs_of(&link, &[], &state);
         let types = ["zones", "ids", "port", "gone"].map(|name| outputs[name]["type"].clone());
         assert_eq!(types, [json!(["set", "string"]), json!(["list", "string"]), json!("string"), Json::Null]);
+    }
+
+    #[test]
+    fn an_import_takes_a_secret_from_the_read_of_the_same_state() {
+        let read = |file: &str| {
+            let attributes = json!({
+                "backend": "local", "config": { "value": { "path": file } }, "outputs": { "value": { "key": file } },
+            });
+            json!({ "attributes": attributes })
+        };
+        let state = json!({ "resources": [{ "type": REMOTE_STATE, "instances": [read("a"), read("b")] }] });
+        let config = StateConfig::new("local", "", |name| Some(json!({ "path": "b" })[name].clone()));
+        let link =
+            json!({ "spellings": [config.expect("constants").spelling()], "outputs": { "key": null } });
+        let path = Path::of([LINKED_STATES, "net", OUTPUTS, "key"]);
+        let mut call =
+            Call::new(&json!({ LINKED_STATES: { "net": link } }), std::slice::from_ref(&path), &[]);
+        fill_unknown(&mut call, |path, link| last_read(&state, link, path));
+        assert_eq!(path.get(&call.properties), Some(&json!("b")));
+        assert!(call.unknown.is_empty() && call.is_secret_at(&path));
     }
 
     #[test]

@@ -5,7 +5,7 @@
 
 use super::addresses::{elements, wrap_state};
 use super::declared::Declared;
-use super::kept_code;
+use super::{kept_code, linked_states};
 use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::local_files;
@@ -167,7 +167,10 @@ impl Runner {
         instance: &Json,
         call: &Call,
     ) -> Result<Option<(CallState, Vec<String>)>, Failure> {
-        let call = &self.without_ephemeral(&mut resolved, call.clone())?;
+        let mut call = self.without_ephemeral(&mut resolved, call.clone())?;
+        // An import fetches no secret of another stack, but the state has those that the root has last read.
+        linked_states::fill_unknown(&mut call, |path, link| linked_states::last_read(instance, link, path));
+        let call = &call;
         let mut state = json!({
             "version": 4,
             "terraform_version": "1.7.0",
