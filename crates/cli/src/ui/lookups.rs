@@ -68,4 +68,11 @@ mod tests {
         insta::assert_snapshot!(render(&lookups, false));
         assert!(render(&lookups, true).contains(&"x".repeat(120)));
     }
+
+    #[test]
+    fn a_planned_output_may_be_unknown() {
+        let lookups = json!([{ "kind": "stack", "name": "db", "values": { "host": { "$unknown": 0 } } }]);
+        let lookups: Vec<Lookup> = serde_json::from_value(lookups).expect("lookups");
+        assert!(render(&lookups, false).ends_with("host = (known after apply)\n"));
+    }
 }

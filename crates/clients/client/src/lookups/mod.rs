@@ -160,7 +160,7 @@ impl Lookups {
             }
             let all = state.recorded.iter().find(|(known, _)| known == question);
             if let Some(lookup) = all.and_then(|(_, all)| agreed(all, state.stacks.as_ref())) {
-                return Ok(lookup.clone());
+                return Ok(server.completed(question, lookup.clone()));
             }
         }
         if let Some((_, lookup)) = state.answers.iter().find(|(known, _)| known == question) {
@@ -173,6 +173,22 @@ impl Lookups {
 }
 
 impl Server {
+    /// A recorded answer in which the outputs that were unknown at its apply have their present values, if there are any.
+    /// The forma did not read them then, but may have been edited since.
+    fn completed(&self, question: &LookupRequest, mut recorded: Lookup) -> Lookup {
+        let Some(values) = recorded.values.as_object_mut() else { return recorded };
+        if values.values().any(Lookup::is_unknown)
+            && let Ok(LookupAnswer { lookup: Some(present), .. }) = self.ask(question, false)
+        {
+            for (name, value) in values.iter_mut().filter(|(_, value)| Lookup::is_unknown(value)) {
+                if let Some(known) = present.values.get(name) {
+                    value.clone_from(known);
+                }
+            }
+        }
+        recorded
+    }
+
     /// Sends a lookup to the server and blocks until it answers. With `recorded`, the server returns the answers that
     /// stacks were last applied with.
     fn ask(&self, question: &LookupRequest, recorded: bool) -> Result<LookupAnswer, ClientError> {
