@@ -69,7 +69,9 @@ fn outcomes(document: &Value) -> Vec<String> {
 fn a_failure_stops_only_its_dependents_and_the_next_apply_completes_them() {
     let home = estate();
     run(&home, "validate --all").ok();
-    golden!("plan_of_all_formae", run(&home, "plan --all --detailed-exitcode").exits(10).shown());
+    let plan = run(&home, "plan --all --detailed-exitcode").exits(10).stdout;
+    // The lines before these have the path of the home.
+    golden!("plan_of_all_formae", &plan[plan.find("  ? looked up").expect("a lookup")..]);
 
     let obstacle = home.path().join("site/out/app");
     fs::create_dir(&obstacle).expect("created");

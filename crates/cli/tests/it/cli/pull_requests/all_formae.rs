@@ -3,9 +3,11 @@
 use super::Team;
 use crate::projects::all_formae::{forma, output};
 use serde_json::json;
+use std::fs;
 
 pub(super) fn stacks_that_waited_need_a_second_approval(team: &Team) {
     let root = team.home.path().join("estate");
+    fs::create_dir(&root).expect("created");
     for runner in [&team.planner, &team.applier] {
         let write =
             |name: &str, text: &str| team.home.write(&format!("{}/infra/{name}", runner.directory), text);

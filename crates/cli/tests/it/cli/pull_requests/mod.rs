@@ -43,11 +43,8 @@ impl Team {
         let home = Home::new();
         let run = |line: &str| home.run(&line.split(' ').collect::<Vec<_>>()).ok();
         fs::create_dir(home.path().join("out")).expect("created");
-        let estate = home.path().join("estate");
-        fs::create_dir(&estate).expect("created");
         let forge = Forge::start();
         let variables = [
-            ("FORMWORK_ALLOWED_LOCAL_ROOTS", estate.to_str().expect("a text")),
             ("FORMWORK_ADMIN_USERNAME", "ada"),
             ("FORMWORK_ADMIN_PASSWORD", "a long password"),
             ("TOOL_EGRESS_ALLOWED_HOSTS", forge.url().trim_start_matches("http://")),
