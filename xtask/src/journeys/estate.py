@@ -183,7 +183,7 @@ class Estate:
             return {review["id"] for review in approver.formwork(".", "review", "list", "--json").json()["data"]}
 
     def pull_request(self, title: str, edits: list[Callable[[Job], None]], changed: tuple[str, ...]) -> None:
-        """Takes edits to the guarded environment with one comment, one status, one review and one job."""
+        """Takes edits to the guarded environment with one plan, one status, one review and one job."""
         before, earlier_reviews = self.release, self.reviews()
         with self.developer(title) as developer:
             for edit in edits:
@@ -197,7 +197,7 @@ class Estate:
         self.pulls.merge(pull)
         for environment in self.sites:
             self.require_release(environment, self.release, "the merge has left a stack behind")
-        require(len(pull.comments) == 1, f"the pull request has several comments: {pull.comments}")
+        require(len(pull.comments) == 2, f"expected a comment for the plan and one for the apply: {pull.comments}")
         reviews = self.reviews() - earlier_reviews
         require(reviews == {self.pulls.review(pull)}, f"the pull request has needed the reviews {reviews}")
 
