@@ -190,7 +190,8 @@ impl Server {
     }
 
     /// Sends a lookup to the server and blocks until it answers. With `recorded`, the server returns the answers that
-    /// stacks were last applied with.
+    /// stacks were last applied with. Those need the permission to destroy, which a drift check may lack: its caller then
+    /// gets only the present answer.
     fn ask(&self, question: &LookupRequest, recorded: bool) -> Result<LookupAnswer, ClientError> {
         let mut request = question.clone();
         request.project_id.clone_from(&self.options.project_id);
@@ -200,8 +201,12 @@ impl Server {
         let left = pkl_core::host::deadline().map(|end| end.saturating_duration_since(Instant::now()));
         let client = self.client.clone().with_timeout(left);
         let body = serde_json::json!(request);
-        let answer = self.runtime.block_on(client.request(HttpMethod::Post, "/lookups", &[], Some(&body)))?;
-        Ok(decode(&answer.body.unwrap_or_default())?)
+        match self.runtime.block_on(client.request(HttpMethod::Post, "/lookups", &[], Some(&body))) {
+            Err(error) if recorded && error.api().is_some_and(|refusal| refusal.status == 403) => {
+                self.ask(question, false)
+            }
+            answer => Ok(decode(&answer?.body.unwrap_or_default())?),
+        }
     }
 }
 
