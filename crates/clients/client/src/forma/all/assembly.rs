@@ -344,6 +344,7 @@ impl<'a> Assembly<'a> {
         self.entries[at].state = State::Settled(outcome);
         self.order.push(at);
         self.outline(at);
+        self.graph.take_shared_names(at, &self.order);
     }
 
     /// Settles a [ready](Self::is_ready) forma, or evaluates it again, unless that needs a step first.

@@ -99,7 +99,7 @@ pub(super) type Link = (usize, usize, Option<Name>);
 #[derive(Default)]
 pub(super) struct Graph {
     nodes: Vec<Node>,
-    /// The first forma that was found to declare each name.
+    /// The forma that declares each name. Of several it is the first that was settled, or until then the first found.
     owners: BTreeMap<Name, usize>,
     /// The names that no forma is assumed to declare.
     outside: BTreeSet<Name>,
@@ -122,6 +122,19 @@ impl Graph {
         }
         self.nodes[at].declares = names;
         contradicts
+    }
+
+    /// Makes a settled forma the owner of its targets and policies, unless another settled one is. Their users need only
+    /// one of the formae that declare them, and an unsettled one may be downstream of those users.
+    pub(super) fn take_shared_names(&mut self, at: usize, settled: &[usize]) {
+        for name in &self.nodes[at].declares {
+            if matches!(name, Name::Target(_) | Name::Policy(_))
+                && let Some(owner) = self.owners.get_mut(name)
+                && !settled.contains(owner)
+            {
+                *owner = at;
+            }
+        }
     }
 
     pub(super) fn set_needs(&mut self, at: usize, names: BTreeSet<Name>) {
@@ -218,6 +231,19 @@ mod tests {
         graph.declare(0, target.clone());
         graph.declare(1, target);
         assert_eq!([1, 2].map(|at| graph.upstream(at)), [BTreeSet::new(), BTreeSet::from([0])]);
+    }
+
+    #[test]
+    fn the_user_of_a_target_follows_the_first_settled_forma_that_declares_it() {
+        let mut graph = Graph::new([vec![1], vec![], vec![]].into_iter().map(BTreeSet::from_iter));
+        let target = BTreeSet::from([Name::Target("cloud".to_owned())]);
+        graph.declare(0, target.clone());
+        graph.set_needs(1, target.clone());
+        graph.declare(2, target);
+        graph.take_shared_names(2, &[2]);
+        assert_eq!(graph.upstream(1), BTreeSet::from([2]));
+        graph.take_shared_names(0, &[2, 1, 0]);
+        assert_eq!(graph.upstream(1), BTreeSet::from([2]));
     }
 
     #[test]
