@@ -69,6 +69,12 @@ export const TESTS = {
     }
     assert.equal(world.mock.counts.read, reads, "opening a page calls no provider");
 
+    await follow(page, "Stacks", ".sidebar");
+    await page.getByLabel("Status").selectOption("drifted");
+    await button(page, "Filter").click();
+    await sees(page, "Matching stacks");
+    assert.deepEqual(await page.locator("td a.name").allInnerTexts(), ["site"]);
+
     await follow(page, "History", ".sidebar");
     await page.getByLabel("Resource").fill("site/logo");
     await page.keyboard.press("Enter");

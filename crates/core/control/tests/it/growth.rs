@@ -25,7 +25,8 @@ impl Estate {
         let clock = Arc::new(Paused(Instant::now()));
         let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
         let on_scope = Box::new(|config: &Json| Ok(Scope::new(as_text(&config["Zone"]))));
-        let cloud = Cloud { on_scope: Some(on_scope), ..Cloud::default() };
+        // Every target would list the objects of all others.
+        let cloud = Cloud { on_scope: Some(on_scope), lists_below: Some("parent"), ..Cloud::default() };
         let world = World::over(store.clone(), clock, cloud).await;
         world.apply(site("own")).await.unwrap();
         world.apply(site("shared")).await.unwrap();
