@@ -91,7 +91,7 @@ impl LastSteps {
         let mut last = Self { stacks: plan.stacks.iter().map(|stack| stack.id.clone()).collect() };
         loop {
             let others = plan.steps.iter().filter(|step| !last.contains(step));
-            let mut awaited = others.flat_map(|step| &step.after_steps).filter_map(|on| plan.step(*on));
+            let mut awaited = others.flat_map(|step| waits_of(plan, step)).filter_map(|on| plan.step(on));
             let Some(needed) = awaited.find(|on| last.contains(on)) else { return last };
             last.stacks.remove(&needed.stack);
         }
@@ -101,4 +101,12 @@ impl LastSteps {
     pub fn contains(&self, step: &Step) -> bool {
         step.wave > 0 && self.stacks.contains(&step.stack)
     }
+}
+
+/// The steps that a step waits for, as far as they may be in later waves. Only such a step waits for those at a barrier.
+fn waits_of(plan: &Plan, step: &Step) -> Vec<crate::StepId> {
+    let order = plan.order.as_ref().filter(|_| step.wave > 0);
+    let mut waits = order.map(|order| order.awaited_by(step.id)).unwrap_or_default();
+    waits.extend(&step.after_steps);
+    waits
 }

@@ -1,6 +1,7 @@
 //! The order between the stacks of a plan.
 
 use crate::common::notation::Written;
+use formwork_core_model::restore::{LastSteps, RestoreRole};
 use formwork_core_model::{Handover, Json, OperationKind, Plan, Secret, StackId, StepId};
 use formwork_planner::{Upstreams, order_stacks};
 use serde_json::json;
@@ -95,4 +96,20 @@ fn the_order_is_linear_in_size() {
     let size: usize =
         order.barriers.iter().map(|barrier| barrier.after_steps.len() + barrier.holds.len()).sum();
     assert_eq!(size, 600);
+}
+
+#[test]
+fn a_delete_that_an_upstream_delete_needs_does_not_wait_for_all_other_steps() {
+    let labels = ["db-old", "db-second-old", "other", "app-old", "job-old"];
+    let mut plan = ordered(plan(&labels, &[(2, 0)]), &chain(&["db", "app"]));
+    plan.restore = Some(RestoreRole::Apply);
+    let template = plan.stacks[0].clone();
+    for name in ["db", "other", "app", "job"] {
+        let mut stack = template.clone();
+        stack.id = name.into();
+        plan.stacks.push(stack);
+    }
+    let last = LastSteps::of(&plan);
+    let last = plan.steps.iter().filter(|step| last.contains(step));
+    assert_eq!(last.map(|step| step.label.as_str()).collect::<Vec<_>>(), ["job-old"]);
 }
