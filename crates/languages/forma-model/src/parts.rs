@@ -17,7 +17,7 @@ pub struct Part {
     pub owner: Option<PartOwner>,
     /// The stacks that it declares, or gives resources or outputs. No other part has one of them.
     pub stacks: Vec<Arc<str>>,
-    /// The stacks that it comes after by a declared dependency.
+    /// The stacks that it comes after by a declared dependency, or because its outputs refer to them.
     pub after: Vec<Arc<str>>,
     /// The targets that it declares. Other parts may declare them alike.
     pub targets: Vec<TargetName>,

@@ -92,6 +92,23 @@ fn a_consumer_gets_the_planned_outputs_whatever_the_order_of_the_list() {
 }
 
 #[test]
+fn a_forma_comes_after_the_stacks_whose_values_its_outputs_pass_on() {
+    in_empty_home("all_formae::a_forma_comes_after_the_stacks_whose_values_its_outputs_pass_on", || {
+        declare("db", "1");
+        let port =
+            r#"new formae.Resolvable { stack = "db"; type = "A::B::C"; label = "main"; property = "port" }"#;
+        write(
+            "relay",
+            &format!(
+                r#"forma {{ new formae.Stack {{ label = "relay"; outputs {{ ["port"] = {port} }} }} }}"#
+            ),
+        );
+        let all = load(&json!(["relay.pkl", "db.pkl"])).unwrap();
+        assert_eq!(all.evaluated.forma.parts[1].after, [Arc::from("db")]);
+    });
+}
+
+#[test]
 fn a_forma_waits_only_if_it_reads_an_unknown_output() {
     in_empty_home("all_formae::a_forma_waits_only_if_it_reads_an_unknown_output", || {
         declare("db", "1");
@@ -99,6 +116,8 @@ fn a_forma_waits_only_if_it_reads_an_unknown_output() {
         for (value, expected) in [
             (format!("{DB}.host"), "app.pkl db.host"),
             (format!("{DB}.host == 1"), "app.pkl db.host"),
+            (format!(r#"{DB}.getPropertyOrNull("host") == 1"#), "app.pkl db.host"),
+            (format!(r#"{DB}.getPropertyOrNull("port") == 1"#), "app.pkl"),
             (format!("{DB}.toMap().length"), "app.pkl db.host"),
             (format!("{typed}.host"), "app.pkl db.host"),
             (format!("{typed}.port"), "app.pkl"),

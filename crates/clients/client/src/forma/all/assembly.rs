@@ -13,8 +13,9 @@ use crate::context::{BoxFuture, Context};
 use crate::error::{AllError, LoadError};
 use crate::forma::Evaluated;
 use crate::forma::shared_variables::SharedVariables;
-use crate::lookups::{LookupTrace, Lookups, StackSource};
+use crate::lookups::{LookupTrace, Lookups, StackSource, for_each_referent};
 use formwork_api::StackOutputs;
+use formwork_core_model::RefTarget;
 use formwork_forma::{Awaited, Forma, LookupKind, MergeError, Waiting};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -220,10 +221,22 @@ impl<'a> Assembly<'a> {
         }
     }
 
-    /// A forma as [`Forma::merge`] takes it.
+    /// A forma as [`Forma::merge`] takes it. It also comes after the stacks whose values its outputs pass on, since no step
+    /// waits for those.
     fn part(&self, at: usize, forma: Forma) -> (String, Forma, Vec<Arc<str>>) {
         let listed = &self.entries[at].listed;
-        let after = listed.after.iter().flat_map(|other| self.graph.stacks(*other)).map(Arc::from).collect();
+        let declared = listed.after.iter().flat_map(|other| self.graph.stacks(*other));
+        let mut after: Vec<Arc<str>> = declared.map(Arc::from).collect();
+        for output in forma.all_outputs() {
+            for_each_referent(output.value, &mut |to| {
+                if let RefTarget::Resource { stack: Some(stack), .. } = to
+                    && self.graph.stacks(at).all(|own| *own != *stack.name)
+                    && after.iter().all(|known| **known != *stack.name)
+                {
+                    after.push(Arc::from(&*stack.name));
+                }
+            });
+        }
         (listed.source.clone(), forma, after)
     }
 

@@ -96,7 +96,10 @@ impl<'a> Evaluator<'a> {
             (Ending::Stopped, _) => return omitted,
             (_, Ending::Stopped) => return marked,
             (Ending::Evaluated(without), Ending::Evaluated(with)) => {
-                may_succeed && is_whole(with) && wire::masked(without) == wire::masked(with)
+                may_succeed
+                    && is_whole(with)
+                    && wire::masked(without) == wire::masked(with)
+                    && !asks_by_name(with, &marked.trace)
             }
             (Ending::Failed(_), Ending::Failed(_)) => {
                 failure == failure_of(&marked.ending) && !failure.contains(STAND_IN)
@@ -148,6 +151,14 @@ impl<'a> Evaluator<'a> {
         let trace = gate.trace().clone();
         Attempt { ending, trace }
     }
+}
+
+/// Whether a forma's text asks for an unknown output with `getPropertyOrNull` or `getOrNull`. A comparison of the result
+/// is false both without the output and with its marker.
+fn asks_by_name(forma: &Forma, trace: &LookupTrace) -> bool {
+    let names = trace.unknown.iter().filter_map(|awaited| awaited.output.as_ref());
+    let mut calls = names.map(|name| format!("OrNull(\"{name}\")"));
+    calls.any(|call| forma.source_map.files.iter().any(|file| file.text.contains(&call)))
 }
 
 /// The text of an evaluation's errors; empty if it has none.
