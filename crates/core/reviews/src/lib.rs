@@ -216,7 +216,9 @@ impl Reviews {
                 self.conceal_later_secrets(&record, plan).await?;
             }
             if let Some(plan) = &mut plan {
-                stack_users::conceal(principal, &record.project, plan);
+                stack_users::conceal(plan, &|name| {
+                    record.doc.stacks.contains(name) || may_name(principal, &record.project, name)
+                });
             }
             let outcome = self.outcome(&record.doc).await?;
             Ok(Review { outcome, plan, ..view(principal, record, &required) })

@@ -1,20 +1,34 @@
-//! Takes out of a review's plan the users of its changes whose names a reader may not know.
+//! Takes out of a review's plan the other stacks whose names a reader may not know: the users of its changes, and the
+//! unchanged and waiting stacks of a merged forma.
 //!
 //! The stored plan names those that its submitter could see.
 
-use formwork_core_model::{ErrorCode, Json, ProjectId};
-use formwork_deploy::approval::may_name;
-use formwork_identity::Principal;
+use formwork_core_model::{ErrorCode, Json};
 
 const MESSAGE: &str = "Other stacks use values that this plan changes. You may not see all of them";
 
+/// Hides the names that are not `is_shown`.
+pub(crate) fn conceal(answer: &mut Json, is_shown: &dyn Fn(&str) -> bool) {
+    conceal_users(answer, is_shown);
+    for list in ["/plan/parts", "/plan/waiting"] {
+        let Some(files) = answer.pointer_mut(list).and_then(Json::as_array_mut) else { continue };
+        files.retain_mut(|file| {
+            let Some(stacks) = file.get_mut("stacks").and_then(Json::as_array_mut) else { return true };
+            let had_none = stacks.is_empty();
+            stacks.retain(|name| name.as_str().is_some_and(is_shown));
+            // Every reader must learn that the plan leaves something out.
+            had_none || !stacks.is_empty() || list == "/plan/waiting"
+        });
+    }
+}
+
 /// Hides the names in `plan.users`, and in the warnings about them.
-pub(crate) fn conceal(principal: &Principal, project: &ProjectId, answer: &mut Json) {
+fn conceal_users(answer: &mut Json, is_shown: &dyn Fn(&str) -> bool) {
     let mut users = answer.pointer_mut("/plan/users").and_then(Json::as_array_mut);
     // Earlier releases stored only the warnings.
     let mut has_hidden = users.is_none();
     for user in users.iter_mut().flat_map(|users| users.iter_mut()).filter_map(Json::as_object_mut) {
-        if user.get("stack").and_then(Json::as_str).is_some_and(|name| !may_name(principal, project, name)) {
+        if user.get("stack").and_then(Json::as_str).is_some_and(|name| !is_shown(name)) {
             user.retain(|member, _| member != "stack" && member != "source_file");
             has_hidden = true;
         }
@@ -30,4 +44,20 @@ pub(crate) fn conceal(principal: &Principal, project: &ProjectId, answer: &mut J
         }
     }
     warnings.dedup();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_reader_does_not_learn_the_hidden_stacks_of_a_merged_forma() {
+        let file = |source: &str, stacks: &[&str]| json!({ "source": source, "stacks": stacks });
+        let parts = [file("app.pkl", &["app", "payroll"]), file("audit.pkl", &["audit"])];
+        let mut answer = json!({ "plan": { "parts": parts, "waiting": [file("later.pkl", &["ledger"])] } });
+        conceal(&mut answer, &|name| name == "app");
+        let expected = json!({ "parts": [file("app.pkl", &["app"])], "waiting": [file("later.pkl", &[])] });
+        assert_eq!(answer["plan"], expected);
+    }
 }
