@@ -162,6 +162,19 @@ async fn an_unchanged_stack_outdates_a_saved_plan_only_by_the_output_that_it_use
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_output_that_cannot_be_looked_up_does_not_hide_the_change_of_another() {
+    let large =
+        |port| with(database("1", port), "/Stacks/0/Outputs/large", "x".repeat(Lookup::MAX_BYTES).into());
+    let world = World::with(Cloud::default(), large("1")).await;
+    let mut consumer = application("app", "v1", "1");
+    consumer["Lookups"][0]["Arguments"] = json!(["large", "port"]);
+    consumer["Lookups"][0]["Values"]["large"] = json!({ "$unknown": 0 });
+    let text = saved(&world, &merged(&world, vec![(large("1"), &[][..]), (consumer, &[][..])])).await;
+    world.apply(large("2")).await.unwrap();
+    assert_eq!(apply_file(&world, &world.admin, text).await.unwrap_err().code, WireCode::PlanOutdated);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_saved_plan_is_not_outdated_by_the_output_that_it_changes_itself() {
     let world = applied_estate().await;
     let text = saved(&world, &estate(&world, "2", "v1")).await;

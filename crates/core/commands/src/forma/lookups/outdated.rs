@@ -2,13 +2,15 @@
 
 use super::{DataLookups, OutputLookups, WantedOutputs};
 use crate::conventions::FormationNames;
+use crate::forma::stacks::StackDoc;
 use crate::forma::{FormaPlanner, FormaStacks};
-use formwork_core_model::{Action, Json, Plan, ProjectId, WireCode};
+use formwork_core_model::{Action, Json, Plan, ProjectId, WireCode, sha256_hex};
 use formwork_deploy::pipeline::Pipeline;
-use formwork_forma_model::{Forma, Lookup, LookupKind};
+use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_store_core::{HistoryKey, Reader};
+use formwork_store_core::{HistoryKey, Reader, Record as _};
+use serde_json::json;
 use std::sync::Arc;
 
 /// Repeats the lookups of a saved plan, to find out whether it is outdated.
@@ -36,8 +38,8 @@ impl SavedLookups {
         }
     }
 
-    /// The present answers to a merged forma's lookups of its own stacks, with null where there is none. The forma has the
-    /// planned answers, so only these can show that somebody else has changed an output.
+    /// The present answers to a merged forma's lookups of its own stacks. The forma has the planned
+    /// answers, so only these can show that somebody else has changed an output.
     ///
     /// # Errors
     /// The store fails.
@@ -49,7 +51,7 @@ impl SavedLookups {
         let mut answers = Vec::new();
         for lookup in &forma.lookups {
             if lookup.kind == LookupKind::Stack && forma.part_of(&lookup.name).is_some() {
-                let values = self.present_outputs(project, lookup).await?.unwrap_or_default();
+                let values = self.comparable(project, lookup).await?;
                 answers.push(Lookup { values, ..lookup.clone() });
             }
         }
@@ -74,7 +76,7 @@ impl SavedLookups {
             return Ok(());
         }
         for lookup in lookups.iter().filter(|lookup| lookup.kind != LookupKind::Data) {
-            let present = self.present_outputs(&plan.project, lookup).await?.unwrap_or_default();
+            let present = self.comparable(&plan.project, lookup).await?;
             let expected = earlier.iter().find(|earlier| earlier.asks_as(lookup)).unwrap_or(lookup);
             if present != expected.values {
                 self.check_source_idle(&plan.project, lookup).await?;
@@ -99,6 +101,31 @@ impl SavedLookups {
         let message =
             format!("An operation is changing {lookup}, which the plan uses. Try again when it has ended.");
         Err(ControlError::new(WireCode::OperationInProgress, message))
+    }
+
+    /// The answer that a lookup of outputs would get. If it would fail, a list with the answer for each output alone, or else
+    /// its declaration, since one output without a value must not hide that another has changed.
+    async fn comparable(&self, project: &ProjectId, lookup: &Lookup) -> Result<Json, ControlError> {
+        if let Some(values) = self.present_outputs(project, lookup).await? {
+            return Ok(values);
+        }
+        let mut each = Vec::new();
+        if lookup.kind == LookupKind::Stack
+            && let Some(record) =
+                StackDoc::load(&*self.reader, stack_id(project, &lookup.name).as_str()).await?
+        {
+            let wanted = WantedOutputs::new(lookup.kind, &lookup.name, &lookup.arguments)?;
+            for (name, declared) in &record.doc.outputs {
+                if wanted.has(name) {
+                    let alone = Lookup { arguments: json!([name]), ..wanted.asked.clone() };
+                    let answer = self.present_outputs(project, &alone).await?;
+                    each.push(
+                        answer.unwrap_or_else(|| json!([name, sha256_hex(declared.to_string().as_bytes())])),
+                    );
+                }
+            }
+        }
+        Ok(Json::Array(each))
     }
 
     /// The answer that a lookup of outputs would get; `None` if it would fail.

@@ -51,7 +51,7 @@ impl WantedOutputs {
         Ok(Self { asked, names })
     }
 
-    fn has(&self, name: &str) -> bool {
+    pub(super) fn has(&self, name: &str) -> bool {
         self.names.as_ref().is_none_or(|names| names.contains(name))
     }
 
