@@ -99,9 +99,7 @@ fn a_forma_comes_after_the_stacks_whose_values_its_outputs_pass_on() {
             r#"new formae.Resolvable { stack = "db"; type = "A::B::C"; label = "main"; property = "port" }"#;
         write(
             "relay",
-            &format!(
-                r#"forma {{ new formae.Stack {{ label = "relay"; outputs {{ ["port"] = {port} }} }} }}"#
-            ),
+            &format!(r#"forma {{ new formae.Stack {{ label = "relay"; outputs {{ port = {port} }} }} }}"#),
         );
         let all = load(&json!(["relay.pkl", "db.pkl"])).unwrap();
         assert_eq!(all.evaluated.forma.parts[1].after, [Arc::from("db")]);
