@@ -6,7 +6,7 @@ use super::refresh::RefreshOption;
 use super::{
     apply_request, apply_workflow, check_no_stack_left_behind, lookups, selection, unfinished_import,
 };
-use crate::args::{FormaApply, FormaDecisions, MaybeForma};
+use crate::args::{FormaApply, FormaDecisions, FormaDestroy, MaybeForma};
 use crate::commands::answer::send_request;
 use crate::commands::apply_report::ApplyReport;
 use crate::context::context;
@@ -14,7 +14,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::activity::{self, Phase};
-use crate::ui::{hint, say};
+use crate::ui::{hint, notice, say};
 use formwork_api::{FormaCommand, HttpMethod};
 use formwork_client::forma::Evaluated;
 use formwork_client::forma::all::{self, AllFormae, AllInput, Member};
@@ -100,6 +100,25 @@ pub(in crate::commands) async fn load_as_applied(
     let _phase = activity::enter(Phase::Evaluating);
     let lookups = lookups::of_applied(session, project_id, take_over);
     Ok(Box::pin(all::load_all_as_applied(&context(), input, &lookups)).await?)
+}
+
+/// Evaluates the formae that a destroy deletes.
+pub(super) async fn load_for_destroy(
+    session: &Session,
+    arguments: &FormaDestroy,
+) -> Result<Evaluated, CommandError> {
+    let input = AllInput { destroys: true, ..input(&arguments.forma) };
+    let loaded = load_as_applied(session, input, arguments.project_id.as_ref(), arguments.take_over).await?;
+    for member in &loaded.skipped {
+        notice::warn(&format!(
+            "`{}` is kept, because its project has no environments, so the others may use it. To delete it, run `{} destroy \
+             {}`, without an environment",
+            member.source,
+            crate::args::program(),
+            super::quoted_path(&member.file)
+        ));
+    }
+    Ok(loaded.evaluated)
 }
 
 /// Plans the formae, and applies them as the arguments ask.

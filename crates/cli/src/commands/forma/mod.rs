@@ -459,9 +459,8 @@ async fn load_for_destroy(
     let input = &arguments.forma;
     let project_id = arguments.project_id.as_ref();
     if input.all.is_given() {
-        let loaded =
-            all::load_as_applied(session, all::input(input), project_id, arguments.take_over).await?;
-        return Ok((loaded.evaluated, all::flag(input.all.from.as_deref())));
+        let evaluated = all::load_for_destroy(session, arguments).await?;
+        return Ok((evaluated, all::flag(input.all.from.as_deref())));
     }
     let file = file.ok_or_else(|| CommandError::Argument("pass a forma or `--query`".to_owned()))?;
     let load =

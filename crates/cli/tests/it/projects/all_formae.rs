@@ -1,6 +1,6 @@
 //! `--all` through the binary: one plan, the rounds of an apply, and its end.
 
-use super::named_environments::{project, run};
+use super::named_environments::{project, run, says};
 use crate::common::Home;
 use crate::golden;
 use serde_json::Value;
@@ -93,6 +93,27 @@ fn a_failure_stops_only_its_dependents_and_the_next_apply_completes_them() {
     assert!(content(&home, "report").is_none() && content(&home, "db").is_some());
     run(&home, "destroy --all --yes").ok();
     assert_eq!(fs::read_dir(home.path().join("site/out")).expect("listed").count(), 0);
+}
+
+/// A project with two environments, which lists `app` and the inner project `net`. That one has no environments.
+fn with_inner_project() -> Home {
+    let home = project(
+        r#"{"id": "site-1", "formae": ["net", "stacks/*.pkl"], "environments": {"dev": {}, "prod": {}}}"#,
+    );
+    fs::create_dir(home.path().join("site/stacks")).expect("created");
+    home.run(&["init", "site/net"]).ok();
+    home.write("site/net/main.pkl", forma(&home.path().join("site/out"), "net", "10.0"));
+    declare(&home, "app", &output("net", "value"));
+    home
+}
+
+#[test]
+fn the_destroy_of_one_environment_keeps_a_project_that_has_none() {
+    let home = with_inner_project();
+    run(&home, "apply --from net --environment dev --yes").ok();
+    assert_eq!(content(&home, "app").as_deref(), Some("10.0"));
+    says(&home, "destroy --all --environment dev --yes", 0, "`net/main.pkl` is kept");
+    assert!(content(&home, "app").is_none() && content(&home, "net").is_some());
 }
 
 #[test]

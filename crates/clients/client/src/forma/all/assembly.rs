@@ -49,6 +49,8 @@ enum Outcome {
     Failed,
     /// It is downstream of a failed one.
     Skipped,
+    /// It is selected for a destroy, but other environments have it too.
+    Spared,
 }
 
 /// The result of the command's earlier rounds for a forma.
@@ -197,7 +199,7 @@ impl<'a> Assembly<'a> {
                 }
                 Outcome::Absent => {}
                 Outcome::LeftOut | Outcome::Failed => continue,
-                Outcome::Skipped => {
+                Outcome::Skipped | Outcome::Spared => {
                     skipped.push(member);
                     continue;
                 }
@@ -421,6 +423,9 @@ impl<'a> Assembly<'a> {
         let State::Read(attempt) = std::mem::take(&mut self.entries[at].state) else { return Ok(None) };
         let outcome = match attempt.ending {
             Ending::Stopped => return self.read(at).map(|()| None),
+            _ if is_selected && self.evaluator.input.destroys && self.entries[at].listed.is_common => {
+                Outcome::Spared
+            }
             Ending::Waits(outputs) => Outcome::Waiting(outputs),
             _ if !changing.is_empty() => Outcome::Waiting(changing),
             Ending::Failed(error) if !is_dispensable || self.was_applied(at) => {

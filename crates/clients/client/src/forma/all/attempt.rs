@@ -53,8 +53,8 @@ impl<'a> Evaluator<'a> {
     where
         'a: 'f,
     {
-        let AllInput { var_files, properties, mode, .. } = self.input;
-        let command = if self.purpose == Purpose::Destroy { "destroy" } else { "apply" };
+        let AllInput { var_files, properties, mode, destroys, .. } = self.input;
+        let command = if destroys { "destroy" } else { "apply" };
         let input = FormaInput { file: &listed.file, var_files, properties, command, mode };
         // A forma in JSON is evaluated already, so the variables are meant for the others.
         if is_json(&listed.file) { FormaInput { var_files: &[], properties: &[], ..input } } else { input }

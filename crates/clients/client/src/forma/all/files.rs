@@ -19,6 +19,8 @@ pub(super) struct ListedFile {
     pub(super) after: BTreeSet<usize>,
     /// Its own project, if it is in one below the listing one.
     pub(super) owner: Option<PartOwner>,
+    /// Whether that project has no environments, although one is selected. All environments then have the same stacks.
+    pub(super) is_common: bool,
     pub(super) context: Context,
 }
 
@@ -52,7 +54,8 @@ pub(super) fn listed(context: &Context) -> Result<Vec<ListedFile>, AllError> {
         }
         let file = path.strip_prefix(&here).unwrap_or(&path).to_owned();
         context.subject = Some(file.clone());
-        all.push(ListedFile { file, source: forma.source, after: forma.after, owner, context });
+        let is_common = project.environment().is_some() && context.environment().is_none();
+        all.push(ListedFile { file, source: forma.source, after: forma.after, owner, is_common, context });
     }
     Ok(all)
 }

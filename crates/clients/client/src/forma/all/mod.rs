@@ -45,6 +45,8 @@ pub struct AllInput<'a> {
     pub properties: &'a [Assignment],
     /// The value of the property `$mode`.
     pub mode: &'a str,
+    /// Whether they are to be destroyed. Those that all environments have in common are then [skipped](AllFormae::skipped).
+    pub destroys: bool,
     /// Selects only this forma and those downstream of it.
     pub from: Option<&'a Path>,
     /// The formae that are applied already. They are left out, and their outputs come from the state.
@@ -77,7 +79,7 @@ pub struct AllFormae {
     pub evaluated: Evaluated,
     /// Both kinds, upstream first.
     pub members: Vec<Member>,
-    /// Those that are downstream of a [failed](AllInput::failed) one.
+    /// Those that are downstream of a [failed](AllInput::failed) one, or that a [destroy](AllInput::destroys) spares.
     pub skipped: Vec<Member>,
 }
 
