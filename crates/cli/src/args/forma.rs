@@ -6,7 +6,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 use formwork_api::{FormaMode, OnDependents, OnFailure};
 use formwork_client::project::Refresh;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// A forma, and what its properties are.
 #[derive(Debug, Args)]
@@ -36,13 +36,6 @@ pub(crate) struct MaybeForma {
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]
     pub(crate) var_files: VarFiles,
-}
-
-impl MaybeForma {
-    /// The forma that selects the command's project: the file, or that of `--from`.
-    pub(crate) fn subject(&self) -> Option<&Path> {
-        self.file.as_deref().or(self.all.from.as_deref())
-    }
 }
 
 /// The user's decisions on creates whose outcome is unknown.

@@ -3,11 +3,12 @@
 //! An *environment* is a named set of variable files, such as `dev` or `prod`.
 
 use super::language::Language;
-use crate::args::{Command, Global, Import, Static, TemplateArgs};
+use crate::args::{Command, Global, Import, Static, TemplateArgs, all_flags};
 use crate::context::{self, context};
 use crate::error::CommandError;
 use crate::ui::{hint, notice, say};
 use formwork_api::{KnownRefusal, TransportError};
+use formwork_client::project::Project;
 use formwork_diagnostics::clean;
 use std::path::Path;
 
@@ -41,6 +42,12 @@ pub(super) fn select(global: &Global, command: &Command) -> Result<(), CommandEr
         Command::Static(command) => path_and_usage(command),
         Command::Resource(_) | Command::Routed(_) => (None, EnvironmentUse::None),
     };
+    let from = match command {
+        Command::Static(command) => all_flags(command).and_then(|flags| flags.from.as_deref()),
+        Command::Resource(_) | Command::Routed(_) => None,
+    };
+    let listing = from.and_then(Project::listing);
+    let path = listing.as_deref().or(from).or(path);
     context::select_project(path.filter(|path| path.as_os_str() != "-"), global.environment.as_deref());
     if usage == EnvironmentUse::Adds && context().project().is_err() {
         context::set_project(path, None);
@@ -110,8 +117,8 @@ fn path_and_usage(command: &Static) -> (Option<&Path>, EnvironmentUse) {
         flags.file().map(AsRef::as_ref)
     }
     match command {
-        Static::Apply(arguments) => (arguments.forma.subject(), EnvironmentUse::Required),
-        Static::Destroy(arguments) => (arguments.forma.subject(), EnvironmentUse::Required),
+        Static::Apply(arguments) => (arguments.forma.file.as_deref(), EnvironmentUse::Required),
+        Static::Destroy(arguments) => (arguments.forma.file.as_deref(), EnvironmentUse::Required),
         Static::PlanFormation(arguments) => (template(&arguments.template), EnvironmentUse::Required),
         Static::CreateFormation(arguments) => (template(&arguments.template), EnvironmentUse::Required),
         Static::UpdateFormation(arguments) => (template(&arguments.template), EnvironmentUse::Required),
@@ -128,7 +135,7 @@ fn path_and_usage(command: &Static) -> (Option<&Path>, EnvironmentUse) {
         Static::Drift(arguments) => {
             let named = arguments.positional().map(Path::new);
             let named = named.filter(|path| path.is_file() && Language::of(path, true) == Language::Forma);
-            let file = arguments.file.as_deref().or(named).or(arguments.all.from.as_deref());
+            let file = arguments.file.as_deref().or(named);
             (
                 file,
                 if file.is_some() || arguments.absorb || arguments.all.is_given() {
@@ -138,7 +145,7 @@ fn path_and_usage(command: &Static) -> (Option<&Path>, EnvironmentUse) {
                 },
             )
         }
-        Static::Validate(arguments) => (arguments.forma.subject(), EnvironmentUse::Optional),
+        Static::Validate(arguments) => (arguments.forma.file.as_deref(), EnvironmentUse::Optional),
         Static::ValidateFormation(arguments) => (template(&arguments.template), EnvironmentUse::Optional),
         Static::Eval(arguments) => (Some(arguments.forma.file.as_path()), EnvironmentUse::Optional),
         Static::Graph(arguments) => {

@@ -60,6 +60,16 @@ impl Project {
         }
     }
 
+    /// The path of the nearest `formwork.json` above a forma that lists formae. An imported root has a nearer one, which
+    /// lists none. `None` also if one of them is invalid.
+    pub fn listing(forma: &Path) -> Option<PathBuf> {
+        let mut found = Self::nearest(&directory_of(forma)?).ok()??;
+        while found.file.formae.is_empty() {
+            found = Self::nearest(found.directory().parent()?).ok()??;
+        }
+        Some(found.path)
+    }
+
     /// Reads the nearest `formwork.json` at or above a directory.
     fn nearest(directory: &Path) -> Result<Option<Self>, ProjectError> {
         for directory in directory.ancestors() {
