@@ -48,10 +48,15 @@ pub(super) async fn of_stacks(
     if names.is_empty() {
         return Vec::new();
     }
-    let query = Vec::from_iter(project.map(|id| ("project_id", id)));
-    let mut stacks: Vec<StackOutputs> = get(session, "/outputs", &query).await.unwrap_or_default();
+    let mut stacks = of_all(session, project).await;
     stacks.retain(|stack| names.contains(&stack.stack));
     stacks
+}
+
+/// Reads the outputs of all stacks that the caller may list.
+pub(super) async fn of_all(session: &Session, project: Option<&str>) -> Vec<StackOutputs> {
+    let query = Vec::from_iter(project.map(|id| ("project_id", id)));
+    get(session, "/outputs", &query).await.unwrap_or_default()
 }
 
 /// Reads the outputs of the formation with this id.

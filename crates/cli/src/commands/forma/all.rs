@@ -8,12 +8,14 @@ use super::{
 };
 use crate::args::{FormaApply, FormaDecisions, FormaDestroy, MaybeForma};
 use crate::commands::answer::send_request;
+use crate::commands::applied_outputs;
 use crate::commands::apply_report::ApplyReport;
 use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::activity::{self, Phase};
+use crate::ui::text::shell_word;
 use crate::ui::{hint, notice, say};
 use formwork_api::{FormaCommand, HttpMethod};
 use formwork_client::forma::Evaluated;
@@ -99,7 +101,31 @@ pub(in crate::commands) async fn load_as_applied(
 ) -> Result<AllFormae, CommandError> {
     let _phase = activity::enter(Phase::Evaluating);
     let lookups = lookups::of_applied(session, project_id, take_over);
-    Ok(Box::pin(all::load_all_as_applied(&context(), input, &lookups)).await?)
+    let loaded = Box::pin(all::load_all_as_applied(&context(), input, &lookups)).await?;
+    if input.from.is_none() {
+        warn_of_deleted_formae(session, project_id, &loaded.members).await;
+    }
+    Ok(loaded)
+}
+
+/// Warns of the environment's stacks whose files are gone. A pattern no longer matches those, so nothing else would tell.
+async fn warn_of_deleted_formae(session: &Session, project_id: Option<&String>, members: &[Member]) {
+    let context = context();
+    let Ok(Some(project)) = context.project() else { return };
+    for stack in applied_outputs::of_all(session, project_id.map(String::as_str)).await {
+        let Some(file) = &stack.source_file else { continue };
+        let is_own = stack.source_project.as_deref() == Some(project.id())
+            && stack.source_environment.as_deref() == project.environment();
+        let is_declared = members.iter().any(|member| member.stacks.contains(&stack.stack));
+        if is_own && !is_declared && !project.path().with_file_name(file).exists() {
+            let destroy = format!("{} destroy --stack {}", hint::program(), shell_word(&stack.stack));
+            notice::warn(&format!(
+                "the stack `{}` stays as it is, although its forma `{file}` is gone. To delete it, {}",
+                stack.stack,
+                hint::run(&(destroy + &super::project_flag(project_id)))
+            ));
+        }
+    }
 }
 
 /// Evaluates the formae that a destroy deletes.
@@ -157,6 +183,8 @@ async fn run_rounds(
                 return Ok(result);
             }
             say(format_args!("\napply: planning the stacks that have waited\n"));
+        } else if reads == UpstreamReads::None && arguments.forma.all.from.is_none() {
+            warn_of_deleted_formae(session, arguments.project_id.as_ref(), &members).await;
         }
         check(session, arguments, &evaluated, &members).await?;
         let plans = report.plans();

@@ -89,6 +89,16 @@ fn a_failure_stops_only_its_dependents_and_the_next_apply_completes_them() {
     run(&home, "drift --from stacks/app.pkl --detailed-exitcode").ok();
     run(&home, "drift --all --detailed-exitcode").exits(10);
 
+    let audit = home.path().join("site/stacks/audit.pkl");
+    fs::rename(&audit, audit.with_extension("old")).expect("renamed");
+    says(
+        &home,
+        "plan --all",
+        0,
+        "the stack `audit` stays as it is, although its forma `stacks/audit.pkl` is gone",
+    );
+    fs::rename(audit.with_extension("old"), &audit).expect("renamed");
+
     run(&home, "destroy --from stacks/app.pkl --yes").ok();
     assert!(content(&home, "report").is_none() && content(&home, "db").is_some());
     run(&home, "destroy --all --yes").ok();
