@@ -11,6 +11,7 @@ use formwork_client::project::lock::Lock;
 use formwork_core_model::group::{EPHEMERAL_INPUTS, EphemeralValues};
 use formwork_secret::Secret;
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Supplies the environment's values for the roots that a command may run without evaluating their source. Those of variable
@@ -30,12 +31,21 @@ pub(crate) fn supply(session: &Session, command: &Command) {
         _ => false,
     };
     if may_run_root {
-        for (source, variables) in super::projects().iter().flat_map(|project| roots_of(project)) {
-            let names = variables.ephemeral_names();
+        let roots = super::projects().into_iter().flat_map(|project| roots_of(&project));
+        for (source, names) in by_source(roots.map(|(source, own)| (source, own.ephemeral_names()))) {
             let values = of_environment(|name| names.iter().any(|own| own == name));
             context().ephemeral.supply(EphemeralValues { source: Some(source), ..values });
         }
     }
+}
+
+/// The names of the variables for each source. Roots that were imported separately all have the source `.`.
+fn by_source(roots: impl Iterator<Item = (String, Vec<String>)>) -> BTreeMap<String, Vec<String>> {
+    let mut all: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (source, names) in roots {
+        all.entry(source).or_default().extend(names);
+    }
+    all
 }
 
 /// Supplies the values for a saved plan, from the environment and from `--var-file` and `--property`.
@@ -172,6 +182,13 @@ mod tests {
         let (taken, rest) =
             split_file(Path::new(name), Secret::new(text.to_owned()), &["token".to_owned()]).ok()?;
         Some((json!(taken.values), rest.map(Secret::into_exposed)))
+    }
+
+    #[test]
+    fn a_root_does_not_displace_another_with_the_same_source() {
+        let roots = [(".", "a"), ("db", "b"), (".", "c")]
+            .map(|(source, name)| (source.to_owned(), vec![name.to_owned()]));
+        assert_eq!(json!(by_source(roots.into_iter())), json!({ ".": ["a", "c"], "db": ["b"] }));
     }
 
     #[test]
