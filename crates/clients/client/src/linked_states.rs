@@ -180,7 +180,7 @@ impl Doubt {
             }
             Reason::NoStack(directory) => (
                 format!("the state of `{directory}`, a root that Formwork runs but that has no stack here"),
-                format!("apply that root first; or {USE_A_LOOKUP}"),
+                format!("apply that root first, which `--all` does if it lists both; or {USE_A_LOOKUP}"),
             ),
         };
         let message = format!("`{}` may get outdated values. It reads {problem}", self.address);
