@@ -9,7 +9,7 @@ use crate::capabilities::CAPABILITIES;
 use crate::connection::{Connections, Servers, Session};
 use crate::failure::{Cause, Failure};
 use crate::helm::phase;
-use crate::helm::situation::{CONTENTS, OUTLINE};
+use crate::helm::situation::{CONTENTS, OUTLINE, VALUES};
 use crate::kinds::{self, CUSTOM_RESOURCE};
 use crate::object::namespace_use::NamespaceUse;
 use crate::object::{
@@ -31,7 +31,7 @@ use tokio::time::Instant;
 /// The first segment of the types.
 pub const NAMESPACE: &str = "K8S";
 /// The data sources with which charts see their cluster.
-const DATA_SOURCES: [&str; 3] = [CAPABILITIES, OUTLINE, CONTENTS];
+const DATA_SOURCES: [&str; 4] = [CAPABILITIES, OUTLINE, CONTENTS, VALUES];
 
 /// How long a request can still take effect after it was cut off. The server cancels it when its connection closes,
 /// and preconditions make a late one harmless.
@@ -189,6 +189,7 @@ impl ResourcePlugin for KubernetesPlugin {
                 _ if !request.secret_paths.is_empty() => {
                     Err(Failure::new(Cause::Invalid, "a chart's question cannot contain a secret"))
                 }
+                VALUES => calls::helm::values(&session, request.properties.expose()).await,
                 other => calls::helm::answer(&session, request.properties.expose(), other == CONTENTS).await,
             }
         };

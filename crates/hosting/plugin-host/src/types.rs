@@ -8,10 +8,11 @@ use crate::built_in::TypeHooks;
 use crate::error::Fault;
 use crate::identity;
 use formwork_core_model::{
-    CoOwned, Discovery, EdgeKind, Expr, FieldHint, IndexBy, Kind, ListParameter, NativeId, NestedHints,
-    NestedKey, Parent, Path, PropertySchema, Schema, Segment, TextAt, Tier, TypeAbilities, TypeCapabilities,
-    TypeName, TypeRules, UpdateMethod,
+    CheckContext, CoOwned, Diagnostic, DiagnosticCode, Discovery, EdgeKind, Expr, FieldHint, IndexBy, Kind,
+    ListParameter, NativeId, NestedHints, NestedKey, Parent, Path, PropertySchema, Schema, Segment, TextAt,
+    Tier, TypeAbilities, TypeCapabilities, TypeName, TypeRules, UpdateMethod,
 };
+use formwork_forma::Lookup;
 use formwork_forma::extract::{FieldHint as HintDescriptor, ParentMapping, ResourceDescriptor};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -146,6 +147,16 @@ impl TypeRules for PluginTypeRules {
 
     fn capabilities(&self) -> &TypeCapabilities {
         &self.capabilities
+    }
+
+    /// Rejects a declaration of the data source that reveals secrets, since only a lookup of it is authorised.
+    fn check(&self, _: &Expr, context: &mut CheckContext<'_>) {
+        let type_name = &self.schema.type_name;
+        if Lookup::names_values(type_name.as_str()) {
+            let message = format!("`{type_name}` cannot be declared: only charts read it");
+            context
+                .report(&Path::root(), |path| Diagnostic::error(DiagnosticCode::InvalidValue, path, message));
+        }
     }
 
     /// The optional calls that the plugin implements for this type.

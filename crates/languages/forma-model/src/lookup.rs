@@ -94,9 +94,15 @@ impl Lookup {
         type_name.split_once("::").is_some_and(|(_, name)| name == "Target::Outline")
     }
 
+    /// Whether a type is `NAMESPACE::Target::Values`: the data source that gives a source one object with its secrets. Its
+    /// `message` has the `type` and the `id` of that object, by which the server finds its stack.
+    pub fn names_values(type_name: &str) -> bool {
+        type_name.split_once("::").is_some_and(|(_, name)| name == "Target::Values")
+    }
+
     /// Whether a type is one of the data sources that only sources read. Their failures are answers.
     pub fn serves_sources(type_name: &str) -> bool {
-        let names = ["Target::Capabilities", "Target::Outline", "Target::Contents"];
+        let names = ["Target::Capabilities", "Target::Outline", "Target::Contents", "Target::Values"];
         type_name.split_once("::").is_some_and(|(_, name)| names.contains(&name))
     }
 

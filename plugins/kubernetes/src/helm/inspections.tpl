@@ -1,4 +1,4 @@
-{{- /* The checks of the calls that inspections.rs lists. copies.rs describes the signs within a stand-in. */ -}}
+{{- /* The checks of the calls that inspections.rs does not list. copies.rs describes the signs within a stand-in. */ -}}
 
 {{- /* The words of a text that have stand-ins. One within the mark of a hash is not in the real hash. */ -}}
 {{- define "formwork.words" }}
@@ -22,7 +22,8 @@
     {{- $_ := set (first $) $key $argument }}
     {{- if typeIs "string" $argument }}
       {{- if ge (len $argument) 24 }}{{ $words = print $words (include "formwork.words" $argument) }}{{ end }}
-    {{- else if eq (index $ 1) "deepEqual" "has" "mustHas" "uniq" "mustUniq" "without" "mustWithout" "sortAlpha" "urlJoin" }}
+    {{- else if not (eq (index $ 1) "dig" "eq" "get" "hasKey" "index" "len" "ne" "omit" "pick" "pluck" "printf" "unset") }}
+      {{- /* Those read no text within a list or a map. */}}
       {{- $words = print $words (include "formwork.words" (toString $argument)) }}
     {{- end }}
   {{- end }}
@@ -73,16 +74,11 @@
   {{- end }}
 {{- end }}
 
-{{- /* Checks and calls a function that inspections.rs does not list. Gets the same list as the check. */ -}}
-{{- define "formwork.unlisted" }}
-  {{- range slice . 2 }}{{ include "formwork.report" (list (index $ 1) (toString .)) }}{{ end }}
-  {{- include "formwork.spread" . }}result
-{{- end }}
-
-{{- /* Calls a function with any number of arguments. Gets the same list as the check. */ -}}
+{{- /* Checks and calls a function in a string for `tpl`, whose arguments are not counted. Gets the same list as the check. */ -}}
 {{- define "formwork.spread" }}
+  {{- $_ := include "formwork.check" . }}
   {{- $call := index . 1 }}
   {{- range untilStep 2 (len .) 1 }}{{ $call = printf "%s (index .all %d)" $call . }}{{ end }}
   {{- $context := dict "all" . "Template" (dict "Name" "spread" "BasePath" "") }}
-  {{- tpl (printf "{{ $_ := set (first .all) `result` (%s) }}" $call) $context }}
+  {{- tpl (printf "{{ $_ := set (first .all) `result` (%s) }}" $call) $context }}result
 {{- end }}

@@ -12,11 +12,12 @@
 //! | `generated_values/` | random values and timestamps |
 //! | `needs.rs`, `overlay.rs`, `whole_version.rs` | whether a chart reads `.Capabilities`, and the template that sets them |
 //! | `situation.rs`, `lookups.rs`, `concealed.rs` | a chart's revision, and the objects that its `lookup` finds |
-//! | `inspections.rs` | the functions that need a looked-up value itself |
+//! | `inspections.rs`, `derived.rs` | the calls that need a looked-up value itself, and the rendering with that |
 //! | `texts.rs` | the texts of a chart's files |
 
 pub(crate) mod annotations;
 pub(crate) mod concealed;
+mod derived;
 pub(crate) mod generated_values;
 pub(crate) mod inspections;
 mod lookups;

@@ -4,23 +4,22 @@
 //! each rendering, such as random passwords.
 
 use super::annotations::{DISPOSABLE, RUNNING, events, is_kept, runs_at, runs_only_at_rollback};
-use super::generated_values::copies::{Source, replaced};
+use super::derived;
+use super::generated_values::copies::{Copies, Source};
 use super::generated_values::find::{Field, ReleaseContext, blanked, differences, entries};
 use super::generated_values::held::{HELD, Held};
 use super::generated_values::{
-    DRAWN, DRAWN_PATTERNS, Entry, INDEX, JSON_MEMBER, SECRET_TYPE, digest_of_patterns, request_names,
+    DRAWN, DRAWN_PATTERNS, Entry, INDEX, JSON_MEMBER, SECRET_TYPE, WATCH, digest_of_patterns, request_names,
     secret_name,
 };
 use super::inspections::Inspection;
 use super::phase::{self, Spec, Stage, described};
-use super::situation::{Address, Digests, Outcome, Situation};
+use super::situation::{Address, Derivation, Digests, Outcome, Situation};
 use crate::manifests::{FileLine, Manifest};
 use crate::object::{SECRET_FIELDS, text};
 use crate::schema::DECODED_DATA;
 use crate::sources::leaves::Leaves;
 use crate::sources::{Document, ObjectOptions, UNINSTALL};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Path, PathPattern, Ref, RefPath, RefTarget, Secret, StackKey, Visibility,
     canonical_bytes, sha256_hex,
@@ -87,6 +86,11 @@ pub(super) struct Renderings {
     pub(super) stand_in: Option<Vec<Json>>,
     /// A field that is made from looked-up values in a way that the plugin cannot repeat.
     pub(super) untraced: Option<Inspection>,
+    /// The objects as they are rendered without chance, unless they are the same.
+    pub(super) expected: Option<Vec<Json>>,
+    /// If the chart needs real values: how it depends on them, and a digest of everything else that it depends on.
+    pub(super) derivation: Option<Derivation>,
+    pub(super) inputs: String,
 }
 
 /// The objects of a release.
@@ -104,7 +108,7 @@ pub(super) fn declare(
     let mut objects: Vec<Document> =
         renderings.objects.iter().map(|manifest| document_of(manifest, is_kept(&manifest.object))).collect();
     check_keepable(fields, &renderings.objects)?;
-    let mut digests = digests_of(release, &stable, fields);
+    let mut digests = digests_of(release, &stable, renderings);
     let values: Vec<String> = fields.iter().map(|field| field.value(&plain).unwrap_or_default()).collect();
     let mut addresses: Vec<Address> = plain.iter().map(Address::of).collect();
     for address in addresses.iter_mut().filter(|address| address.namespace.is_empty()) {
@@ -113,6 +117,16 @@ pub(super) fn declare(
     addresses.extend(renderings.definitions.iter().map(|definition| Address::of(&definition.object)));
     let entries = entries_of(release, &digests, renderings, &values, &stable, &addresses)?;
     digests.patterns = digest_of_patterns(&entries);
+    for (at, field) in fields.iter().enumerate() {
+        let keeps_edit = match &renderings.derivation {
+            Some(derivation) => derivation.places[at].keeps_edit,
+            None => release.situation.keeps_edit(&plain[field.object], &field.path),
+        };
+        if keeps_edit && let [member, key] = &entries[at].path[..] {
+            let path = format!("{member}[\"{key}\"]");
+            objects[field.object].options.ignore_changes.extend(path.parse::<PathPattern>());
+        }
+    }
     let generated = refer_to_generated(release, &entries, fields, &values, &stable, &mut objects);
     if let Some(stand_in) = &renderings.stand_in {
         mark_derived_secrets(&stable, &blanked(stand_in, fields), &mut objects)?;
@@ -143,12 +157,15 @@ pub(super) fn declare(
 }
 
 /// The digests of a rendering, except that of its entries. `stable` are its objects without their generated fields.
-fn digests_of(release: &Release, stable: &[Json], fields: &[Field]) -> Digests {
+fn digests_of(release: &Release, stable: &[Json], renderings: &Renderings) -> Digests {
     let digest = |value: Json| sha256_hex(&canonical_bytes(&value));
     // Releases that were installed without their rollback hooks must keep their revisions.
     let applied: Vec<&Json> = stable.iter().filter(|object| !runs_only_at_rollback(object)).collect();
     let rendered = digest(json!([applied, release.rerun, release.regenerate]));
-    let patterns: Vec<_> = fields.iter().map(|field| &field.pattern).collect();
+    let patterns = match renderings.derivation {
+        Some(_) => json!(renderings.inputs),
+        None => renderings.fields.iter().map(|field| json!(field.pattern)).collect(),
+    };
     let upgrades = release.situation.upgrades;
     let fingerprint = digest(json!([rendered, patterns, release.chart, release.values, upgrades]));
     let revision = if upgrades > 0 { fingerprint.clone() } else { rendered };
@@ -291,18 +308,21 @@ fn phase(
     document
 }
 
+/// Whether a field can be a reference. A whole object, a top-level field other than `data`, and the name of a resource cannot.
+pub(super) fn is_referable(object: &Json, path: &Path) -> bool {
+    let identifying = [["metadata", "name"], ["metadata", "namespace"]].map(Path::of);
+    let is_too_broad = path.segments().len() < 2 && *path != Path::of(["data"]);
+    !is_too_broad && (!identifying.contains(path) || events(object).is_some())
+}
+
 /// Rejects the generated fields that no reference can stand for.
 fn check_keepable(fields: &[Field], objects: &[Manifest]) -> Result<(), String> {
     if fields.len() > MAX_GENERATED {
         return Err(format!("the chart generates more than {MAX_GENERATED} values"));
     }
-    let identifying = [["metadata", "name"], ["metadata", "namespace"]].map(Path::of);
     for Field { object, path, .. } in fields {
         let Manifest { place, object, .. } = &objects[*object];
-        // A whole object, a top-level field other than `data`, and the name of a resource cannot be references.
-        let is_too_broad = path.segments().len() < 2 && *path != Path::of(["data"]);
-        let names_a_resource = identifying.contains(path) && events(object).is_none();
-        if is_too_broad || names_a_resource {
+        if !is_referable(object, path) {
             let part = if path.is_root() { "an object".to_owned() } else { format!("`{path}`") };
             let template = &place.file;
             return Err(format!(
@@ -337,7 +357,11 @@ fn entries_of(
         sources: situation.sources().map(|source| (source.stand_in(), source)).collect(),
         fingerprint: &digests.fingerprint,
     };
-    let entries = entries(&renderings.fields, values, &context);
+    let mut entries = entries(&renderings.fields, values, &context);
+    if let Some(derivation) = &renderings.derivation {
+        let watch = Copies::new(&digests.fingerprint, derivation.sources.clone(), addresses);
+        derived::complete(&mut entries, values, situation, &watch);
+    }
     let is_known =
         |name: &String| entries.iter().any(|entry| request_names(&entry.name, &entry.path).contains(name));
     match regenerate.keys().find(|name| !is_known(name)) {
@@ -346,19 +370,6 @@ fn entries_of(
         )),
         None => Ok(entries),
     }
-}
-
-/// The path of a field if someone has changed it by hand and the chart only puts that value back, so that the change
-/// is not drift.
-fn kept_edit(situation: &Situation, entry: &Entry, value: &str) -> Option<PathPattern> {
-    let [field, key] = &entry.path[..] else { return None };
-    let found = situation.found().find(|found| entry.is_in(&Address::of(&found.object)))?;
-    let as_data = if field == "stringData" { STANDARD.encode(value) } else { value.to_owned() };
-    let unsigned = |text: &str| replaced(text, &mut |occurrence| Some(occurrence.stand_in.clone().into()));
-    if !found.edited.contains(key) || unsigned(text(&found.object["data"][key])) != unsigned(&as_data) {
-        return None;
-    }
-    format!("{field}[\"{key}\"]").parse().ok()
 }
 
 /// Replaces each generated field with a reference, and returns the Secret that they refer to.
@@ -383,24 +394,29 @@ fn refer_to_generated(
     // The values that this rendering has generated, and their patterns. The plugin chooses between these and the
     // stored values.
     let held = Held::of(stable).into_text();
-    let mut drawn = BTreeMap::from([(HELD, &held)]);
+    let mut drawn = BTreeMap::from([(HELD, held.as_str())]);
     let mut patterns = BTreeMap::new();
     for ((field, value), entry) in fields.iter().zip(values).zip(entries) {
         let key = entry.key.as_str();
-        objects[field.object].options.ignore_changes.extend(kept_edit(&release.situation, entry, value));
         let path = RefPath::Property(Path::of([DECODED_DATA, key]));
         let json = field.is_json.then(|| Path::of([JSON_MEMBER]));
         let reference = Ref { to: to.clone(), path, json, visibility: Visibility::Opaque };
         objects[field.object].object.replace_plain(&field.path, |_| ExprLeaf::Ref(reference));
-        drawn.insert(key, value);
+        drawn.insert(key, value.as_str());
         patterns.insert(key, &field.pattern);
     }
     // Plans show these keys, so they must not depend on the patterns, which may have secrets.
     let mut needs: Vec<Json> = entries.iter().map(|entry| json!([entry.key, entry.requests])).collect();
-    if entries.iter().any(Entry::is_mixed) {
+    let Situation { upgrades, derivation, real, .. } = &release.situation;
+    if derivation.is_some() {
+        drawn.insert(WATCH, WATCH);
+        // A repetition knows the keys of the entries, but not their groups.
+        needs = entries.iter().map(|entry| json!(entry.key)).collect();
+        needs.push(json!([upgrades, release.regenerate]));
+    } else if entries.iter().any(Entry::is_mixed) {
         // Each revision may add a random value to those that it copies. Otherwise the keys stay, as a rollback needs.
         let counts: Vec<usize> = entries.iter().map(|entry| entry.sources().len()).collect();
-        needs.push(json!([release.situation.upgrades, counts]));
+        needs.push(json!([upgrades, counts]));
     }
     let needs = sha256_hex(json!(needs).to_string().as_bytes());
     let [drawn_key, patterns_key] = [DRAWN, DRAWN_PATTERNS].map(|start| format!("{start}{}", &needs[..8]));
@@ -421,10 +437,13 @@ fn refer_to_generated(
             &patterns_key: json!(patterns).to_string(),
         },
     }));
-    manifest.replace_plain(&Path::of(["stringData", INDEX]), secret);
-    for key in [&drawn_key, &patterns_key] {
-        let once = |value| ExprLeaf::Once(Box::new(Expr::Leaf(secret(value))));
-        manifest.replace_plain(&Path::of(["stringData", key]), once);
+    for key in [INDEX, drawn_key.as_str(), patterns_key.as_str()] {
+        manifest.replace_plain(&Path::of(["stringData", key]), |value| match secret(value) {
+            // A repetition without the real values has nothing valid to send.
+            _ if derivation.is_some() && real.is_empty() => ExprLeaf::KeepPrevious,
+            index if key == INDEX => index,
+            other => ExprLeaf::Once(Box::new(Expr::Leaf(other))),
+        });
     }
     let mut document = added_document(release, manifest);
     document.options.reads_others = entries.iter().any(|entry| entry.copies.is_some());

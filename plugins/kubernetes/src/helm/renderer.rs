@@ -9,7 +9,7 @@ use super::settings::{Origin, Settings};
 use super::situation::{Outcome, Situation};
 use super::store::{Pin, Remote, Store};
 use super::values::Values;
-use super::{lookups, metadata};
+use super::{derived, lookups, metadata};
 use crate::capabilities::Capabilities;
 use crate::sources::cluster::Needs;
 use crate::sources::{Document, Rendered, Renderer, Request, error, warning};
@@ -133,6 +133,14 @@ impl Charts {
             Ok((renderings, _)) => (None, renderings.untraced.clone()),
             Err(failure) => (lookups::unanswered(&failure.message), Inspection::reported(&failure.message)),
         };
+        let has_real_values = !situation.real.is_empty();
+        if let Some(address) = unanswered.as_ref().filter(|_| has_real_values)
+            && derived::names_real_value(address, situation, &runs.texts())
+        {
+            let message = "a looked-up secret names an object that it looks up, so it cannot be kept secret";
+            let hint = "list its key in the live object's annotation `formwork/lookup-shows`";
+            return Err(failed(HelmError::from(message.to_owned()).hint(hint)));
+        }
         let outcome = Outcome { unanswered, inspection, ..Outcome::default() };
         if situation.is_open && outcome.is_question() {
             return Ok(Rendered { outcome, ..Rendered::default() });
@@ -140,7 +148,10 @@ impl Charts {
         if let Some(Inspection { purpose, .. }) = outcome.inspection {
             return Err(failed(format!("{purpose} needs a looked-up value that may be secret").into()));
         }
-        let (renderings, warnings) = renderings.map_err(|failure| {
+        let (renderings, warnings) = renderings.map_err(|mut failure| {
+            if has_real_values && failure.message != derived::UNTRACEABLE {
+                failure.message = runs.without_real_values(&failure.message);
+            }
             // A chart that Helm cannot even load is a mistake in `chart`, not in the values.
             match self.store.helm.show(&path) {
                 Ok(_) => failed(failure),
@@ -149,7 +160,7 @@ impl Charts {
         })?;
         let release = Release {
             values: values.digest(&settings.values_files),
-            situation: situation.clone(),
+            situation: Situation { derivation: renderings.derivation.clone(), ..situation.clone() },
             name: settings.release,
             namespace: settings.namespace,
             stack: request.stack.to_owned(),

@@ -53,17 +53,36 @@ struct Findings {
     expected: Option<Vec<Json>>,
 }
 
-impl Runs<'_> {
+impl<'a> Runs<'a> {
     /// Renders the chart as often as it takes, and returns the warnings too.
     pub(super) fn renderings(&mut self) -> Result<(Renderings, Vec<String>), HelmError> {
+        let situation = self.situation;
+        match &situation.derivation {
+            _ if !situation.real.is_empty() => self.with_real_values(),
+            Some(derivation) => Ok((self.repeated(derivation)?, Vec::new())),
+            None => self.seeing(situation),
+        }
+    }
+
+    pub(super) fn overlaid(&self) -> &'a Path {
+        self.overlay.map_or(self.chart, |overlay| overlay.path.as_path())
+    }
+
+    /// Renders the chart once, and returns the objects in `crds/` and the others.
+    pub(super) fn with_definitions(&mut self, chart: &Path) -> Result<(Objects, Objects), HelmError> {
         let values = self.values;
-        let overlaid = self.overlay.map_or(self.chart, |overlay| overlay.path.as_path());
-        let answered = lookups::view(overlaid, self.situation).map_err(unwritable)?;
-        let original = answered.as_ref().map_or(overlaid, View::path);
-        // 1. Render the chart as it is.
-        let all = self.all(original, Some("--include-crds"), &values.real)?;
+        let all = self.all(chart, Some("--include-crds"), &values.real)?;
         let (definitions, objects) = all.into_iter().partition(|manifest| is_in_crds(&manifest.place.file));
-        let mut objects = self.running(objects);
+        Ok((definitions, self.running(objects)))
+    }
+
+    /// [`Self::renderings`] with the answers of a situation.
+    pub(super) fn seeing(&mut self, seen: &Situation) -> Result<(Renderings, Vec<String>), HelmError> {
+        let values = self.values;
+        let answered = lookups::view(self.overlaid(), seen).map_err(unwritable)?;
+        let original = answered.as_ref().map_or(self.overlaid(), View::path);
+        // 1. Render the chart as it is.
+        let (definitions, mut objects) = self.with_definitions(original)?;
         // 2. Render it with stand-ins for its random and time-dependent functions, to find the generated fields.
         let marked = View::new(original, Scope::All).map_err(unwritable)?;
         let found = self.with_stand_ins(&marked, &objects)?;
@@ -102,15 +121,16 @@ impl Runs<'_> {
             let again = plain(&self.objects(real, &values.real)?);
             warnings.extend(self.add_unexplained(&own, &again, &mut fields)?);
         }
-        // 5. Add the fields that are made from looked-up values, or would be if the chart could see those.
+        // 5. Add the fields that are made from looked-up values.
         let mut untraced = None;
-        if self.situation.sources().next().is_some() {
-            let expected = expected.unwrap_or_else(|| plain(&objects));
+        if seen.sources().next().is_some() {
+            let expected = expected.clone().unwrap_or_else(|| plain(&objects));
             let unexplained = warnings.first().map(|_| Pattern::opaque(self.digest_of_inputs()));
             untraced = add_copies(&mut objects, &mut fields, &expected, unexplained.as_ref()).err();
         }
-        add_pinned(&objects, &mut fields, &self.situation.pinned);
-        let mut renderings = Renderings { definitions, objects, fields, stand_in: None, untraced };
+        add_pinned(&objects, &mut fields, &seen.pinned);
+        let mut renderings =
+            Renderings { definitions, objects, fields, expected, untraced, ..Renderings::default() };
         // 6. Render it with stand-ins for the secret values, to find the fields that depend on secrets.
         if let Some(stand_in) = &values.stand_in {
             let objects = self.objects(real, stand_in).map_err(|_| {
@@ -187,16 +207,22 @@ impl Runs<'_> {
         )))
     }
 
-    /// A digest of the chart, its values, and those of the cluster's capabilities that they mention.
-    fn digest_of_inputs(&self) -> String {
-        let Settings { release, namespace, values_files, .. } = self.settings;
+    /// The texts of the chart and of its values.
+    pub(super) fn texts(&self) -> Vec<String> {
         let mut files = Texts::read(self.chart).files;
         // These differ between clones.
         files.retain(|(parts, _)| !parts.iter().any(|part| part.starts_with('.') || part.ends_with('~')));
         files.sort();
         let mut texts: Vec<String> = files.into_iter().map(|(_, text)| text).collect();
-        texts.extend(values_files.iter().filter_map(|file| std::fs::read_to_string(file).ok()));
+        texts.extend(self.settings.values_files.iter().filter_map(|file| std::fs::read_to_string(file).ok()));
         texts.push(self.values.real.clone());
+        texts
+    }
+
+    /// A digest of those, and of the cluster's capabilities that they mention.
+    pub(super) fn digest_of_inputs(&self) -> String {
+        let Settings { release, namespace, .. } = self.settings;
+        let texts = self.texts();
         let mentions = |word: &str| texts.iter().any(|text| text.contains(word));
         let minor = mentions("KubeVersion").then_some(&self.capabilities.minor);
         let apis: Vec<&String> = self.capabilities.apis.iter().filter(|entry| mentions(entry)).collect();
@@ -218,7 +244,7 @@ impl Runs<'_> {
     }
 
     /// [`Self::all`] without the hooks that never run.
-    fn objects(&mut self, chart: &Path, values: &str) -> Result<Objects, HelmError> {
+    pub(super) fn objects(&mut self, chart: &Path, values: &str) -> Result<Objects, HelmError> {
         let all = self.all(chart, None, values)?;
         Ok(self.running(all))
     }
@@ -240,7 +266,7 @@ impl Runs<'_> {
 }
 
 /// The objects of a run; `None` if the chart has failed it.
-fn unless_refused(outcome: Result<Objects, HelmError>) -> Result<Option<Objects>, HelmError> {
+pub(super) fn unless_refused<T>(outcome: Result<T, HelmError>) -> Result<Option<T>, HelmError> {
     match outcome {
         Err(failure) if failure.is_interruption => Err(failure),
         outcome => Ok(outcome.ok()),
@@ -248,7 +274,7 @@ fn unless_refused(outcome: Result<Objects, HelmError>) -> Result<Option<Objects>
 }
 
 /// The error for a temporary view of the chart that cannot be written.
-fn unwritable(error: impl Display) -> HelmError {
+pub(super) fn unwritable(error: impl Display) -> HelmError {
     format!("cannot make a temporary view of it: {error}").into()
 }
 
@@ -263,7 +289,7 @@ fn object_of(manifest: &Manifest) -> &Json {
 }
 
 /// Copies the objects out of their manifests.
-fn plain(objects: &[Manifest]) -> Vec<Json> {
+pub(super) fn plain(objects: &[Manifest]) -> Vec<Json> {
     objects.iter().map(object_of).cloned().collect()
 }
 

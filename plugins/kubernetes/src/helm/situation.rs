@@ -4,12 +4,12 @@
 //! A release records its *situation*, so that an unchanged chart is rendered again exactly as it was applied.
 
 use super::generated_values::Entry;
-use super::generated_values::copies::Source;
+use super::generated_values::copies::{Source, is_encoded, replaced};
 use super::inspections::Inspection;
 use crate::object::text;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_core_model::Json;
+use formwork_core_model::{Json, Path, Segment};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -18,7 +18,9 @@ use std::collections::BTreeSet;
 pub(crate) const OUTLINE: &str = "K8S::Target::Outline";
 /// The same for a caller who may apply. Only Secrets and the objects that may have Formwork's secrets have stand-ins.
 pub(crate) const CONTENTS: &str = "K8S::Target::Contents";
-/// The only argument and the only attribute of both: JSON in a string, which no layer between reads or reorders.
+/// One whole object, for a caller who may reveal the secrets of its stack. Its message has the object's `type` and `id`.
+pub(crate) const VALUES: &str = "K8S::Target::Values";
+/// The only argument and the only attribute of all three: JSON in a string, which no layer between reads or reorders.
 pub(crate) const MESSAGE: &str = "message";
 /// Takes the place of a [`Recorded`] in a phase that was rendered without the record which its release has.
 pub(crate) const UNREAD: &str = "?";
@@ -37,9 +39,64 @@ pub struct Situation {
     /// Whether `fail` does nothing, since the chart would object to the values that are hidden from it.
     pub(crate) ignores_fail: bool,
     pub(crate) checks: Checks,
-    /// The values in the release's own objects that `lookup` does not find, because the chart would inspect them.
+    /// In a record of release 0.4.0, the values in the release's own objects that `lookup` did not find.
     pub(crate) pinned: Vec<Source>,
     pub(crate) recording: Recording,
+    /// The values that the chart gets in place of their stand-ins. They are never recorded.
+    #[serde(skip)]
+    pub(crate) real: Vec<FieldValue>,
+    /// The way to repeat a rendering that had such values.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) derivation: Option<Derivation>,
+}
+
+/// The text of a field in a looked-up object.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct FieldValue {
+    pub(crate) object: Address,
+    pub(crate) pointer: String,
+    pub(crate) value: String,
+}
+
+impl FieldValue {
+    pub(crate) fn is_encoded(&self) -> bool {
+        is_encoded(&self.object, &self.pointer)
+    }
+
+    /// The same field with other contents.
+    pub(crate) fn holding(&self, text: &str) -> Self {
+        Self {
+            value: if self.is_encoded() { STANDARD.encode(text) } else { text.to_owned() },
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn has(&self, source: &Source) -> bool {
+        self.object == source.object && self.pointer == source.pointer
+    }
+}
+
+/// All that a release records of a rendering with real values; see `derived.rs`.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Derivation {
+    /// The values of its baseline. Without any, that had the stand-ins.
+    pub(crate) guesses: Vec<FieldValue>,
+    /// Its generated and derived fields.
+    pub(crate) places: Vec<Place>,
+    /// The values that it has read, and then those that it copies.
+    pub(crate) sources: Vec<Source>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Place {
+    /// The position of its object.
+    pub(crate) object: usize,
+    pub(crate) path: Path,
+    pub(crate) is_json: bool,
+    pub(crate) is_derived: bool,
+    /// See [`Situation::keeps_edit`].
+    pub(crate) keeps_edit: bool,
 }
 
 /// Whether an [`Inspection`] of a stand-in ends a rendering. No output of an unchecked one is applied.
@@ -76,6 +133,43 @@ impl Situation {
     /// The values that have stand-ins.
     pub(crate) fn sources(&self) -> impl Iterator<Item = &Source> {
         self.found().flat_map(|found| &found.sources)
+    }
+
+    /// Those that have [real](Self::real) values, with these.
+    pub(crate) fn revealed(&self) -> impl Iterator<Item = (&Source, Vec<u8>)> {
+        self.sources().filter_map(|source| {
+            Some((source, source.value_of(&self.real.iter().find(|real| real.has(source))?.value)?))
+        })
+    }
+
+    /// The same with these values in place of their stand-ins.
+    pub(crate) fn with(&self, values: &[FieldValue]) -> Self {
+        let mut changed = self.clone();
+        for found in changed.answers.iter_mut().flat_map(|answer| &mut answer.found) {
+            let address = Address::of(&found.object);
+            for own in values.iter().filter(|value| value.object == address) {
+                if let Some(field) = found.object.pointer_mut(&own.pointer) {
+                    *field = own.value.as_str().into();
+                }
+                found.sources.retain(|source| !own.has(source));
+            }
+        }
+        changed
+    }
+
+    /// Whether someone has changed a field of a rendered object by hand, and the chart only puts that value back, so that
+    /// the change is not drift.
+    pub(crate) fn keeps_edit(&self, object: &Json, path: &Path) -> bool {
+        let [Segment::Key(field), Segment::Key(key)] = path.segments() else { return false };
+        let value = text(&object[&**field][&**key]);
+        let as_data = if &**field == "stringData" { STANDARD.encode(value) } else { value.to_owned() };
+        let unsigned =
+            |text: &str| replaced(text, &mut |occurrence| Some(occurrence.stand_in.clone().into()));
+        self.found().any(|found| {
+            Address::of(&found.object).is_same_object(&Address::of(object))
+                && found.edited.iter().any(|edited| edited.as_str() == &**key)
+                && unsigned(text(&found.object["data"][&**key])) == unsigned(&as_data)
+        })
     }
 
     /// The text for the `rendering` of the release's first phase.

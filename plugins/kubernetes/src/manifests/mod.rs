@@ -14,6 +14,11 @@ pub(crate) use lines::Lines;
 pub(crate) use read::read_rendered;
 pub use read::{Manifest, read};
 
+/// The value of a text of YAML or JSON.
+pub(crate) fn parsed(text: &str) -> Option<formwork_core_model::Json> {
+    yaml::parse(text, 0, false).ok().map(|document| document.value)
+}
+
 use std::fmt;
 
 /// A file, and a line in it.

@@ -319,8 +319,8 @@ impl Sources {
         situation: &Situation,
     ) -> Result<Rendered, Vec<Diagnostic>> {
         let settings = wire::write_value(request.settings);
-        let key =
-            json!([name, request.label, request.stack, request.minor, settings, capabilities, situation]);
+        let seen = json!([capabilities, situation, situation.real]);
+        let key = json!([name, request.label, request.stack, request.minor, settings, seen]);
         let key = sha256_hex(key.to_string().as_bytes());
         let mut cache = self.rendered.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = cache.get(&key) {

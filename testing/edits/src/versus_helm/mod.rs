@@ -94,7 +94,7 @@ pub struct Comparison<'a> {
 
 impl Comparison<'_> {
     /// Compares the tools on the chart in a directory, or on its versions in `DIRECTORY/VERSION`.
-    /// The file `DIRECTORY.yaml`, if there is one, has the first values.
+    /// The file `DIRECTORY.yaml`, if there is one, has the first values, and `DIRECTORY/VERSION.yaml` those from an upgrade on.
     pub fn run(&self, directory: &Path) -> Report {
         let mut report = Report { chart: directory.display().to_string(), ..Report::default() };
         if let Err(error) = Trial::run(*self, directory, &mut report) {

@@ -1,4 +1,4 @@
-//! The stand-ins that `lookup` returns for secret values: a chart gives Helm's result, or is refused.
+//! The secret values that `lookup` finds: a chart gives Helm's result, or is refused, and no plan shows them.
 
 use super::assert_shows;
 use super::chart_upgrades::{DATABASE, apply, secret, with_chart};
@@ -57,32 +57,34 @@ fn a_copied_value_is_printed_as_by_helm_and_the_plan_names_its_secret() {
 }
 
 #[test]
-fn a_chart_inspects_anothers_value_only_if_its_secret_allows_that() {
+fn a_chart_inspects_anothers_value_and_the_result_is_secret() {
     let Some(shop) = Shop::new(4) else { return };
     set_their_value(&shop, "user:canary@db");
     let pipelines = [
-        r#"ne $value "true""#,
-        "int $value",
-        "dig $value 1 (dict `a` 2)",
-        "deepEqual (list $value) (list `a`)",
-        r#"printf "%.4s" $value"#,
-        "b64dec $value",
-        r#"has $value (list "a")"#,
-        "tpl `{{ len .value }}` (dict `value` $value)",
-        r#"$value | splitList "@" | last"#,
+        r#"printf "%.9s" $value"#,
+        r#"has $value (list "user:canary@db")"#,
+        "tpl `{{ upper .value }}` (dict `value` $value)",
+        r#"index (splitList ":" $value) 1"#,
     ];
-    // No list has this function, which a later Helm adds.
-    shop.write_own(&using_their_value(
-        "tpl `{{ if .value }}{{ durationSeconds .value }}{{ end }}` (dict `value` $value)",
-    ));
-    assert_shows(&refusal(&shop, ""), &["needs `data.word` of Secret", "`durationSeconds`"]);
     for pipeline in pipelines {
         shop.write_own(&using_their_value(pipeline));
-        assert_shows(&refusal(&shop, ""), &["needs `data.word` of Secret"]);
+        let shown = apply(&shop, "");
+        assert!(!shown.to_lowercase().contains("cana"), "{shown}");
+        assert_result_is_helms(&shop);
     }
-    follow(&shop, &refusal(&shop, ""), "lookup-shows");
+    set_their_value(&shop, "db:\n  host: canary");
+    shop.write_own(&using_their_value("($value | fromYaml).db.host"));
     apply(&shop, "");
-    assert_result_is_helms(&shop);
+    set_their_value(&shop, "db:\n  host: rotated");
+    apply(&shop, "");
+    assert_eq!(shop.project.get("configmap/web")["data"]["result"], "rotated");
+
+    shop.write_own(&using_their_value("fail (upper $value)"));
+    assert!(!refusal(&shop, "").shown().contains("ROTATED"));
+    shop.write_own(&using_their_value("1").replace("name: web", "name: a{{ len $value }}"));
+    assert_shows(&refusal(&shop, ""), &["cannot be kept secret"]);
+    shop.project.kubectl("annotate secret their-login formwork/lookup-shows=word");
+    apply(&shop, "");
 }
 
 #[test]
@@ -92,8 +94,11 @@ fn a_value_is_not_put_into_yaml_without_the_quotes_that_it_needs() {
     apply(&shop, "");
     assert_result_is_helms(&shop);
     set_their_value(&shop, "a #b");
-    follow(&shop, &refusal(&shop, ""), "lookup-hides");
     apply(&shop, "");
+    assert_result_is_helms(&shop);
+    shop.project.kubectl("annotate secret their-login formwork/lookup-hides=true");
+    apply(&shop, "rerun = \"1\"");
+    assert_eq!(shop.project.get("configmap/web")["data"]["result"], "p: \"\"");
 }
 
 #[test]
@@ -126,7 +131,7 @@ fn a_charts_guard_holds_even_if_it_needs_a_real_value() {
 }
 
 #[test]
-fn a_given_password_that_the_chart_cannot_look_up_changes_only_on_request() {
+fn a_given_password_stays_if_the_chart_parses_it_out_of_its_secret() {
     let template = r#"
 {{- $old := lookup "v1" "Secret" .Release.Namespace "db" | dig "data" "file" "e30=" | b64dec | fromJson }}
 {{- $word := .Values.word | default $old.word | default FALLBACK }}
@@ -134,13 +139,8 @@ fn a_given_password_that_the_chart_cannot_look_up_changes_only_on_request() {
     for fallback in ["`changeme`", "(randAlpha 16)"] {
         let Some(shop) = with_chart(3, &template.replace("FALLBACK", fallback)) else { return };
         apply(&shop, "values { word = \"given\" }");
-        let remedy = "regenerate { [\"db/file\"] = \"1\" }";
-        assert_shows(&refusal(&shop, ""), &["`data.file` of Secret `db`", remedy]);
-        apply(&shop, "values { word = \"given\" }; rerun = \"1\"");
-        assert_shows(&refusal(&shop, ""), &[remedy]);
+        apply(&shop, "");
         assert!(secret(&shop, "db", "file").contains("given"));
-        apply(&shop, remedy);
-        assert!(!secret(&shop, "db", "file").contains("given"));
     }
 }
 
@@ -152,13 +152,18 @@ fn certificates_stay_if_the_chart_signs_with_a_key_that_it_looks_up() {
 {{- else }}{{ $ca = genCA "ca" 9 }}{{ end }}
 {apiVersion: v1, kind: Secret, metadata: {name: ca}, data: {crt: {{ b64enc $ca.Cert }}, key: {{ b64enc $ca.Key }} }}
 ---
-{apiVersion: v1, kind: Secret, metadata: {name: web}, data: {crt: {{ (genSignedCert "web" nil nil 9 $ca).Cert | b64enc }} }}"#;
+{apiVersion: v1, kind: Secret, metadata: {name: web}, data: {crt: {{ (genSignedCert "web" nil nil 9 $ca).Cert | b64enc }} }}
+{{- if .Values.relay }}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: relay}, data: {crt: {{ (genSignedCert "relay" nil nil 9 $ca).Cert | b64enc }} }}
+{{- end }}"#;
     let Some(shop) = with_chart(3, template) else { return };
     let certificates = || ["ca", "web"].map(|name| secret(&shop, name, "crt"));
     apply(&shop, "");
     let before = certificates();
-    apply(&shop, "rerun = \"1\"");
+    apply(&shop, "values { relay = true }");
     assert_eq!(certificates(), before);
+    assert!(secret(&shop, "relay", "crt").starts_with("-----BEGIN CERTIFICATE"));
 }
 
 #[test]
@@ -200,6 +205,20 @@ fn a_caller_who_may_only_plan_submits_an_upgrade_and_sees_no_contents() {
     shop.write_own(&format!("{DATABASE}  size: is-{{{{ len {theirs}.data.mode }}}}"));
     apply(&shop, "");
     assert_shows(&plan("--detailed-exitcode").exits(1), &["plan with the permission to apply"]);
+
+    // The planner repeats a rendering that had a real value, but cannot make a new one.
+    shop.write_own(&format!("{DATABASE}  loud: {{{{ upper $root }}}}"));
+    assert_shows(&plan("--detailed-exitcode"), &["you may not reveal"]);
+    by(&bob, &format!("apply --yes {project}")).ok();
+    assert_eq!(shop.project.get("configmap/client")["data"]["loud"], root.to_uppercase());
+    plan("--detailed-exitcode").ok();
+    // On a server, nobody is shown a Secret of no stack.
+    set_their_value(&shop, "canary");
+    shop.write_own(&using_their_value("upper $value"));
+    let refused = by(&bob, &format!("plan {project}")).exits(1);
+    assert_shows(&refused, &["needs `data.word` of Secret", "you may not reveal"]);
+    follow(&shop, &refused, "lookup-shows");
+    by(&bob, &format!("plan {project}")).ok();
 }
 
 #[test]
@@ -221,13 +240,13 @@ fn a_release_is_not_installed_again_because_its_cluster_was_unreachable() {
 }
 
 #[test]
-fn a_password_that_was_changed_by_hand_stays_if_the_chart_cannot_escape_it() {
+fn a_password_that_was_changed_by_hand_stays_and_is_escaped() {
     let template = format!("{DATABASE}  sql: {{{{ $root | replace `'` `''` | quote }}}}");
     let Some(shop) = with_chart(3, &template) else { return };
     apply(&shop, "");
-    assert!(!apply(&shop, "rerun = \"1\"").contains("needs the real values"));
     shop.project.kubectl(r#"patch secret db --patch={"stringData":{"root":"it's"}}"#);
-    assert_shows(&refusal(&shop, "rerun = \"2\""), &["needs `data.root` of Secret"]);
+    apply(&shop, "");
+    assert_eq!(shop.project.get("configmap/client")["data"]["sql"], "it''s");
     assert_eq!(secret(&shop, "db", "root"), "it's");
 }
 
@@ -245,18 +264,35 @@ fn a_checksum_of_yaml_follows_a_value_that_needs_quotes() {
 }
 
 #[test]
-fn a_secret_is_not_hidden_if_that_would_repeat_a_hook_or_empty_a_copy() {
-    let secret = r#"
-{{- $old := lookup "v1" "Secret" .Release.Namespace "db" | dig "data" "word" "" | b64dec }}
-{{- $_ := len $old }}
-{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {word: {{ $old | default (randAlpha 16) }} }}"#;
-    let hook = "{{ if not $old }}{apiVersion: v1, kind: ServiceAccount,
-        metadata: {name: reset, annotations: {helm.sh/hook: pre-upgrade}}}{{ end }}";
-    let copy = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {word: '{{ $old }}'}}";
-    let Some(shop) = with_chart(3, secret) else { return };
+fn a_key_beside_one_that_the_chart_checks_can_change() {
+    let template = r#"
+{{- $word := lookup "v1" "Secret" .Release.Namespace "db" | dig "data" "word" "" | b64dec }}
+{{- if ne (len $word) 16 }}{{ $word = randAlpha 16 }}{{ end }}
+{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {word: {{ $word }}, host: {{ .Values.host }} }}"#;
+    let Some(shop) = with_chart(3, template) else { return };
+    apply(&shop, "values { host = \"a\" }");
+    let word = secret(&shop, "db", "word");
+    apply(&shop, "values { host = \"b\" }");
+    assert_eq!(["word", "host"].map(|key| secret(&shop, "db", key)), [word.as_str(), "b"]);
+    apply(&shop, "values { host = \"b\" }; regenerate { [\"db/word\"] = \"1\" }");
+    assert_ne!(secret(&shop, "db", "word"), word);
+}
+
+#[test]
+fn a_chart_searches_a_long_listing() {
+    let template = r#"
+{{- range (lookup "v1" "ConfigMap" .Release.Namespace "").items }}{{ if eq .metadata.name "other-3" }}
+{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {result: {{ .metadata.name }} }}
+{{- end }}{{ end }}"#;
+    let Some(shop) = with_chart(3, template) else { return };
+    let data: serde_json::Value = (0..300).map(|key| (format!("key-{key}"), json!("value"))).collect();
+    let other = |at: usize| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": format!("other-{at}")}, "data": data});
+    let items: Vec<_> = (0..20).map(other).collect();
+    shop.project
+        .home
+        .write("all.json", json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
+    shop.project
+        .kubectl(&format!("create --filename={}", shop.project.home.path().join("all.json").display()));
     apply(&shop, "");
-    for other in [hook, copy] {
-        shop.write_own(&format!("{secret}\n---\n{other}"));
-        assert_shows(&refusal(&shop, ""), &["needs `data.word` of Secret"]);
-    }
+    assert_eq!(shop.project.get("configmap/web")["data"]["result"], "other-3");
 }

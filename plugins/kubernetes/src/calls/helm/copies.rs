@@ -64,7 +64,8 @@ impl Originals {
         let present = known.stored.get(&entry.key).or_else(|| known.live.get(&entry.key));
         let filled = match (values, present) {
             (Some(values), _) if applied.is_none() || present.is_none() => {
-                copies.digests = values.iter().map(|value| sha256_hex(value)).collect();
+                let read = copies.digests.len();
+                copies.digests.extend(values.iter().skip(read).map(|value| sha256_hex(value)));
                 with_values(entry, &pattern, &values)?
             }
             // The same rendering has been applied, which may have changed or deleted the originals.

@@ -69,7 +69,8 @@ pub(crate) async fn try_settle(session: &Session, declared: &mut DeclaredObject)
     for entry in &entries {
         for source in entry.foreign_sources() {
             if copied.insert(source.shown()) {
-                opinion = opinion.warn(format!("copies {} into {}", source.shown(), entry.shown()));
+                let place = if entry.path.is_empty() { "the chart".to_owned() } else { entry.shown() };
+                opinion = opinion.warn(format!("copies {} into {place}", source.shown()));
             }
         }
     }

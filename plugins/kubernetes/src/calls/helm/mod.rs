@@ -15,7 +15,7 @@ mod renames;
 
 pub(crate) use earlier::settle_update;
 pub(crate) use generated::{generated_warning, settle, try_settle};
-pub(crate) use queries::answer;
+pub(crate) use queries::{answer, values};
 pub(crate) use releases::stored_manifests;
 pub(crate) use renames::renames;
 

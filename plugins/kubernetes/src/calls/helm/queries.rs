@@ -1,12 +1,13 @@
 //! Answers the questions that the client asks while it renders a chart.
 //!
-//! **Architecture invariant:** no answer has a Secret's value, or a digest of one, unless the Secret itself allows that.
+//! **Architecture invariant:** no answer but that of [`values`] has a Secret's value, or a digest of one, unless the Secret
+//! itself allows that.
 
 use super::copies::Originals;
 use super::generated::{before_unused_renewal, entries_in, stored_secret};
 use super::record::Record;
 use super::{identity_of, phase_of, releases};
-use crate::calls::{collection, find_in_version, resolve};
+use crate::calls::{collection, find, find_in_version, resolve};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::helm::annotations::hooks_of;
@@ -16,7 +17,7 @@ use crate::helm::phase::{Spec, Stage};
 use crate::helm::situation::{
     Address, Answer, Digests, History, MESSAGE, Query, Recorded, ReleaseName, Situation, Standing, UNREAD,
 };
-use crate::object::{items, text};
+use crate::object::{Identity, Type, items, text};
 use formwork_core_model::Json;
 use kube::core::params::ListParams;
 use serde_json::json;
@@ -47,6 +48,14 @@ pub(crate) async fn answer(
     };
     let answer = answer.map_err(|error| Failure::new(Cause::Invalid, error.to_string()))?;
     Ok(json!({ MESSAGE: answer }))
+}
+
+/// The whole object whose type and id the server has authorised; null if `lookup` does not find it.
+pub(crate) async fn values(session: &Session, arguments: &Json) -> Result<Json, Failure> {
+    let asked = &arguments[MESSAGE];
+    let identity = Identity::parse(Type::named(&text(&asked["type"]).into())?, &text(&asked["id"]).into())?;
+    let live = find(session, &identity).await?.map(|found| found.live).filter(|live| !is_hidden(live));
+    Ok(json!({ MESSAGE: json!(live).to_string() }))
 }
 
 /// Rejects the write of a phase that was rendered as an installation only because the client got no answer.
@@ -80,7 +89,9 @@ async fn history(session: &Session, release: &ReleaseName, shows_contents: bool)
     let last = record_of(session, release, Stage::After).await?;
     // Someone may have deleted the first record of a release that still runs.
     let Some(first) = first.as_ref().or(last.as_ref()) else { return Ok(History::default()) };
-    let situation = Recorded::parse(&first.spec.rendering).map(|recorded| recorded.situation);
+    let (situation, fingerprint) = Recorded::parse(&first.spec.rendering)
+        .map(|recorded| (recorded.situation, recorded.fingerprint))
+        .unzip();
     let revision = match &situation {
         Some(situation) => situation.upgrades + 1,
         None if first.taken_over_in.is_some() => releases::last_number(session, namespace, name).await?,
@@ -95,7 +106,12 @@ async fn history(session: &Session, release: &ReleaseName, shows_contents: bool)
     if let Some(before) = before_unused_renewal(session, &secret).await? {
         requests = requests_of(&entries_in(&before));
     }
-    let has_outdated_copies = Originals::read(session, &entries).await?.have_changed(&entries);
+    // A rendering with real values can only be repeated while the release's Secret has its results.
+    let mut copies = entries.iter().filter_map(|entry| entry.copies.as_ref());
+    let lacks_results = situation.as_ref().is_some_and(|situation| situation.derivation.is_some())
+        && !copies.any(|copies| Some(&copies.rendering) == fingerprint.as_ref());
+    let has_outdated_copies =
+        lacks_results || Originals::read(session, &entries).await?.have_changed(&entries);
     let is_withheld = !shows_contents && situation.as_ref().is_some_and(Situation::is_private);
     Ok(History {
         standing: if is_installed { Standing::Installed } else { Standing::Unfinished },

@@ -122,7 +122,11 @@ impl Rewriter {
                 calls.extend(
                     ["sha1sum", "sha256sum", "trunc", "urlquery"].map(|name| with_arguments((name, ""))),
                 );
-                calls.extend(checked_calls(prefix));
+                calls.extend(["toYaml", "toYamlPretty", "mustToYaml"].map(|name| Call {
+                    name,
+                    start: name.to_owned(),
+                    end: format!(" | replace `{PREFIX}` `{PREFIX}{IN_YAML}`"),
+                }));
             }
             if with_fail {
                 calls.push(with_arguments(("fail", "")));
@@ -138,8 +142,11 @@ impl Rewriter {
                 [("uuidv4", ""), ("now", " | toDate `2006-01-02T15:04:05Z07:00`")].map(without_arguments),
             );
         }
-        let unlisted = matches!(scope, Scope::Lookups { has_stand_ins: true, .. })
-            .then(|| through(prefix, ANY_NAME, "unlisted"));
+        let unlisted = matches!(scope, Scope::Lookups { has_stand_ins: true, .. }).then(|| Call {
+            name: ANY_NAME,
+            start: format!("list ($formwork# := dict) `{ANY_NAME}`"),
+            end: format!(" | include `{prefix}spread` | get $formwork#"),
+        });
         Self { scope, calls, unlisted }
     }
 
@@ -161,7 +168,7 @@ impl Rewriter {
         }
         let doubt = if run == Run::Probe { format!("fail `{DOUBT}`") } else { "``".to_owned() };
         let own = if matches!(self.scope, Scope::Lookups { .. }) {
-            inspections::templates() + lookups::STAND_INS
+            [include_str!("../inspections.tpl"), lookups::STAND_INS].concat()
         } else {
             STAND_INS.to_owned()
         };
@@ -202,6 +209,7 @@ impl Rewriter {
         // The end of the current call, and of those outside each open parenthesis.
         let mut end = String::new();
         let mut outer = Vec::new();
+        let mut is_piped = false;
         while !text.is_empty() {
             let (token, rest) = text.split_at(token_length(text));
             text = rest;
@@ -210,10 +218,21 @@ impl Rewriter {
             if is_last || token == "|" || token == ")" {
                 output.push_str(&std::mem::take(&mut end));
             }
+            let was_piped = is_piped;
+            is_piped = token == "|" || is_piped && token.trim().is_empty();
             if let Some(call) = self.call_of(token) {
                 let depth = outer.len().to_string();
                 output.push_str(&call.start.replace('#', &depth).replace(ANY_NAME, token));
-                if !call.end.is_empty() {
+                let arguments =
+                    if call.name == ANY_NAME { operands(text) + usize::from(was_piped) } else { 0 };
+                if arguments > 0 {
+                    // The check puts the arguments into a map, from which the function gets them.
+                    let map = format!("$formwork{depth}");
+                    end = format!(" | include `{}check` | get {map} | {token}", self.scope.prefix());
+                    for at in 0..arguments - 1 {
+                        _ = write!(end, " (get {map} `{at}`)");
+                    }
+                } else if !call.end.is_empty() {
                     end = call.end.replace('#', &depth);
                 }
                 continue;
@@ -230,38 +249,21 @@ impl Rewriter {
     }
 }
 
-/// The rewriting that gives a function's name and arguments to a template, and takes the result from a map.
-fn through(prefix: &str, name: &'static str, template: &str) -> Call {
-    Call {
-        name,
-        start: format!("list ($formwork# := dict) `{name}`"),
-        end: format!(" | include `{prefix}{template}` | get $formwork#"),
-    }
-}
-
-/// The rewritings of the functions that may treat a looked-up value unlike its stand-in.
-fn checked_calls(prefix: &str) -> Vec<Call> {
-    let mut calls: Vec<Call> =
-        inspections::VARIADIC.split(' ').map(|name| through(prefix, name, name)).collect();
-    for (arity, names) in inspections::OF_FIXED_ARITY {
-        for name in names.split(' ') {
-            // The function is named only where the chart calls it, since an older Helm may not have it.
-            let mut call = through(prefix, name, "check");
-            _ = write!(call.end, " | {name}");
-            for at in 0..arity - 1 {
-                _ = write!(call.end, " (get $formwork# `{at}`)");
-            }
-            calls.push(call);
+/// The number of operands in the rest of a command. Each follows white space.
+fn operands(mut text: &str) -> usize {
+    let (mut count, mut depth, mut follows_space) = (0, 0_usize, false);
+    while !text.is_empty() {
+        let (token, rest) = text.split_at(token_length(text));
+        text = rest;
+        if token.ends_with("}}") || depth == 0 && matches!(token, "|" | ")") {
+            break;
         }
+        let is_space = token.trim().is_empty();
+        count += usize::from(depth == 0 && follows_space && !is_space);
+        follows_space = is_space;
+        depth = depth + usize::from(token == "(") - usize::from(token == ")");
     }
-    for name in ["toYaml", "toYamlPretty", "mustToYaml"] {
-        calls.push(Call {
-            name,
-            start: name.to_owned(),
-            end: format!(" | replace `{PREFIX}` `{PREFIX}{IN_YAML}`"),
-        });
-    }
-    calls
+    count
 }
 
 /// The length of the first token in an action. A field or a variable includes its `.` or `$`, so it is not a
@@ -317,8 +319,9 @@ mod tests {
         let rewriter = Rewriter::new(Scope::Lookups { with_fail: false, has_stand_ins: true });
         assert_eq!(rewriter.rewrite("{{ if not nil }}{{ default 1e3 $a.b | quote }}{{ end }}"), None);
         assert_eq!(
-            rewriter.rewrite("{{ .a | durationSeconds }}").unwrap(),
-            "{{ .a | list ($formwork0 := dict) `durationSeconds`  | include `formwork.lookups.unlisted` | get $formwork0}}"
+            rewriter.rewrite("{{ .a | later -1 (list `| )` 2).b -}}").unwrap().replace("$formwork0", "$m"),
+            "{{ .a | list ($m := dict) `later` -1 (list `| )` 2).b | include `formwork.lookups.check` | get $m \
+             | later (get $m `0`) (get $m `1`) -}}"
         );
     }
 

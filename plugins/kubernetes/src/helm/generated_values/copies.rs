@@ -37,6 +37,10 @@ pub(crate) struct Occurrence {
 }
 
 impl Occurrence {
+    pub(crate) fn is_in_yaml(&self) -> bool {
+        self.yaml_before.is_some()
+    }
+
     /// Whether `toYaml` may have printed this value in another style than its stand-in.
     pub(crate) fn needs_quotes(&self, value: &[u8]) -> bool {
         const KEYWORDS: [&str; 10] = ["true", "false", "yes", "no", "on", "off", "y", "n", "null", "~"];
@@ -99,7 +103,7 @@ pub(crate) struct Source {
 }
 
 /// The values that a field is made from.
-#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Copies {
     /// The fingerprint of the rendering. The values are read once for each.
     pub(crate) rendering: String,
@@ -107,9 +111,23 @@ pub(crate) struct Copies {
     /// The objects of those sources that the release does not have.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) foreign: BTreeSet<Address>,
-    /// The digest of each value as it was read. Only a stored entry has them.
+    /// The digest of each value as it was read. The plugin adds those that the client has not read.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) digests: Vec<String>,
+    /// Whether the field is made from real values, and the ids of those keys among them that have signed it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_derived: bool,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) issuers: BTreeSet<Vec<u8>>,
+}
+
+impl Copies {
+    /// The copies of these values by a rendering whose objects are at these addresses.
+    pub(crate) fn new(rendering: &str, sources: Vec<Source>, addresses: &[Address]) -> Self {
+        let mut foreign: BTreeSet<Address> = sources.iter().map(|source| source.object.clone()).collect();
+        foreign.retain(|object| !addresses.iter().any(|own| own.is_same_object(object)));
+        Self { rendering: rendering.to_owned(), sources, foreign, ..Self::default() }
+    }
 }
 
 /// Writes [`Copies`] in base64. Entries are secrets, so a name that they spell out would be masked in messages.
@@ -160,12 +178,17 @@ impl Source {
 
     /// Its value in its live object.
     pub(crate) fn value_in(&self, live: &Json) -> Option<Vec<u8>> {
-        let bytes = contents(&self.object, &self.pointer, live.pointer(&self.pointer)?.as_str()?);
+        self.value_of(live.pointer(&self.pointer)?.as_str()?)
+    }
+
+    /// Its value in the text of its field.
+    pub(crate) fn value_of(&self, field: &str) -> Option<Vec<u8>> {
+        let bytes = contents(&self.object, &self.pointer, field);
         bytes.trim_ascii_end().splitn(self.items, |byte| *byte == b',').nth(self.item).map(<[u8]>::to_vec)
     }
 }
 
-fn is_encoded(object: &Address, pointer: &str) -> bool {
+pub(crate) fn is_encoded(object: &Address, pointer: &str) -> bool {
     pointer.starts_with(if object.is_of_secret() { "/data/" } else { "/binaryData/" })
 }
 

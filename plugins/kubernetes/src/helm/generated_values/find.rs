@@ -134,12 +134,7 @@ impl ReleaseContext<'_> {
         let used = BTreeSet::from_iter(field.pattern.stand_ins());
         let sources: Vec<Source> =
             used.iter().filter_map(|word| self.sources.get(word).copied()).cloned().collect();
-        if sources.is_empty() {
-            return None;
-        }
-        let mut foreign: BTreeSet<Address> = sources.iter().map(|source| source.object.clone()).collect();
-        foreign.retain(|object| !self.addresses.iter().any(|own| own.is_same_object(object)));
-        Some(Copies { rendering: self.fingerprint.to_owned(), sources, foreign, digests: Vec::new() })
+        (!sources.is_empty()).then(|| Copies::new(self.fingerprint, sources, self.addresses))
     }
 }
 

@@ -20,7 +20,7 @@ pub(crate) mod find;
 mod groups;
 pub(crate) mod held;
 pub(crate) mod pattern;
-mod pem;
+pub(crate) mod pem;
 pub(crate) mod settle;
 pub(crate) mod traces;
 pub(crate) mod view;
@@ -44,9 +44,12 @@ pub(crate) const DRAWN: &str = "drawn-";
 pub(crate) const DRAWN_PATTERNS: &str = "patterns-";
 /// The member of the JSON that is stored for a value which is not a string. A reference selects it.
 pub(crate) const JSON_MEMBER: &str = "value";
+/// The key and the value of the [watching](Entry::watching) entry, and its group.
+pub(crate) const WATCH: &str = "watched-lookups";
+const NO_GROUP: usize = 1 << 30;
 
 /// A field with a generated value.
-#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Entry {
     /// The value's key in the Secret.
@@ -87,10 +90,11 @@ pub(crate) struct Entry {
 }
 
 /// The purpose of a generated value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Nature {
     /// Its generated parts must stay.
+    #[default]
     Text,
     /// The same, in an entry of release 0.2.0 that has a password's hash.
     Hash,
@@ -99,6 +103,12 @@ pub(crate) enum Nature {
 }
 
 impl Entry {
+    /// An entry without a field, which only has the values that a rendering depends on.
+    pub(crate) fn watching(copies: Copies) -> Self {
+        let (pattern, copies) = (Some(Pattern::literal(WATCH)), Some(copies));
+        Self { key: WATCH.to_owned(), twins: NO_GROUP, group: NO_GROUP, pattern, copies, ..Self::default() }
+    }
+
     /// The field, as messages name it.
     pub(crate) fn shown(&self) -> String {
         format!("`{}` of {} `{}`", self.path.join("."), self.kind, self.name)
@@ -121,9 +131,9 @@ impl Entry {
         self.copies.is_some() && !self.pattern.as_ref().is_some_and(Pattern::is_literal)
     }
 
-    /// Whether it has only fixed text, in place of a live value that the chart could not look up.
-    pub(crate) fn is_pinned(&self) -> bool {
-        self.copies.is_none() && self.pattern.as_ref().is_some_and(Pattern::is_literal)
+    /// Whether its value was given to it, and says nothing about how the chart would generate one.
+    pub(crate) fn is_given(&self) -> bool {
+        self.copies.is_some() || self.pattern.as_ref().is_some_and(Pattern::is_literal)
     }
 
     /// Whether a looked-up value is from this very field.

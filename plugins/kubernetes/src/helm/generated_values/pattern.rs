@@ -113,7 +113,7 @@ impl Pattern {
     }
 
     /// The stand-ins that [`with_copies`](Self::with_copies) replaces, in order and with repeats.
-    pub(super) fn stand_ins(&self) -> Vec<String> {
+    pub(crate) fn stand_ins(&self) -> Vec<String> {
         let mut found = Vec::new();
         for part in &self.parts {
             if let Part::Text(text) | Part::Hash { password: text } = part {
@@ -129,7 +129,7 @@ impl Pattern {
         if captures.len() == self.generated_parts().count() { self.completed(captures) } else { None }
     }
 
-    pub(super) fn is_literal(&self) -> bool {
+    pub(crate) fn is_literal(&self) -> bool {
         self.generated_parts().next().is_none()
     }
 
@@ -398,7 +398,7 @@ pub(super) fn is_hash_of(hash: &str, password: &[u8]) -> bool {
 }
 
 /// The text that a value encodes, if it is base64.
-pub(super) fn decoded(value: &str) -> Option<String> {
+pub(crate) fn decoded(value: &str) -> Option<String> {
     String::from_utf8(STANDARD.decode(value).ok()?).ok().filter(|text| !text.is_empty())
 }
 

@@ -1,5 +1,6 @@
 //! Reads the certificates and keys that a chart has generated.
 
+use super::pattern::Pattern;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::civil::Date;
@@ -58,16 +59,28 @@ impl CertificateSubject {
 
 /// The keys that the certificates and private keys in a text are about.
 #[derive(Default)]
-pub(super) struct Keys {
+pub(crate) struct Keys {
     /// Their public keys, and the ids of those that can sign.
     own: BTreeSet<Vec<u8>>,
     /// The ids of the keys that have signed them.
-    issuers: BTreeSet<Vec<u8>>,
+    pub(super) issuers: BTreeSet<Vec<u8>>,
 }
 
 impl Keys {
+    /// Those in the generated parts of a value.
+    pub(crate) fn of(pattern: &Pattern, value: &str) -> Self {
+        let mut keys = Self::default();
+        keys.add(&pattern.distinctive_parts(value).concat());
+        keys
+    }
+
+    /// The ids of those of the other keys that have signed these.
+    pub(crate) fn issuers_among(&self, other: &Self) -> BTreeSet<Vec<u8>> {
+        &self.issuers & &other.own
+    }
+
     /// Records the public keys, key ids and issuers' key ids of every PEM block in a text.
-    pub(super) fn add(&mut self, text: &str) {
+    pub(crate) fn add(&mut self, text: &str) {
         for block in blocks(text) {
             for (tag, value) in values(&block) {
                 match (tag, value) {

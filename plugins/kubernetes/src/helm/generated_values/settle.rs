@@ -5,6 +5,7 @@
 
 use super::held::{HELD, Held};
 use super::pattern::Pattern;
+use super::pem::Keys;
 use super::{Entry, Nature, requests_of};
 use formwork_core_model::sha256_hex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,9 +59,8 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String
             (_, Some(pattern)) if entry.copies.is_some() => {
                 Ok(follow_copies(entry, pattern, old, value, known))
             }
-            (_, Some(pattern)) if entry.is_pinned() => keep_pinned(entry, pattern, value),
             // The chart has stopped looking the value up, so its pattern does not say which part is generated.
-            (Some(old), Some(pattern)) if old.copies.is_some() || old.is_pinned() => {
+            (Some(old), Some(pattern)) if old.is_given() => {
                 adopt(entry, pattern, value, known, &mut remarks).map_err(|reason| with_origin(reason, old))
             }
             (Some(old), Some(pattern)) => {
@@ -85,7 +85,10 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String
     // Without earlier entries, a request to regenerate may have been honoured long ago. It then counts only for a
     // field whose value would otherwise be rejected.
     let is_requested = |entry: &Entry, outcome: &FieldOutcome| {
+        // With the authority at hand, a certificate that no longer fits is made again, with its key.
+        let is_signed = entry.copies.as_ref().is_some_and(|copies| !copies.issuers.is_empty());
         known.has_new_request(entry) && (outcome.is_err() || !known.earlier.is_empty())
+            || is_signed && matches!(outcome, Ok(None))
     };
     let requested = outcomes.iter().filter(|(entry, outcome, _)| is_requested(entry, outcome));
     let renewed: BTreeSet<usize> = requested.map(|(entry, ..)| entry.group).collect();
@@ -264,6 +267,13 @@ fn follow_copies(
     if known.foreign.contains(&entry.key) && entry.path.iter().any(|step| step == "annotations") {
         return Some(value.to_owned());
     }
+    if let Some(copies) = entry.copies.as_ref().filter(|copies| copies.is_derived) {
+        let has_other_inputs = pattern.hides_inputs()
+            && old.is_some_and(|old| old.pattern.as_ref() != Some(&pattern.sealed(value)));
+        if has_other_inputs || !copies.issuers.is_subset(&Keys::of(pattern, value).issuers) {
+            return None;
+        }
+    }
     pattern.conformed(value).or_else(|| {
         let earlier = old?.pattern.as_ref()?;
         // The password of a list's last user must not become that of a new one too.
@@ -279,19 +289,6 @@ fn with_origin(reason: String, old: &Entry) -> String {
         "{reason}. It was made from {}. If that was deleted, bring it back first: apply the earlier `values` with `--force`",
         source.shown()
     )
-}
-
-/// Rejects the change of a value that the chart might have kept if it had seen it.
-fn keep_pinned(entry: &Entry, pattern: &Pattern, value: &str) -> FieldOutcome {
-    if pattern.matches(value) {
-        return Ok(Some(value.to_owned()));
-    }
-    Err(format!(
-        "{} would change, and the chart cannot look up its live value. To keep that, set it in the chart's `values`. \
-         To replace it, {}",
-        entry.shown(),
-        entry.regenerate_hint()
-    ))
 }
 
 /// The warning about a value of release 0.2.0 that cannot show whether it has today's inputs.
@@ -384,8 +381,7 @@ fn next_restart_value(entry: &Entry, pattern: &Pattern, value: &str) -> String {
 fn check_no_new_ties(kept: &[&Entry], known: &Known) -> Result<(), String> {
     let earlier_group = |entry: &Entry| {
         let old = known.earlier_with_same_key(entry)?;
-        let have_patterns =
-            old.pattern.is_some() && entry.pattern.is_some() && old.copies.is_none() && !old.is_pinned();
+        let have_patterns = old.pattern.is_some() && entry.pattern.is_some() && !old.is_given();
         if have_patterns && entry.nature != Nature::Restart { Some(old.group) } else { None }
     };
     for (at, entry) in kept.iter().enumerate() {
@@ -464,21 +460,14 @@ mod tests {
     fn entry(key: &str, text: &str) -> Entry {
         Entry {
             key: key.to_owned(),
-            api_version: "v1".to_owned(),
             kind: "Secret".to_owned(),
             namespace: "shop".to_owned(),
             name: "db".to_owned(),
             path: vec!["data".to_owned(), key.to_owned()],
-            nature: Nature::Text,
-            inputs: String::new(),
             twins: usize::from(key.as_bytes()[0]),
             group: usize::from(key == "c"),
-            requests: Vec::new(),
             pattern: Some(pattern(text)),
-            is_json: false,
-            is_irregular: false,
-            revision: None,
-            copies: None,
+            ..Entry::default()
         }
     }
 

@@ -51,11 +51,7 @@ pub(crate) fn add_copies(
 }
 
 fn untraced(object: &Json, path: &Path, text: &str) -> Inspection {
-    Inspection {
-        purpose: format!("`{path}` of {}", described(object)),
-        is_decision: false,
-        stand_ins: stand_ins_in(text),
-    }
+    Inspection { purpose: format!("`{path}` of {}", described(object)), stand_ins: stand_ins_in(text) }
 }
 
 /// Adds the strings within a value that have stand-ins and nothing random. Fails with a text whose stand-in would stay.
@@ -101,7 +97,7 @@ fn add_literal(object: usize, path: &Path, text: &str, fields: &mut Vec<Field>) 
     }
 }
 
-/// Adds the fields whose live values the chart has not seen. Like generated ones, they then change only on request.
+/// Adds the fields that release 0.4.0 has [pinned](crate::helm::Situation::pinned), so that its rendering can be repeated.
 pub(crate) fn add_pinned(objects: &[Manifest], fields: &mut Vec<Field>, pinned: &[Source]) {
     for (at, Manifest { object, .. }) in objects.iter().enumerate() {
         let address = Address::of(object);

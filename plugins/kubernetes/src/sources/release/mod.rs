@@ -5,10 +5,8 @@
 //! |---|---|
 //! | `mod.rs` | whether a plan makes a new revision |
 //! | `revision.rs` | the rendering of a new revision |
-//! | `needed_value.rs` | a value for which a chart cannot use a stand-in |
 //! | `observer.rs` | the questions to the cluster and to the state |
 
-mod needed_value;
 mod observer;
 mod revision;
 
@@ -21,6 +19,10 @@ use formwork_forma_model::expansion::{Expanded, SourceCall, TargetReader};
 use observer::{Depth, Observer};
 use revision::Revision;
 use std::collections::BTreeMap;
+
+/// The size above which a record's listings are narrowed, and the most renderings that are spent on that.
+const LARGE_RECORD_BYTES: usize = 256 << 10;
+const MAX_NARROWINGS: usize = 20;
 
 type Fallible<T> = Result<T, Vec<Diagnostic>>;
 
@@ -76,14 +78,19 @@ pub(super) fn rendered(
         Ok(history) => history,
         Err(reason) => return without_history(&observer, stages, &reason),
     };
-    let next = || next_revision(&observer, needs, &history, stages);
+    let next = || next_revision(&observer, needs, &history, stages).map(|whole| narrowed(whole, stages));
     if history.is_withheld {
         let predicate = "was applied with contents that you may not read, so it is planned as an upgrade";
         let mut rendering = next()?;
         rendering.rendered.warnings.push(lookup_warning(call.label, predicate));
         return Ok(rendering);
     }
-    if matches!(history.standing, Standing::Absent | Standing::OfHelm) || history.has_outdated_copies {
+    // A rendering with real values is repeated with the results that the state has.
+    let is_derived = history.situation.as_ref().is_some_and(|situation| situation.derivation.is_some());
+    if matches!(history.standing, Standing::Absent | Standing::OfHelm)
+        || history.has_outdated_copies
+        || is_derived && !observer.has_stored_situation()
+    {
         return next();
     }
     let Ok(repeated) = stages.in_situation(history.situation.clone().unwrap_or_default()) else {
@@ -134,6 +141,30 @@ fn next_revision(
         // The stages keep the findings of their latest rendering.
         _ => at(Depth::Contents),
     }
+}
+
+/// Leaves out of long listings the objects without which the chart renders the same, so that the record stays small.
+fn narrowed(mut rendering: Rendering, stages: &dyn Stages) -> Rendering {
+    let (mut parts, mut at) = (2, 0);
+    for _ in 0..MAX_NARROWINGS {
+        let mut situation = rendering.situation.clone();
+        let is_large = serde_json::json!(situation).to_string().len() > LARGE_RECORD_BYTES;
+        let longest =
+            situation.answers.iter_mut().map(|answer| &mut answer.found).max_by_key(|all| all.len());
+        let Some(listing) = longest.filter(|listing| is_large && listing.len() >= parts) else { break };
+        let length = listing.len();
+        listing.drain(at * length / parts..(at + 1) * length / parts);
+        let fingerprint = &rendering.rendered.outcome.digests.fingerprint;
+        match stages.in_situation(situation) {
+            Ok(mut smaller) if smaller.rendered.outcome.digests.fingerprint == *fingerprint => {
+                smaller.rendered.warnings = rendering.rendered.warnings;
+                (rendering, parts, at) = (smaller, (parts - 1).max(2), 0);
+            }
+            _ if at + 1 < parts => at += 1,
+            _ => (parts, at) = (parts * 2, 0),
+        }
+    }
+    rendering
 }
 
 /// Renders an installation for a cluster that cannot be asked. It may not exist yet.

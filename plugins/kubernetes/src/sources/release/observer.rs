@@ -4,7 +4,7 @@ use super::Fallible;
 use crate::helm::generated_values::copies::Source;
 use crate::helm::phase;
 use crate::helm::situation::{
-    Address, Answer, CONTENTS, Found, History, MESSAGE, OUTLINE, Query, ReleaseName, Standing,
+    Address, Answer, CONTENTS, Found, History, MESSAGE, OUTLINE, Query, ReleaseName, Standing, VALUES,
 };
 use crate::kinds;
 use crate::object::items;
@@ -52,7 +52,27 @@ impl<'a> Observer<'a> {
     }
 
     fn ask<T: DeserializeOwned>(&self, type_name: &str, query: &Query) -> Result<T, String> {
-        match self.reader.look_up(self.call, type_name, json!({ MESSAGE: json!(query).to_string() })) {
+        self.send(type_name, &json!(query).to_string().into())
+    }
+
+    /// The real text of a field, or the reason why this caller does not get it.
+    pub(super) fn reveal(&self, source: &Source) -> Result<String, String> {
+        let Address { api_version, kind, namespace, name } = &source.object;
+        let built_in = kinds::by_manifest(api_version, kind);
+        let id = match built_in {
+            Some(_) if namespace.is_empty() => name.clone(),
+            Some(_) => format!("{namespace}/{name}"),
+            None => format!("{api_version}/{kind}/{namespace}/{name}"),
+        };
+        let type_name = built_in.map_or(kinds::CUSTOM_RESOURCE, |kind| kind.type_name.as_str());
+        let live: Json = self.send(VALUES, &json!({"type": type_name, "id": id}))?;
+        let value = live.pointer(&source.pointer).and_then(Json::as_str);
+        let value = value.filter(|value| source.value_of(value).is_some());
+        value.map(str::to_owned).ok_or_else(|| "it has just changed".to_owned())
+    }
+
+    fn send<T: DeserializeOwned>(&self, type_name: &str, message: &Json) -> Result<T, String> {
+        match self.reader.look_up(self.call, type_name, json!({ MESSAGE: message })) {
             TargetAnswer::Values(values) => {
                 serde_json::from_str(values[MESSAGE].as_str().unwrap_or_default())
                     .map_err(|_| "the server's answer cannot be read".to_owned())
@@ -71,7 +91,11 @@ impl<'a> Observer<'a> {
     /// Asks a cluster that has answered before, so that a guess would be wrong.
     pub(super) fn require<T: DeserializeOwned>(&self, query: &Query) -> Fallible<T> {
         self.ask(OUTLINE, query).map_err(|reason| {
-            let message = format!("The chart `{}` cannot read from its cluster: {reason}", self.label());
+            let asked = match query {
+                Query::Objects(all) => all.iter().map(Address::shown).collect::<Vec<_>>().join(", "),
+                _ => "its release".to_owned(),
+            };
+            let message = format!("The chart `{}` cannot read {asked}: {reason}", self.label());
             vec![error("", message)]
         })
     }

@@ -1,16 +1,16 @@
 //! Renders a new revision of a release. Each `lookup` is answered when the chart first reaches it, since its arguments
 //! can depend on earlier answers.
 
-use super::needed_value::NeededValue;
 use super::observer::{Depth, Observer};
 use super::{Fallible, ReleaseNeeds, Rendering, Stages, lookup_warning};
 use crate::capabilities::Capabilities;
 use crate::helm::annotations::{events, is_kept};
+use crate::helm::concealed::showing_command;
 use crate::helm::generated_values::copies::Source;
 use crate::helm::generated_values::{Entry, recorded_request, request_names};
 use crate::helm::inspections::Inspection;
 use crate::helm::situation::{
-    Address, Answer, Checks, Found, History, Outcome, Recording, Situation, Standing,
+    Address, Answer, Checks, FieldValue, Found, History, Outcome, Recording, Situation, Standing,
 };
 use crate::sources::{Rendered, error};
 use formwork_core_model::{Diagnostic, Json};
@@ -31,8 +31,8 @@ struct Hidden {
     upgrade: bool,
     ignores_fail: bool,
     checks: Checks,
-    /// See [`Situation::pinned`].
-    pinned: Vec<Source>,
+    /// Single keys of the release's own objects.
+    keys: Vec<Source>,
 }
 
 impl Hidden {
@@ -51,8 +51,12 @@ impl Hidden {
             if self.renewed.contains(&address.name) {
                 return None;
             }
-            data.retain(|key, _| !self.renewed.contains(&format!("{}/{key}", address.name)));
+            data.retain(|key, _| {
+                !self.renewed.contains(&format!("{}/{key}", address.name))
+                    && !self.keys.iter().any(|own| own.object == address && own.key() == Some(key))
+            });
         }
+        visible.sources.retain(|source| visible.object.pointer(&source.pointer).is_some());
         Some(visible)
     }
 }
@@ -65,8 +69,9 @@ pub(super) struct Revision<'a> {
     stages: &'a dyn Stages,
     depth: Depth,
     answers: RefCell<Vec<Answer>>,
-    /// The value for which the latest attempt has failed.
-    needed: RefCell<Option<NeededValue>>,
+    real: RefCell<Vec<FieldValue>>,
+    /// The value for lack of which the latest attempt has failed, and its object.
+    withheld: RefCell<Option<(Source, Found)>>,
 }
 
 impl<'a> Revision<'a> {
@@ -84,14 +89,21 @@ impl<'a> Revision<'a> {
             stages,
             depth,
             answers: RefCell::default(),
-            needed: RefCell::default(),
+            real: RefCell::default(),
+            withheld: RefCell::default(),
         }
     }
 
     pub(super) fn rendered(&self) -> Fallible<Rendering> {
         let mut hidden = Hidden::default();
+        let mut rendering = self.without_withheld(&mut hidden)?;
         let mut warnings = Vec::new();
-        let mut rendering = self.without_needed_values(&mut hidden, &mut warnings)?;
+        if let Some(object) = hidden.objects.first().or(hidden.keys.first().map(|key| &key.object)) {
+            let predicate =
+                format!("needs values of {} that you may not reveal. They are kept", object.shown());
+            let hint = "check the plan: the rest of the chart is rendered as if they did not exist";
+            warnings.push(lookup_warning(self.observer.label(), &predicate).hint(hint));
+        }
         let omitted = self.omitted_because_found(&rendering, &hidden);
         if !omitted.is_empty() {
             hidden = hidden.and(&omitted);
@@ -120,20 +132,29 @@ impl<'a> Revision<'a> {
             let old_enough = answer.found.iter().filter(|found| !is_too_new(found));
             answer.found = old_enough.filter_map(|found| hidden.applied_to(found)).collect();
         }
+        let is_seen = |real: &&FieldValue| {
+            answers
+                .iter()
+                .flat_map(|answer| &answer.found)
+                .flat_map(|found| &found.sources)
+                .any(|own| real.has(own))
+        };
+        let real = self.real.borrow().iter().filter(is_seen).cloned().collect();
         Situation {
+            real,
             upgrades,
             hides_upgrade: hidden.upgrade,
             answers,
             is_open: self.needs.calls_lookup,
             ignores_fail: hidden.ignores_fail,
             checks: hidden.checks,
-            pinned: hidden.pinned.clone(),
             recording: Recording::Whole,
+            ..Situation::default()
         }
     }
 
     fn attempt(&self, hidden: &Hidden) -> Fallible<Rendering> {
-        self.needed.take();
+        self.withheld.take();
         let (rendered, capabilities) = self.stages.for_cluster(&|seen| self.answering(seen, hidden))?;
         Ok(Rendering {
             rendered,
@@ -147,10 +168,15 @@ impl<'a> Revision<'a> {
         while self.answers.borrow().len() < MAX_LOOKUPS {
             let mut rendered = self.stages.render(capabilities, &self.situation(hidden))?;
             if let Some(inspection) = rendered.outcome.inspection.take() {
-                self.supply(inspection, hidden)?;
+                self.supply(&inspection, hidden)?;
                 continue;
             }
-            let Some(address) = rendered.outcome.unanswered.take() else { return Ok(rendered) };
+            let Some(address) = rendered.outcome.unanswered.take() else {
+                if rendered.outcome.entries.iter().any(|entry| self.reveal_unquoted(entry)) {
+                    continue;
+                }
+                return Ok(rendered);
+            };
             let answers = self.observer.look_up(vec![address], self.history.standing, self.depth)?;
             self.answers.borrow_mut().extend(answers);
         }
@@ -158,10 +184,10 @@ impl<'a> Revision<'a> {
         Err(vec![error("", message).hint("if it looks up a random name, set that name in its `values`")])
     }
 
-    /// Shows the chart a value that it inspects, if the state has that in the clear.
-    fn supply(&self, inspection: Inspection, hidden: &Hidden) -> Fallible<()> {
+    /// Shows the chart a value that it inspects: as the state has it in the clear, or else as a secret.
+    fn supply(&self, inspection: &Inspection, hidden: &Hidden) -> Fallible<()> {
         let label = self.observer.label();
-        let situation = self.situation(hidden);
+        let situation = self.situation(hidden).with(&self.real.borrow());
         let is_meant = |source: &&Source| {
             inspection.stand_ins.is_empty() || inspection.stand_ins.contains(&source.stand_in())
         };
@@ -175,60 +201,76 @@ impl<'a> Revision<'a> {
         if self.observer.show_from_stack(found, source) {
             return Ok(());
         }
-        let needed = NeededValue { inspection, source: source.clone(), found: found.clone() };
-        let refusal = needed.refusal(label);
-        self.needed.replace(Some(needed));
-        Err(vec![refusal])
+        let reason = if found.has_more {
+            "to read it, plan with the permission to apply".to_owned()
+        } else {
+            let Err(reason) = self.reveal(source, |_| true) else { return Ok(()) };
+            reason
+        };
+        self.withheld.replace(Some((source.clone(), found.clone())));
+        let (shown, purpose) = (source.shown(), &inspection.purpose);
+        let message = format!("The chart `{label}` needs {shown} for {purpose}, but you may not reveal it");
+        let hint = format!("if everyone who may plan may read it, run `{}`", showing_command(found, source));
+        Err(vec![error("", message).note(reason).hint(hint)])
     }
 
-    /// Renders the chart without those of its own objects whose real values it needs, as to sign with a key. It then
-    /// makes those values as for an installation, and the plugin keeps the live ones.
-    fn without_needed_values(
-        &self,
-        hidden: &mut Hidden,
-        warnings: &mut Vec<Diagnostic>,
-    ) -> Fallible<Rendering> {
-        let label = self.observer.label();
-        let mut all: Vec<NeededValue> = Vec::new();
-        let mut unchecked = None;
-        let rendering = loop {
-            let mut errors = match self.attempt(hidden) {
-                Ok(rendering) => break rendering,
-                Err(errors) => errors,
-            };
-            let Some(needed) = self.needed.take() else {
-                errors.extend(all.last().map(|needed| needed.refusal(label)));
-                return Err(errors);
-            };
-            if all.is_empty() {
-                unchecked = self.past_guards(&needed)?;
-                // Without checks, only a complete output can show that a value is needed.
-                hidden.ignores_fail = unchecked.is_some() || self.needed.take().is_some();
+    /// Reads a real value. Returns whether it `is_needed`, and so is given to the chart.
+    fn reveal(&self, source: &Source, is_needed: impl Fn(&[u8]) -> bool) -> Result<bool, String> {
+        let value = self.observer.reveal(source)?;
+        let is_needed = source.value_of(&value).is_some_and(|own| is_needed(&own));
+        if is_needed {
+            let Source { object, pointer, .. } = source.clone();
+            self.real.borrow_mut().push(FieldValue { object, pointer, value });
+        }
+        Ok(is_needed)
+    }
+
+    /// Reveals the values that `toYaml` would print otherwise than their stand-ins in a field. Returns whether there are any.
+    fn reveal_unquoted(&self, entry: &Entry) -> bool {
+        let mut is_revealed = false;
+        if let Some(pattern) = entry.pattern.as_ref().filter(|_| entry.copies.is_some()) {
+            pattern.with_copies(&mut |occurrence| {
+                let source =
+                    entry.sources().iter().find(|source| source.stand_in() == occurrence.stand_in)?;
+                is_revealed |= occurrence.is_in_yaml()
+                    && !self.real.borrow().iter().any(|real| real.has(source))
+                    && self.reveal(source, |value| occurrence.needs_quotes(value)) == Ok(true);
+                None
+            });
+        }
+        is_revealed
+    }
+
+    /// Renders the chart. If it needs a value of its own that this caller may not reveal, it may do without: it then
+    /// generates that as for an installation, and the plugin keeps the live one.
+    fn without_withheld(&self, hidden: &mut Hidden) -> Fallible<Rendering> {
+        let outcome = self.attempt(hidden);
+        let withheld = self.withheld.take().filter(|(_, found)| self.observer.is_own(found));
+        let (Some((source, found)), Err(refusal)) = (withheld, &outcome) else { return outcome };
+        // The chart's guards must see every object.
+        let unchecked = self.attempt(&Hidden { checks: Checks::Off, ..hidden.clone() });
+        let mut errors = unchecked.as_ref().err().into_iter().flatten();
+        if let Some(own) = errors.find(|error| error.message.contains(CHARTS_OWN_ERROR)) {
+            return Err(std::iter::once(own).chain(refusal).cloned().collect());
+        }
+        let ignores_fail = hidden.ignores_fail || unchecked.is_ok() || self.withheld.take().is_some();
+        let mut without_key = Hidden { ignores_fail, ..hidden.clone() };
+        let without_object = without_key.and(std::slice::from_ref(&source.object));
+        without_key.keys.push(source.clone());
+        let has_key = source.key().is_some();
+        let whole = found.sources.iter().filter(|own| own.key().is_some()).collect();
+        for (mut less, lost) in [(without_key, vec![&source]), (without_object, whole)] {
+            let seeing = unchecked.as_ref().ok().map(|seeing| &seeing.rendered.outcome);
+            if has_key
+                && !lost.iter().any(|own| found.edited.iter().any(|key| own.key() == Some(key)))
+                && let Ok(blind) = self.without_withheld(&mut less)
+                && keeps(&blind.rendered.outcome, seeing, &lost)
+            {
+                *hidden = less;
+                return Ok(blind);
             }
-            hidden.objects.push(needed.source.object.clone());
-            hidden.pinned.extend(needed.found.sources.iter().cloned());
-            all.push(needed);
-        };
-        if let Some(needed) =
-            all.iter().find(|needed| !needed.is_kept_by(&rendering.rendered.outcome, unchecked.as_ref()))
-        {
-            return Err(vec![needed.refusal(label)]);
         }
-        warnings.extend(all.iter().map(|needed| needed.warning(label)));
-        Ok(rendering)
-    }
-
-    /// Lets the chart's guards see every object before one is hidden. Returns the outcome, if there is one.
-    fn past_guards(&self, needed: &NeededValue) -> Fallible<Option<Outcome>> {
-        let errors = match self.attempt(&Hidden { checks: Checks::Off, ..Hidden::default() }) {
-            Ok(rendering) => return Ok(Some(rendering.rendered.outcome)),
-            Err(errors) => errors,
-        };
-        if let Some(own) = errors.iter().find(|error| error.message.contains(CHARTS_OWN_ERROR)) {
-            let own = own.clone().note("the chart saw a stand-in for the value that the next error names");
-            return Err(vec![own, needed.refusal(self.observer.label())]);
-        }
-        Ok(None)
+        outcome
     }
 
     /// The objects of the release that the chart renders only if it does not find them. The plan would delete them.
@@ -316,4 +358,20 @@ impl<'a> Revision<'a> {
         };
         Some(lookup_warning(self.observer.label(), &predicate))
     }
+}
+
+/// Whether a rendering that lacks some values generates them and their copies, and has the objects of one that is `seeing`
+/// their stand-ins. A chart may leave out the Secrets and ConfigMaps that it finds.
+fn keeps(blind: &Outcome, seeing: Option<&Outcome>, lost: &[&Source]) -> bool {
+    let count = |outcome: &Outcome| {
+        outcome.objects.iter().filter(|object| object.kind != "ConfigMap" && object.kind != "Secret").count()
+    };
+    let is_lost_copy = |copy: &Entry| {
+        copy.sources().iter().any(|source| lost.contains(&source))
+            && !copy.path.iter().any(|step| step == "annotations")
+            && blind.entries.iter().all(|entry| entry.key != copy.key)
+    };
+    lost.iter().all(|source| blind.entries.iter().any(|entry| entry.is_place_of(source)))
+        && seeing
+            .is_none_or(|seeing| count(seeing) == count(blind) && !seeing.entries.iter().any(is_lost_copy))
 }

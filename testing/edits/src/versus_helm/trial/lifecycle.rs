@@ -7,6 +7,7 @@ use crate::versus_helm::generated::Kept;
 use crate::versus_helm::hooks::{self, Moment};
 use crate::versus_helm::judge;
 use crate::versus_helm::side::Claims;
+use crate::versus_helm::values::Values;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -44,7 +45,12 @@ impl Trial<'_> {
     fn upgrade_to(&mut self, version: &Path) -> Result<(), Error> {
         self.chart.replace(version)?;
         let title = format!("the upgrade to {}", self.chart.title()?);
-        let values = self.release.values.clone();
+        let file = PathBuf::from(format!("{}.yaml", version.display()));
+        let values = if file.exists() {
+            Values::new(self.chart.read_yaml(&file)?)
+        } else {
+            self.release.values.clone()
+        };
         let rendering = self.chart.render(&values, self.helm.namespace)?;
         let release = Release::new(values, rendering);
         let start = self.start()?;

@@ -43,10 +43,10 @@ pub struct DataQuestion {
 pub struct DataLookups {
     stacks: Arc<FormaStacks>,
     planner: Arc<FormaPlanner>,
-    pipeline: Arc<Pipeline>,
+    pub(super) pipeline: Arc<Pipeline>,
     validator: FormaValidator,
     targets: TargetComparer,
-    reader: Arc<dyn Reader>,
+    pub(super) reader: Arc<dyn Reader>,
     catalog: Arc<TypeCatalog>,
     key: InstanceKey,
 }
@@ -161,6 +161,10 @@ impl DataLookups {
                 let hint = "if the forma declares it, pass the target itself and not its `.res`";
                 return Err(too_early(&asked, &format!("the target `{target}` is not stored"), hint));
             }
+            let reveals = Lookup::names_values(&asked.name);
+            if reveals {
+                self.authorise_values(clearance, project, &asked, is_stored).await?;
+            }
             let mut input = FormaPlanInput::new(desired);
             (input.rows, input.known) = self.planner.stored_rows(&input).await?;
             let own = stack_id(project, LOOKUP_STACK);
@@ -170,6 +174,7 @@ impl DataLookups {
             let is_restricted = !clearance.may_connect();
             let has_no_inputs = asked.is_of_capabilities() && asked.arguments == json!({});
             let is_repeated = has_no_inputs
+                || reveals
                 || Lookup::names_outline(&asked.name)
                 || is_restricted && !is_masked && self.stacks.was_applied(clearance, project, &asked).await?;
             input.consultation.opinions.restricted = is_restricted;
@@ -181,7 +186,10 @@ impl DataLookups {
                 return Err(clearance.refusal_to_look_up(&target).await?);
             }
             check_references_exist(&asked, &input)?;
-            self.validator.check_valid(&forma, &input.desired, &targets)?;
+            // The rules of that type reject every declaration, so that no other way leads to it.
+            if !reveals {
+                self.validator.check_valid(&forma, &input.desired, &targets)?;
+            }
             // Tell the check below whether the target is allowed to lead to another location than the recorded
             // one.
             let place = match (self.targets.replacements(&forma, &targets)?.is_empty(), request.take_over) {

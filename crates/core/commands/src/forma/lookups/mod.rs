@@ -8,6 +8,7 @@
 //! | `data.rs`, `outputs.rs` | answer a lookup |
 //! | `planned.rs` | the outputs that a plan gives its stacks, for the lookups between the parts of a merged forma |
 //! | `capabilities.rs` | the lookup that sources make of their targets, and the safeguard for its failure |
+//! | `revealed.rs` | the right of a source to read an object's secrets |
 //! | `outdated.rs` | compare the outputs that a saved plan has looked up with the present ones |
 //! | `saved_reads.rs`, `answers.rs` | do the same for data sources |
 //! | `values.rs` | the form in which values leave the server |
@@ -20,6 +21,7 @@ mod outdated;
 mod outputs;
 mod planned;
 mod records;
+mod revealed;
 mod saved_reads;
 mod values;
 

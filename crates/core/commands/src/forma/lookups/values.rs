@@ -62,7 +62,9 @@ pub(super) fn complete_lookup(asked: Lookup, values: &Stored) -> Result<Lookup, 
         return Err(failed(&asked, "the answer contains the encoding of a reference", instead));
     }
     let lookup = Lookup { values, ..asked };
-    if lookup.size() > Lookup::MAX_BYTES {
+    // The answers to sources go into no forma, so only the plugin protocol limits them.
+    let is_kept = lookup.is_of_capabilities() || !Lookup::serves_sources(&lookup.name);
+    if is_kept && lookup.size() > Lookup::MAX_BYTES {
         let why = format!("the answer is larger than {} MiB", Lookup::MAX_BYTES >> 20);
         return Err(failed(&lookup, &why, &format!("narrow the lookup, or {instead}")));
     }

@@ -1,0 +1,55 @@
+//! Authorises the lookup with which a source reads an object's secrets. Like revealing a secret output, it needs the
+//! right to the secrets of the object's stack, and is audited.
+
+use super::{DataLookups, failed};
+use crate::forma::stacks::StackDoc;
+use formwork_core_model::ProjectId;
+use formwork_deploy::authorise::{Clearance, Effect, Purpose};
+use formwork_forma_model::{Lookup, stack_id};
+use formwork_identity::{TokenRecord, tokens};
+use formwork_services::error::ControlError;
+use formwork_store_core::Record as _;
+
+impl DataLookups {
+    /// Fails unless the caller may reveal the object that a lookup of [values](Lookup::names_values) names. `is_stored`
+    /// says that its target is the stored one, and so the one that has the stacks' objects.
+    pub(super) async fn authorise_values(
+        &self,
+        clearance: &Clearance,
+        project: &ProjectId,
+        asked: &Lookup,
+        is_stored: bool,
+    ) -> Result<(), ControlError> {
+        let [type_name, id] =
+            ["type", "id"].map(|name| asked.arguments["message"][name].as_str().unwrap_or_default());
+        let mut effects = Vec::new();
+        for row in self.pipeline.locator.owners(&type_name.into(), &id.into()).await? {
+            if row.target().map(|name| name.as_str()) == asked.target.as_deref()
+                && let Some(stack) = StackDoc::load(&*self.reader, row.stack.as_str()).await?
+                && stack_id(project, &stack.doc.label) == row.stack
+            {
+                let reference = format!("{}/{}", stack.doc.label, row.label);
+                effects.push(Effect::Secret { stack: stack.doc.label, reference });
+            }
+        }
+        let mut is_allowed = !effects.is_empty() && (is_stored || clearance.is_unlimited());
+        for effect in &effects {
+            is_allowed &= clearance.would_allow(effect.clone()).await?;
+        }
+        if !is_allowed && !self.owns_data_directory(clearance).await? {
+            let why = "the object is in no stack at this target whose secrets you may reveal";
+            return Err(failed(asked, why, "ask for `stack-secrets:ReadStackSecrets` on its stack"));
+        }
+        let effects = effects.into_iter().collect();
+        let revealing =
+            self.pipeline.authoriser.authorise(clearance, project, Purpose::Apply, effects).await?;
+        revealing.audit_lookup().await
+    }
+
+    /// Whether the caller has the data directory's own token, as without a server. The targets' credentials are then theirs.
+    async fn owns_data_directory(&self, clearance: &Clearance) -> Result<bool, ControlError> {
+        let object = self.reader.object(clearance.actor.as_str()).await?;
+        let token = object.filter(|object| object.type_name == tokens::TYPE).map(TokenRecord::decode);
+        Ok(clearance.is_unlimited() && token.and_then(Result::ok).is_some_and(|token| token.is_local_admin()))
+    }
+}

@@ -1,0 +1,197 @@
+//! Renders a chart with the real values of the looked-up fields that it inspects, and finds what depends on them.
+//!
+//! The evidence is a *baseline*: a rendering with guesses in place of those values. Each field that differs from it becomes
+//! a reference to the release's Secret. The record has the guesses, so anyone can repeat the rendering from the baseline.
+
+use super::generated_values::calls::{Run, Scope};
+use super::generated_values::copies::{Copies, Source};
+use super::generated_values::find::{Field, other_differences};
+use super::generated_values::pattern::{Pattern, decoded};
+use super::generated_values::pem::Keys;
+use super::generated_values::view::View;
+use super::generated_values::{Entry, Nature};
+use super::lookups;
+use super::program::HelmError;
+use super::release::{Renderings, is_referable};
+use super::runs::{Runs, plain, unless_refused, unwritable};
+use super::situation::{Address, Checks, Derivation, FieldValue, Place, Situation};
+use formwork_core_model::{Json, sha256_hex};
+use formwork_secret::Redactor;
+use serde_json::json;
+
+/// The guesses that follow the stand-ins, if the chart fails with those.
+const GUESSES: [&str; 3] = ["1.0.0", "x://x:x@x.x:1/x?x=x,x x", "true"];
+/// The failure of a chart without a baseline.
+pub(super) const UNTRACEABLE: &str =
+    "a looked-up secret decides its objects, their names or its success, so it cannot be kept secret";
+
+impl Runs<'_> {
+    /// Renders the chart with the situation's real values.
+    pub(super) fn with_real_values(&mut self) -> Result<(Renderings, Vec<String>), HelmError> {
+        let real = &self.situation.real;
+        let seen = self.situation.with(real);
+        let (mut renderings, warnings) = self.seeing(&seen)?;
+        if renderings.untraced.is_some() {
+            return Ok((renderings, warnings));
+        }
+        let texts = self.texts();
+        let guessed = |text: &str| real.iter().map(|value| guess(value, text, &texts)).collect();
+        for guesses in std::iter::once(Vec::new()).chain(GUESSES.map(guessed)) {
+            if let Some(baseline) = unless_refused(self.baseline(&guesses, None))?
+                && let Some(places) = add_derived(&mut renderings, &plain(&baseline.objects), &seen)
+            {
+                let copied: Vec<String> =
+                    renderings.fields.iter().flat_map(|field| field.pattern.stand_ins()).collect();
+                let copied = seen.sources().filter(|source| copied.contains(&source.stand_in()));
+                let sources = self.situation.revealed().map(|(source, _)| source).chain(copied);
+                let derivation = Derivation { guesses, places, sources: sources.cloned().collect() };
+                let derivation = Some(derivation);
+                return Ok((Renderings { derivation, inputs: baseline.inputs, ..renderings }, warnings));
+            }
+        }
+        let hint = "set the value in `values`, or list its key in the live object's annotation `formwork/lookup-shows`";
+        Err(HelmError::from(UNTRACEABLE.to_owned()).hint(hint))
+    }
+
+    /// Repeats such a rendering without the real values. Its generated and derived fields have no valid values.
+    pub(super) fn repeated(&mut self, derivation: &Derivation) -> Result<Renderings, HelmError> {
+        let mut renderings = self.baseline(&derivation.guesses, self.values.stand_in.as_deref())?;
+        for Place { object, path, is_json, .. } in derivation.places.iter().cloned() {
+            if renderings.objects.get(object).and_then(|manifest| path.get(&manifest.object)).is_none() {
+                return Err("it has changed since its last apply".to_owned().into());
+            }
+            renderings.fields.push(Field { object, path, pattern: Pattern::literal(""), is_json });
+        }
+        Ok(Renderings { derivation: Some(derivation.clone()), ..renderings })
+    }
+
+    /// Renders the chart without chance, real values or guards, and once more if there are `other_values`.
+    fn baseline(
+        &mut self,
+        guesses: &[FieldValue],
+        other_values: Option<&str>,
+    ) -> Result<Renderings, HelmError> {
+        let guessed = self.situation.with(guesses);
+        let situation = Situation { is_open: false, ignores_fail: true, checks: Checks::Off, ..guessed };
+        let answered = lookups::view(self.overlaid(), &situation).map_err(unwritable)?;
+        let original = answered.as_ref().map_or(self.overlaid(), View::path);
+        let marked = View::new(original, Scope::All).map_err(unwritable)?;
+        let chart = marked.prepare(Run::First).map_err(unwritable)?;
+        let (definitions, objects) = self.with_definitions(chart)?;
+        let stand_in = other_values.map(|values| self.objects(chart, values)).transpose()?;
+        let inputs = sha256_hex(json!([self.digest_of_inputs(), plain(&objects)]).to_string().as_bytes());
+        let stand_in = stand_in.as_deref().map(plain);
+        Ok(Renderings { definitions, objects, stand_in, inputs, ..Renderings::default() })
+    }
+
+    /// A message of Helm, which may quote a real value in any form, with only the words that the chart itself has.
+    pub(super) fn without_real_values(&self, message: &str) -> String {
+        let mut secrets = Redactor::new();
+        for (_, value) in self.situation.revealed() {
+            secrets.add_json(&String::from_utf8_lossy(&value).into());
+        }
+        let message = secrets.redact(message);
+        // The place of the failure comes first.
+        let start = ["): ", ">: "].iter().filter_map(|end| message.find(*end)).min().unwrap_or(0);
+        let texts = self.texts();
+        let mut shown = message[..start].to_owned();
+        for word in message[start..].split_inclusive([' ', '\n']) {
+            let bare = word.trim_matches(|letter: char| !letter.is_alphanumeric());
+            let is_known = bare == "secret" || texts.iter().any(|text| text.contains(bare));
+            shown.push_str(if is_known { word } else { "(secret) " });
+        }
+        shown
+    }
+}
+
+/// A guess for a real value. That for a YAML or JSON map has those of its keys which the chart mentions.
+fn guess(real: &FieldValue, text: &str, texts: &[String]) -> FieldValue {
+    fn skeleton(value: &Json, text: &str, texts: &[String]) -> Json {
+        match value {
+            Json::Object(members) => {
+                let known = members.iter().filter(|(key, _)| texts.iter().any(|own| own.contains(*key)));
+                known.map(|(key, member)| (key.clone(), skeleton(member, text, texts))).collect()
+            }
+            Json::Array(items) => items.iter().map(|item| skeleton(item, text, texts)).collect(),
+            Json::Number(_) => 1.into(),
+            Json::Bool(_) => (text == "true").into(),
+            _ => text.into(),
+        }
+    }
+    let contents = if real.is_encoded() { decoded(&real.value) } else { Some(real.value.clone()) };
+    let parsed = contents.and_then(|contents| crate::manifests::parsed(&contents));
+    let structure = parsed.filter(|value| value.is_object() || value.is_array());
+    real.holding(&structure.map_or(text.to_owned(), |value| skeleton(&value, text, texts).to_string()))
+}
+
+/// Adds the fields that differ from a baseline, and describes all fields. `None` if no reference can stand for one.
+fn add_derived(renderings: &mut Renderings, baseline: &[Json], seen: &Situation) -> Option<Vec<Place>> {
+    let objects = plain(&renderings.objects);
+    let fields = &mut renderings.fields;
+    let differences = other_differences(&objects, baseline, fields);
+    let is_alike = differences.iter().all(|(at, path)| {
+        is_referable(&objects[*at], path)
+            && !fields.iter().any(|field| field.object == *at && path.contains(&field.path))
+    });
+    if !is_alike || objects.len() != baseline.len() || fields.iter().any(|own| own.value(baseline).is_none())
+    {
+        return None;
+    }
+    for (object, path) in differences {
+        let is_json = !path.get(&objects[object]).is_some_and(Json::is_string);
+        let field = Field { object, path, pattern: Pattern::literal(""), is_json };
+        fields.push(Field { pattern: Pattern::literal(&field.value(&objects)?), ..field });
+    }
+    let expected = renderings.expected.as_deref().unwrap_or(&objects);
+    let place = |field: &Field| Place {
+        object: field.object,
+        path: field.path.clone(),
+        is_json: field.is_json,
+        is_derived: field.value(expected) != field.value(baseline),
+        keeps_edit: seen.keeps_edit(&objects[field.object], &field.path),
+    };
+    Some(fields.iter().map(place).collect())
+}
+
+/// Notes in the entries what they are derived from, and adds one without a field, by which the plugin notices any change
+/// of the values. `watch` has the values that the rendering has read.
+pub(super) fn complete(entries: &mut Vec<Entry>, values: &[String], situation: &Situation, watch: &Copies) {
+    let Some(derivation) = &situation.derivation else { return };
+    let mut authorities = Keys::default();
+    let (mut revealed, mut digests) = (Vec::<Source>::new(), Vec::new());
+    for (source, value) in situation.revealed() {
+        authorities.add(&String::from_utf8_lossy(&value));
+        revealed.push(source.clone());
+        digests.push(sha256_hex(&value));
+    }
+    let issuers = |(entry, value): (&Entry, &String)| {
+        let keys = entry.pattern.as_ref().map(|pattern| Keys::of(pattern, value)).unwrap_or_default();
+        (entry.group, keys.issuers_among(&authorities))
+    };
+    let signed: Vec<_> = entries.iter().zip(values).map(issuers).collect();
+    for ((entry, place), (_, issuers)) in entries.iter_mut().zip(&derivation.places).zip(&signed) {
+        // A key belongs to its certificate.
+        let is_signed = signed.iter().any(|(group, issuers)| *group == entry.group && !issuers.is_empty());
+        let is_literal = entry.pattern.as_ref().is_some_and(Pattern::is_literal);
+        if situation.real.is_empty()
+            || !(place.is_derived || is_signed)
+            || entry.nature == Nature::Restart && !is_literal
+        {
+            continue;
+        }
+        let has_own = revealed.iter().any(|source| entry.is_place_of(source));
+        let used = revealed.iter().filter(|source| !has_own || entry.is_place_of(source));
+        let sources = used.chain(entry.sources()).cloned().collect();
+        entry.nature = Nature::Text;
+        entry.copies = Some(Copies { sources, is_derived: true, issuers: issuers.clone(), ..watch.clone() });
+    }
+    entries.push(Entry::watching(Copies { digests, ..watch.clone() }));
+}
+
+/// Whether the address of a `lookup` may be made from a real value, which the release would then record.
+pub(super) fn names_real_value(address: &Address, situation: &Situation, texts: &[String]) -> bool {
+    let name = &address.name;
+    let is_shared = |value: &str| value.contains(name) || value.len() >= 4 && name.contains(value);
+    !texts.iter().any(|text| text.contains(name))
+        && situation.revealed().any(|(_, value)| is_shared(&String::from_utf8_lossy(&value)))
+}
