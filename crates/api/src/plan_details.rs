@@ -56,16 +56,19 @@ pub struct PlanPart {
     pub stacks: Vec<String>,
 }
 
-/// A forma that cannot be evaluated until an output exists.
+/// A forma that cannot be evaluated until an output exists, or a chart that looks up an object which the plan writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct WaitingForma {
-    /// Its file.
+    /// Its file; `STACK/LABEL` for a chart.
     pub source: String,
     /// Its stacks, as far as they are known.
     pub stacks: Vec<String>,
     /// The outputs that it needs.
     pub waits_for: Vec<AwaitedOutput>,
+    /// The chart's label, if it is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chart: Option<String>,
 }
 
 /// An output that a forma waits for.
@@ -77,6 +80,9 @@ pub struct AwaitedOutput {
     /// The output's name. Absent if it waits for the whole stack.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub output: Option<String>,
+    /// The label of the resource or the target that a chart waits for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resource: Option<String>,
 }
 
 /// A job that a change runs.

@@ -53,6 +53,9 @@ struct StackOutcome {
     stack: Option<String>,
     source: String,
     outcome: Outcome,
+    /// The label of a waiting chart, which has no stack of its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    chart: Option<String>,
     /// The outputs that it waits or has waited for, in words.
     #[serde(skip)]
     waits_for: String,
@@ -79,6 +82,7 @@ impl PlannedStacks {
                     stack: Some(stack.clone()),
                     source,
                     outcome,
+                    chart: None,
                     waits_for: String::new(),
                 });
             }
@@ -88,7 +92,13 @@ impl PlannedStacks {
             for stack in known.chain(waiting.stacks.is_empty().then_some(None)) {
                 let source = waiting.source.clone();
                 let waits_for = plan_stacks::waits_for(waiting);
-                stacks.push(StackOutcome { stack, source, outcome: Outcome::Waiting, waits_for });
+                stacks.push(StackOutcome {
+                    stack,
+                    source,
+                    outcome: Outcome::Waiting,
+                    chart: waiting.chart.clone(),
+                    waits_for,
+                });
             }
         }
         Self { stacks, undoes: planned.restores || planned.rolls_back }
@@ -105,6 +115,7 @@ impl PlannedStacks {
                     stack: None,
                     source: source.clone(),
                     outcome: Outcome::Waiting,
+                    chart: None,
                     waits_for,
                 });
             }
@@ -114,7 +125,7 @@ impl PlannedStacks {
 
     /// Whether it is the plan of a single forma.
     pub(super) fn is_empty(&self) -> bool {
-        self.stacks.is_empty()
+        self.stacks.iter().all(|own| own.chart.is_some())
     }
 }
 
@@ -132,13 +143,24 @@ pub(super) struct ApplyReport {
 
 impl ApplyReport {
     /// Records the stacks of a plan that was started. They take the place of the formae that have waited for it.
-    pub(super) fn begin(&mut self, planned: PlannedStacks, operation: Option<&str>) {
+    pub(super) fn begin(&mut self, mut planned: PlannedStacks, operation: Option<&str>) {
+        // A stack with a waiting chart is in several plans.
+        for own in planned.stacks.iter_mut().filter(|own| own.outcome == Outcome::Unchanged) {
+            if self.stacks.iter().any(|old| old.stack == own.stack && old.outcome == Outcome::Finished) {
+                own.outcome = Outcome::Finished;
+            }
+        }
         let sources: BTreeSet<&String> = planned.stacks.iter().map(|own| &own.source).collect();
-        self.stacks.retain(|own| !sources.contains(&own.source));
+        self.stacks.retain(|own| own.chart.is_none() && !sources.contains(&own.source));
         self.stacks.extend(planned.stacks);
         self.undoes = planned.undoes;
         self.plans += 1;
         self.operations.extend(operation.map(str::to_owned));
+    }
+
+    /// Whether the plans were those of a single forma.
+    pub(super) fn is_of_one_forma(&self) -> bool {
+        self.stacks.iter().all(|own| own.chart.is_some())
     }
 
     /// The number of plans that were started.
@@ -236,7 +258,8 @@ impl ApplyReport {
                 Outcome::Stopped => ("not finished", style.warning),
                 Outcome::Waiting => (own.waits_for.as_str(), style.warning),
             };
-            (own.stack.as_ref().unwrap_or(&own.source).clone(), text.style(tone).to_string())
+            let kind = if own.chart.is_some() { "chart " } else { "" };
+            (format!("{kind}{}", own.stack.as_ref().unwrap_or(&own.source)), text.style(tone).to_string())
         };
         plan_stacks::render("Result", &self.stacks.iter().map(line).collect::<Vec<_>>(), style)
     }
@@ -253,11 +276,16 @@ impl ApplyReport {
         if exit != Exit::Interrupted {
             self.print_stacks();
             if is_waiting {
-                say(format_args!("\napply: not finished, because stacks still wait; {advice}"));
+                let has_stacks =
+                    self.stacks.iter().any(|own| own.outcome == Outcome::Waiting && own.chart.is_none());
+                let noun = if has_stacks { "stacks" } else { "charts" };
+                say(format_args!("\napply: not finished, because {noun} still wait; {advice}"));
             }
         }
         if let Some(mut document) = self.document.filter(|_| output.output_consumer == Consumer::Machine) {
-            if let Some(members) = document.as_object_mut().filter(|_| !self.stacks.is_empty()) {
+            if let Some(members) =
+                document.as_object_mut().filter(|_| !self.stacks.is_empty() || self.plans > 1)
+            {
                 members.insert("stack_outcomes".to_owned(), json!(self.stacks));
                 members.insert("operation_ids".to_owned(), json!(self.operations));
             }

@@ -31,6 +31,7 @@ pub(crate) mod plan_stacks;
 mod plan_summary;
 pub(crate) mod progress;
 pub(crate) mod prompt;
+mod releases;
 pub(crate) mod restore;
 pub(crate) mod review;
 pub(crate) mod server_name;

@@ -6,7 +6,7 @@ use super::condensed::{self, FieldDifference, SharedDifferences};
 use super::excerpt::{self, Extent};
 use super::plan_summary::{self, Coverage, Summary, TargetChange};
 use super::value_diff::{self, Entry};
-use super::{literal, object_id, partial_text};
+use super::{literal, object_id, partial_text, releases};
 use crate::error::SourceText;
 use crate::ui::style::Styles;
 use crate::ui::text::{columns, listed};
@@ -269,7 +269,10 @@ fn render_in_parts(
     let all: Vec<Change<'_>> =
         super::plan_order::by_module(&planned.changes).into_iter().map(Change).collect();
     let summary = Summary::of(planned);
-    let shown: Vec<&Change<'_>> = all.iter().filter(|change| change.action() != ShownAction::NoOp).collect();
+    let is_listed = |change: &&Change<'_>| {
+        change.action() != ShownAction::NoOp && (options.all_properties || !releases::is_summed_up(change.0))
+    };
+    let shown: Vec<&Change<'_>> = all.iter().filter(is_listed).collect();
     let creates = shown.iter().filter(|change| change.action() == ShownAction::Create).count();
     let resources = all.iter().filter(|change| change.0.stack.as_deref() != Some(TARGET_STACK));
     let targets: BTreeSet<&String> = resources
@@ -308,6 +311,7 @@ fn render_in_parts(
     }
     // The hooks and the lookups follow the changes, and then the notes on the plan as a whole.
     let mut text = page.text
+        + &releases::render(planned, style)
         + &super::hooks::render(&planned.hooks)
         + &super::lookups::render(&planned.lookups, options.all_properties);
     if !page.lists_creates {

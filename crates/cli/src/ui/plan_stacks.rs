@@ -10,6 +10,9 @@ use owo_colors::OwoColorize as _;
 use std::collections::{BTreeSet, HashMap};
 use std::fmt::Write as _;
 
+/// The most resources that the line of a waiting chart names.
+const MAX_AWAITED: usize = 3;
+
 /// A stack's name, and the rest of its line.
 pub(crate) type StackLine = (String, String);
 
@@ -43,6 +46,10 @@ pub(super) fn lines(planned: &Plan, summary: &Summary<'_>, style: Styles) -> Vec
     }
     for waiting in &planned.waiting {
         let text = waits_for(waiting).style(style.warning).to_string();
+        if waiting.chart.is_some() {
+            lines.push((format!("chart {}", waiting.source), text));
+            continue;
+        }
         let names = if waiting.stacks.is_empty() {
             std::slice::from_ref(&waiting.source)
         } else {
@@ -57,10 +64,15 @@ pub(super) fn lines(planned: &Plan, summary: &Summary<'_>, style: Styles) -> Vec
 pub(crate) fn waits_for(waiting: &WaitingForma) -> String {
     let mut awaited = Vec::new();
     for wanted in &waiting.waits_for {
-        awaited.push(match &wanted.output {
-            Some(output) => format!("the output `{output}` of {}", wanted.stack),
-            None => wanted.stack.clone(),
+        awaited.push(match (&wanted.output, &wanted.resource) {
+            (Some(output), _) => format!("the output `{output}` of {}", wanted.stack),
+            (None, Some(resource)) => format!("`{resource}`"),
+            (None, None) => wanted.stack.clone(),
         });
+    }
+    if waiting.chart.is_some() && awaited.len() > MAX_AWAITED {
+        let more = awaited.split_off(MAX_AWAITED).len();
+        awaited.push(format!("and {more} more"));
     }
     clean(&format!("waits for {}", awaited.join(", ")))
 }

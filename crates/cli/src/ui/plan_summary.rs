@@ -1,9 +1,9 @@
 //! The first line of a plan, and its last ones, which repeat the counts and name the objects that are at risk.
 
 use super::plan::{ACTIONS, INVOKE, listed_action};
-use super::plan_stacks;
 use super::style::Styles;
 use super::text::{self, fitted};
+use super::{plan_stacks, releases};
 use formwork_api::view::{Change, Plan};
 use formwork_api::{SettingChange, ShownAction};
 use formwork_core_model::{ErrorCode, TARGET_STACK};
@@ -185,7 +185,10 @@ impl<'a> Summary<'a> {
 
     /// The plan's last lines, after an empty one; nothing if it is of a single forma and changes nothing.
     pub(super) fn closing(&self, style: Styles) -> String {
-        let mut text = plan_stacks::render("Stacks", &plan_stacks::lines(self.planned, self, style), style);
+        let has_only_charts =
+            self.planned.parts.is_empty() && self.planned.waiting.iter().all(|own| own.chart.is_some());
+        let heading = if has_only_charts { "Planned afterwards" } else { "Stacks" };
+        let mut text = plan_stacks::render(heading, &plan_stacks::lines(self.planned, self, style), style);
         if !self.changes_anything() {
             return text;
         }
@@ -216,12 +219,15 @@ impl<'a> Summary<'a> {
     pub(super) fn counts(&self, danger: Style) -> String {
         let changes: Vec<&Change> = self.planned.changes.iter().collect();
         let counts = count(&changes, &self.settings, danger);
-        let waiting = match self.planned.waiting.len() {
-            0 => return counts,
-            1 => "1 forma waiting".to_owned(),
-            several => format!("{several} formae waiting"),
-        };
-        if counts.is_empty() { waiting } else { format!("{counts} · {waiting}") }
+        let mut parts = Vec::from_iter((!counts.is_empty()).then_some(counts));
+        for (is_chart, one, several) in [(false, "forma", "formae"), (true, "chart", "charts")] {
+            match self.planned.waiting.iter().filter(|own| own.chart.is_some() == is_chart).count() {
+                0 => {}
+                1 => parts.push(format!("1 {one} waiting")),
+                count => parts.push(format!("{count} {several} waiting")),
+            }
+        }
+        parts.join(" · ")
     }
 
     /// The lines that name the objects at risk. Each risk has its share of them, so that many deletes cannot hide a
@@ -257,7 +263,14 @@ impl<'a> Summary<'a> {
             let action = &change.effect.shown_action;
             let warnings = change.details.warnings.as_slice();
             let is_warned_of = *action == ShownAction::Update && !warnings.is_empty();
-            if let Some(risk) = Risk::of(action).or(is_warned_of.then_some(Risk::Warning)) {
+            if let Some(release) = releases::of_bookkeeping(change).filter(|_| releases::is_summed_up(change))
+            {
+                let note = releases::remarks(change).collect::<Vec<_>>().join("; ");
+                if *action != ShownAction::Create && !note.is_empty() {
+                    let object = ObjectAtRisk { type_name: "Helm release", name: release, note };
+                    found.entry(Risk::Warning).or_default().push(object);
+                }
+            } else if let Some(risk) = Risk::of(action).or(is_warned_of.then_some(Risk::Warning)) {
                 // The label belongs to the replacement, which stays.
                 let is_old = matches!(action, ShownAction::ReplaceCleanup | ShownAction::ReplaceRetained);
                 let name = match self.target_change(change) {
@@ -329,7 +342,9 @@ pub(super) fn count(changes: &[&Change], settings: &[&SettingChange], danger: St
                 if settings.iter().all(|setting| setting.kind == "output") { "output" } else { "setting" };
             parts.push(format!("{total} {noun}{} to change", if total == 1 { "" } else { "s" }));
         }
-        let listed = changes.iter().filter(|change| listed_action(change) == *action);
+        let listed = changes
+            .iter()
+            .filter(|change| listed_action(change) == *action && !releases::is_summed_up(change));
         // A data source is no resource, so a new stack has nothing that is unchanged.
         let count = listed
             .filter(|change| *action != ShownAction::NoOp || !super::is_data_source(&change.resource_type))

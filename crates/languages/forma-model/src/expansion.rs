@@ -118,6 +118,8 @@ pub struct Expansion {
     pub found: Vec<Diagnostic>,
     /// Its dependence on other resources. With those, an error may go away.
     pub interest: Option<Box<dyn Interest>>,
+    /// Its lookups of objects.
+    pub seen: crate::observers::Observations,
 }
 
 /// A resource of a source. Its stack, target and group are those of the source.

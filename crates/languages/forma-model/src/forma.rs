@@ -68,8 +68,10 @@ pub struct Forma {
     /// The files that it was [merged](Self::merge) from, upstream first. Empty for a single forma. The parts have the
     /// `properties`, `inputs` and top-level `outputs` then.
     pub parts: Vec<crate::Part>,
-    /// The files that are left out of a merged forma.
+    /// The files that are left out of a merged forma, and the charts that its plan leaves as they are.
     pub waiting: Vec<crate::Waiting>,
+    /// The charts that have looked objects up. Only the client that has evaluated the forma knows them.
+    pub observers: Vec<crate::observers::Observer>,
     /// The source location of each declaration.
     pub source_map: Arc<SourceMap>,
 }

@@ -70,16 +70,32 @@ impl Part {
     }
 }
 
-/// A forma that is left out of a merged one, because it cannot be evaluated until an output exists.
+/// A forma that is left out of a merged one, because it cannot be evaluated until an output exists; or a
+/// chart that is left out, because the plan writes an object that it looks up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub struct Waiting {
-    /// Its file.
+    /// Its file; `STACK/LABEL` for a chart.
     pub source: String,
     /// Its stacks, as far as they are known.
     pub stacks: Vec<String>,
     /// The outputs that it needs.
     pub waits_for: Vec<Awaited>,
+    /// The chart, if it is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub chart: Option<WaitingChart>,
+}
+
+/// A chart that a plan leaves as it is. None of its objects is deleted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct WaitingChart {
+    /// Its stack.
+    pub stack: String,
+    /// Its label.
+    pub label: String,
+    /// The [addresses](crate::Resource::address) of the declared resources that are left out with it.
+    pub resources: BTreeSet<String>,
 }
 
 /// An output that a forma waits for.
@@ -91,6 +107,9 @@ pub struct Awaited {
     /// The output's name; `None` if it waits for the whole stack.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub output: Option<String>,
+    /// The label of the resource or the target that a chart waits for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resource: Option<String>,
 }
 
 /// The files of a merged forma, as its plan, a plan file and a review keep them. Empty for a single forma.
@@ -143,7 +162,7 @@ impl Forma {
 
     /// Whether it was [merged](Self::merge) from the formae of a project.
     pub fn is_merged(&self) -> bool {
-        !self.parts.is_empty() || !self.waiting.is_empty()
+        !self.parts.is_empty() || self.waiting.iter().any(|waiting| waiting.chart.is_none())
     }
 
     /// The part that a stack belongs to; `None` in a single forma.

@@ -149,10 +149,13 @@ function waitingOf({ waiting = [], answer, status: state }) {
   /** @param {string} file */
   const line = (file) => {
     const awaited = answer?.plan.waiting?.find((it) => it.source === file)?.waits_for ?? [];
-    const names = awaited.map(({ stack, output }) => (output ? `\`${output}\` of \`${stack}\`` : `\`${stack}\``));
+    const names = awaited.map(({ stack, output, resource }) =>
+      output ? `\`${output}\` of \`${stack}\`` : `\`${resource ?? stack}\``,
+    );
     return html`<div>${prose(`\`${file}\` waits${names.length ? ` for ${names.join(", ")}` : ""}.`)}</div>`;
   };
-  const advice = `${state === "applied" ? "Run" : "Once it is applied, run"} \`formwork plan --all --submit\` for the rest.`;
+  const all = answer?.plan.waiting?.every((it) => it.chart) && !answer.plan.parts?.length ? "" : " --all";
+  const advice = `${state === "applied" ? "Run" : "Once it is applied, run"} \`formwork plan${all} --submit\` for the rest.`;
   return notice("orange", "This review does not cover every stack", html`${waiting.map(line)}<div>${prose(advice)}</div>`);
 }
 

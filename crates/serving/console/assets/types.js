@@ -63,7 +63,8 @@
  * @typedef {{changes: Change[], settings?: Setting[], refusals?: ErrorDetail[], warnings?: (Place & {message: string})[],
  *   refresh?: Refresh, rule_checks?: {rules: number, changes: number}, lookups?: {name: string, values: Json}[],
  *   hooks?: {event: string, kind: string, name: string, logical_id: string, on_failure?: boolean}[],
- *   waiting?: {source: string, stacks: string[], waits_for: {stack: string, output?: string}[]}[],
+ *   waiting?: {source: string, stacks: string[], chart?: string,
+ *     waits_for: {stack: string, output?: string, resource?: string}[]}[],
  *   restores?: boolean, rolls_back?: boolean, unauthorized_actions?: {logical_id: string, action: string}[]}} Plan
  */
 /** @typedef {{unread: number, oldest_read_at?: string, newest_read_at?: string, last_read_unknown: number}} Refresh */

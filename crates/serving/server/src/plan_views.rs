@@ -123,10 +123,12 @@ pub(crate) fn waiting(waiting: &Waiting) -> wire::WaitingForma {
     let mut view = wire::WaitingForma::default();
     view.source.clone_from(&waiting.source);
     view.stacks.clone_from(&waiting.stacks);
+    view.chart = waiting.chart.as_ref().map(|chart| chart.label.clone());
     for awaited in &waiting.waits_for {
         let mut output = wire::AwaitedOutput::default();
         output.stack.clone_from(&awaited.stack);
         output.output.clone_from(&awaited.output);
+        output.resource.clone_from(&awaited.resource);
         view.waits_for.push(output);
     }
     view

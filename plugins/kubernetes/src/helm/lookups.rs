@@ -84,6 +84,35 @@ pub(super) fn unanswered(message: &str) -> Option<Address> {
     })
 }
 
+/// The innermost template of the chart that a message of Helm names, with its line.
+pub(super) fn place(message: &str) -> Option<String> {
+    let mut words = message.split_whitespace().rev().filter(|word| !word.contains("_formwork."));
+    words.find_map(|word| Some(without_column(word.trim_end_matches(':'))?.to_owned()))
+}
+
+/// `FILE:LINE` of a word that has the form `FILE:LINE:COLUMN`.
+fn without_column(word: &str) -> Option<&str> {
+    let (place, column) = word.rsplit_once(':')?;
+    let (file, line) = place.rsplit_once(':')?;
+    (file.contains("templates/") && line.parse::<u32>().and(column.parse::<u32>()).is_ok()).then_some(place)
+}
+
+/// A message of Helm about a view, without the columns and the code that the chart's own templates do not have.
+pub(super) fn as_written(message: &str) -> String {
+    let is_added = |part: &&str| part.contains("formwork.lookups") || part.contains("$formwork");
+    let mut lines = Vec::new();
+    for line in message.lines() {
+        let mut text = line.split(": ").filter(|part| !is_added(part)).collect::<Vec<_>>().join(": ");
+        for word in line.split([' ', '(', ')']).map(|word| word.trim_end_matches(':')) {
+            if let Some(place) = without_column(word) {
+                text = text.replace(word, place);
+            }
+        }
+        lines.extend((!text.is_empty()).then_some(text));
+    }
+    lines.join("\n")
+}
+
 /// Whether the word `lookup` occurs in a template's `{{ … }}` actions, outside comments and strings.
 pub(super) fn calls_lookup(template: &str) -> bool {
     if !template.contains("lookup") {
@@ -102,6 +131,15 @@ mod tests {
     use super::*;
 
     const CALL: &str = r#"{{- $old := (lookup "v1" "Secret" "a" "b").data }}"#;
+
+    #[test]
+    fn an_error_has_only_the_places_and_the_code_of_the_charts_own_templates() {
+        let message = "template: a/templates/b.yaml:4:35: executing \"b\" at <$formwork1>: nil pointer";
+        assert_eq!(as_written(message), "template: a/templates/b.yaml:4: nil pointer");
+        let chain =
+            "a/templates/b.yaml:1:6\n a/templates/_h.tpl:2:28\n a/templates/_formwork.lookups.tpl:1:41";
+        assert_eq!(place(chain).as_deref(), Some("a/templates/_h.tpl:2"));
+    }
 
     #[test]
     fn only_a_call_counts() {

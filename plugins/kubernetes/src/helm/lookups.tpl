@@ -3,13 +3,14 @@ The stand-in of `lookup`, and of the functions that would hide the stand-in of a
 their argument, from which copies.rs computes the result.
 */ -}}
 
-{{- /* As for `values`, the result goes into the first argument, and the text is its key there. */ -}}
+{{- /* As for `values`, the result goes into the first argument, and the text is its key there. A call without an
+answer includes a missing template, since after `fail` Helm would name only the outermost one. */ -}}
 {{- define "formwork.lookup" }}
   {{- $address := rest . | toStrings | join "\n" | b64enc }}
   {{- include "formwork.report" (list "lookup" (b64dec $address)) }}
   {{- $found := dict }}
   {{- if false }}<ANSWERS>
-  {{- else if <IS_OPEN> }}{{ fail (print "<UNANSWERED>" $address ";") }}
+  {{- else if <IS_OPEN> }}{{ include (print "<UNANSWERED>" $address ";") . }}
   {{- end }}
   {{- $_ := set (first .) "found" $found }}found
 {{- end }}

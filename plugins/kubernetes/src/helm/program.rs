@@ -89,9 +89,11 @@ impl Helm {
 /// The error for a failed run of Helm, with a hint for the common causes.
 fn explained(name: &str, stderr: &str) -> HelmError {
     let reason = stderr.find("Error: ").map_or(stderr, |start| &stderr[start + "Error: ".len()..]);
+    if super::lookups::unanswered(reason).is_some() {
+        return reason.to_owned().into();
+    }
     // Helm 4 prints the whole chain of templates first, so a question for the cluster may be far down.
-    let is_question =
-        |line: &&str| super::lookups::unanswered(line).is_some() || Inspection::reported(line).is_some();
+    let is_question = |line: &&str| Inspection::reported(line).is_some();
     let reason = reason.lines().find(is_question).unwrap_or(reason);
     let lines = reason.lines().filter(|line| !line.trim().is_empty() && !line.starts_with("Use --debug"));
     let error = HelmError::from(format!(

@@ -125,7 +125,10 @@ impl Charts {
         };
         // Helm's messages may quote secret values.
         let failed = |failure: HelmError| {
-            let message = values.secrets.redact(&failure.message).into_owned();
+            let mut message = values.secrets.redact(&failure.message).into_owned();
+            if situation.is_open || !situation.answers.is_empty() {
+                message = lookups::as_written(&message);
+            }
             diagnostic("", label, HelmError { message, ..failure })
         };
         let renderings = runs.renderings();
@@ -141,7 +144,12 @@ impl Charts {
             let hint = "list its key in the live object's annotation `formwork/lookup-shows`";
             return Err(failed(HelmError::from(message.to_owned()).hint(hint)));
         }
-        let outcome = Outcome { unanswered, inspection, ..Outcome::default() };
+        let asked_at = renderings
+            .as_ref()
+            .err()
+            .and_then(|failure| lookups::place(&failure.message))
+            .unwrap_or_default();
+        let outcome = Outcome { unanswered, asked_at, inspection, ..Outcome::default() };
         if situation.is_open && outcome.is_question() {
             return Ok(Rendered { outcome, ..Rendered::default() });
         }

@@ -6,6 +6,7 @@
 use super::generated_values::Entry;
 use super::generated_values::copies::{Source, is_encoded, replaced};
 use super::inspections::Inspection;
+use crate::kinds;
 use crate::object::text;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -230,6 +231,16 @@ impl Address {
             && (has_no_namespace || self.namespace == other.namespace)
     }
 
+    /// The type of a resource for the object, and its id.
+    pub(crate) fn type_and_id(&self) -> (String, String) {
+        let Self { api_version, kind, namespace, name } = self;
+        match kinds::by_manifest(api_version, kind).map(|known| known.type_name.as_str().to_owned()) {
+            Some(type_name) if namespace.is_empty() => (type_name, name.clone()),
+            Some(type_name) => (type_name, format!("{namespace}/{name}")),
+            None => (kinds::CUSTOM_RESOURCE.to_owned(), format!("{api_version}/{kind}/{namespace}/{name}")),
+        }
+    }
+
     pub(crate) fn is_of_secret(&self) -> bool {
         self.api_version == "v1" && self.kind == "Secret"
     }
@@ -339,6 +350,8 @@ pub(crate) struct Digests {
 pub struct Outcome {
     /// The `lookup` at which the rendering of an open situation has ended, without documents.
     pub(crate) unanswered: Option<Address>,
+    /// The template and the line of that call.
+    pub(crate) asked_at: String,
     /// The need for a real value at which it has ended instead.
     pub(crate) inspection: Option<Inspection>,
     pub(crate) digests: Digests,

@@ -1,14 +1,24 @@
 //! Takes one source from its request to its resources.
 
 use super::cluster::{self, Needs, Render};
-use super::release::{self, Rendering, Stages};
-use super::{Rendered, Renderer, Request, Sources, objects};
+use super::release::{self, Rendering, Stages, outside};
+use super::{Document, ObjectOptions, Rendered, Renderer, Request, Sources, objects};
 use crate::capabilities::Capabilities;
-use crate::helm::Situation;
-use formwork_core_model::Diagnostic;
+use crate::helm::phase::{self, Stage};
+use crate::helm::situation::{Address, Answer, ReleaseName, Situation};
+use crate::manifests::FileLine;
+use formwork_core_model::{Diagnostic, ErrorCode, Expr, Severity};
 use formwork_forma_model::expansion::{Expanded, Expansion, SourceCall};
+use formwork_forma_model::observers::Completeness;
+use serde_json::json;
 use std::cell::RefCell;
-use std::sync::PoisonError;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{MutexGuard, PoisonError};
+
+/// The most calls of `lookup` that are traced without a cluster. Each takes a run of Helm.
+const MAX_BLIND_LOOKUPS: usize = 20;
+/// The most empty lookups that an error names.
+const MAX_NOTES: usize = 3;
 
 /// A source while it is expanded.
 struct Source<'a> {
@@ -19,6 +29,10 @@ struct Source<'a> {
     needs: Needs,
     /// The warnings about its cluster and its interest in CRDs, from its latest rendering.
     of_cluster: RefCell<Expansion>,
+    /// The answers that its latest rendering was given.
+    answers: RefCell<Vec<Answer>>,
+    /// The template and the line of each `lookup` that has asked for one.
+    places: RefCell<BTreeMap<Address, String>>,
 }
 
 /// Fills in the expansion of a source, or returns its errors.
@@ -30,30 +44,108 @@ pub(super) fn expand(
     expansion: &mut Expansion,
 ) -> Result<(), Vec<Diagnostic>> {
     let needs = renderer.needs(request)?;
-    let source = Source { all, call, renderer, request, needs, of_cluster: RefCell::default() };
+    let (of_cluster, answers, places) = Default::default();
+    let source = Source { all, call, renderer, request, needs, of_cluster, answers, places };
     let rendering = source.rendering();
     *expansion = source.of_cluster.take();
+    let rendering = match rendering {
+        Ok(rendering) => rendering,
+        Err(errors) => return source.postpone(errors, expansion),
+    };
+    if let Some(needs) = &source.needs.release {
+        // A chart that has stayed as it was applied may have looked for more since.
+        let answers = [&rendering.situation.answers[..], &source.answers.borrow()[..]].concat();
+        expansion.seen = outside::observations(&answers, &needs.name.name);
+    }
     let mut warnings = Vec::new();
-    expansion.resources = source.resources(rendering?, &mut warnings)?;
+    expansion.resources = source.resources(rendering, &mut warnings)?;
     expansion.found.extend(warnings);
     Ok(())
 }
 
 impl Source<'_> {
+    fn key(&self) -> [String; 3] {
+        [self.call.stack, self.call.surroundings.target, self.call.label].map(str::to_owned)
+    }
+
+    fn situations(&self) -> MutexGuard<'_, HashMap<[String; 3], Situation>> {
+        self.all.situations.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn rendering(&self) -> Result<Rendering, Vec<Diagnostic>> {
         let (Some(needs), Some(reader)) = (&self.needs.release, self.call.surroundings.reader) else {
             return self.in_situation(Situation::default());
         };
-        let situations = || self.all.situations.lock().unwrap_or_else(PoisonError::into_inner);
-        let key = [self.call.stack, self.call.surroundings.target, self.call.label].map(str::to_owned);
+        let key = self.key();
         // The stand-ins of secret variables would look like an edit.
         if reader.is_repeating() {
-            let known = situations().get(&key).cloned();
+            let known = self.situations().get(&key).cloned();
             return self.in_situation(known.unwrap_or_default());
         }
+        self.situations().remove(&key);
         let rendering = release::rendered(self.call, reader, needs, self, self.request.command == "destroy")?;
-        situations().insert(key, rendering.situation.clone());
+        self.situations().insert(key, rendering.situation.clone());
         Ok(rendering)
+    }
+
+    /// Gives a chart that has failed after a `lookup` a placeholder, so that it can wait. Other errors are returned.
+    fn postpone(
+        &self,
+        mut errors: Vec<Diagnostic>,
+        expansion: &mut Expansion,
+    ) -> Result<(), Vec<Diagnostic>> {
+        let needs = self.needs.release.as_ref().filter(|needs| needs.calls_lookup);
+        // One that has a situation was rendered, and fails only with the stand-ins of secret variables.
+        let may_wait = self.request.command != "destroy" && !self.situations().contains_key(&self.key());
+        let Some(needs) = needs.filter(|_| may_wait) else { return Err(errors) };
+        // Without a cluster, no `lookup` has been a question so far.
+        let is_blind = self.places.borrow().is_empty() && self.answers.borrow().is_empty();
+        let mut situation = Situation { is_open: true, ..Situation::default() };
+        while is_blind
+            && situation.answers.len() < MAX_BLIND_LOOKUPS
+            && let Some(address) =
+                self.in_situation(situation.clone()).ok().and_then(|open| open.rendered.outcome.unanswered)
+        {
+            situation.answers.push(Answer { address, found: Vec::new(), is_denied: false });
+        }
+        let answers = self.answers.take();
+        let Some(error) = errors.first_mut().filter(|_| !answers.is_empty()) else { return Err(errors) };
+        for Answer { address, .. } in
+            answers.iter().rev().filter(|answer| answer.found.is_empty()).take(MAX_NOTES)
+        {
+            let place =
+                self.places.borrow().get(address).map(|place| format!(" at {place}")).unwrap_or_default();
+            error.notes.push(format!("`lookup`{place} found nothing for {}", address.shown()));
+        }
+        let Ok(placeholder) = self.placeholder(&needs.name) else { return Err(errors) };
+        expansion.resources = placeholder;
+        expansion.seen = outside::observations(&answers, &needs.name.name);
+        expansion.seen.completeness = if is_blind { Completeness::Blind } else { Completeness::Failed };
+        for mut error in errors {
+            if is_blind {
+                error.severity = Severity::Warning;
+                error = error
+                    .refined(ErrorCode::EmptyChartLookup)
+                    .note("no cluster was asked, so the chart is left out");
+            }
+            expansion.found.push(error);
+        }
+        Ok(())
+    }
+
+    /// The last phase of a release without its `spec`, which no plugin applies, and the namespace of `createNamespace`.
+    fn placeholder(&self, release: &ReleaseName) -> Result<Vec<Expanded>, Vec<Diagnostic>> {
+        let metadata = json!({"name": Stage::After.name(&release.name), "namespace": release.namespace});
+        let object =
+            json!({"apiVersion": phase::API_VERSION, "kind": phase::KIND, "metadata": metadata}).into();
+        let place = FileLine { file: format!("the release {}", release.name), line: 1 };
+        let document = Document { place, is_file: false, object, options: ObjectOptions::default() };
+        // A rule that selects nothing is an error.
+        let settings = self.request.settings.members().unwrap_or_default().into_iter();
+        let settings = Expr::object(settings.filter(|(name, _)| &**name != "rules").collect());
+        let request = Request { settings: &settings, ..*self.request };
+        let documents = objects::prepared(vec![document], &request, true, &mut Vec::new())?;
+        objects::resources(documents, &request, &self.all.schemas, &mut Vec::new())
     }
 }
 
@@ -63,7 +155,13 @@ impl Stages for Source<'_> {
         capabilities: &Capabilities,
         situation: &Situation,
     ) -> Result<Rendered, Vec<Diagnostic>> {
-        self.all.render(self.call.renderer, self.renderer, self.request, capabilities, situation)
+        self.answers.replace(situation.answers.clone());
+        let rendered =
+            self.all.render(self.call.renderer, self.renderer, self.request, capabilities, situation)?;
+        if let Some(address) = &rendered.outcome.unanswered {
+            self.places.borrow_mut().insert(address.clone(), rendered.outcome.asked_at.clone());
+        }
+        Ok(rendered)
     }
 
     fn for_cluster(&self, render: Render<'_>) -> Result<(Rendered, Capabilities), Vec<Diagnostic>> {

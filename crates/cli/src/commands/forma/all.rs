@@ -3,6 +3,7 @@
 //! A forma that needs an output which does not exist yet *waits*. `apply` plans it in a later *round*.
 
 use super::refresh::RefreshOption;
+use super::waiting_charts::ChartRounds;
 use super::{
     apply_request, apply_workflow, check_no_stack_left_behind, lookups, selection, unfinished_import,
 };
@@ -21,7 +22,7 @@ use formwork_api::{FormaCommand, HttpMethod};
 use formwork_client::forma::Evaluated;
 use formwork_client::forma::all::{self, AllFormae, AllInput, Member};
 use formwork_client::project::id::Source;
-use formwork_forma::Selection;
+use formwork_forma::{Selection, Waiting};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
@@ -31,15 +32,17 @@ struct Rounds {
     done: Vec<PathBuf>,
     /// Those that have failed, and those that depend on one.
     failed: Vec<PathBuf>,
+    charts: ChartRounds,
 }
 
 impl Rounds {
     fn is_first(&self) -> bool {
-        self.done.is_empty() && self.failed.is_empty()
+        self.done.is_empty() && self.failed.is_empty() && self.charts.is_first()
     }
 
     /// Adds the formae of a round that has ended. Returns whether it had any, so that a further round may get further.
-    fn add(&mut self, members: Vec<Member>, report: &ApplyReport) -> bool {
+    /// One with a stack among the `unfinished` ones is planned again.
+    fn add(&mut self, members: Vec<Member>, unfinished: &[String], report: &ApplyReport) -> bool {
         let mut has_any = false;
         let mut blocking = Vec::new();
         // Each member comes after those that it depends on.
@@ -48,7 +51,7 @@ impl Rounds {
             if is_blocked || report.is_incomplete(&member.source) {
                 blocking.push(member.source);
                 self.failed.push(member.file);
-            } else {
+            } else if !member.stacks.iter().any(|stack| unfinished.contains(stack)) {
                 self.done.push(member.file);
             }
             has_any = true;
@@ -163,7 +166,8 @@ pub(super) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
     report.conclude(exit, &arguments.output, &format!("to continue, {}", hint::run(&again)))
 }
 
-/// Runs rounds until no forma waits, or none that waits can be planned. Each forma is in at most one of them.
+/// Runs rounds until no forma waits, or none that waits can be planned. A forma is in several only if a part of it
+/// waits with a chart.
 async fn run_rounds(
     session: &Session,
     arguments: &FormaApply,
@@ -172,21 +176,44 @@ async fn run_rounds(
     let mut rounds = Rounds::default();
     let mut result = Exit::Done;
     let mut reads = UpstreamReads::None;
+    let mut behind_charts = Vec::new();
     loop {
-        let AllFormae { evaluated, members, skipped } = load(session, arguments, &rounds, reads).await?;
+        let loaded = load(session, arguments, &rounds, &behind_charts, reads).await?;
+        let AllFormae { mut evaluated, members, skipped } = loaded;
         for member in skipped {
             report.skip(&member.source);
             rounds.failed.push(member.file);
         }
-        if !rounds.is_first() {
-            if evaluated.forma.parts.is_empty() {
-                return Ok(result);
-            }
-            say(format_args!("\napply: planning the stacks that have waited\n"));
-        } else if reads == UpstreamReads::None && arguments.forma.all.from.is_none() {
-            warn_of_deleted_formae(session, arguments.project_id.as_ref(), &members).await;
+        if !rounds.is_first() && evaluated.forma.parts.is_empty() {
+            return Ok(result);
         }
         check(session, arguments, &evaluated, &members).await?;
+        // The flags that name resources belong to the first plan. A later one has other stacks.
+        let given = selection::of(arguments)?;
+        evaluated.forma.selection = if rounds.is_first() { given } else { for_every_round(&given) };
+        let work = apply_workflow(session, arguments, source()?, RefreshOption::of(session, arguments)?, "");
+        match Box::pin(rounds.charts.hold(session, arguments, &work, &mut evaluated)).await {
+            Err(CommandError::Refused { error, .. })
+                if reads == UpstreamReads::None && all::is_outdated_lookup(&error) =>
+            {
+                reads = UpstreamReads::AsPlan;
+                continue;
+            }
+            held => held?,
+        }
+        let behind = evaluated.forma.parts_behind_charts();
+        if !behind.is_empty() {
+            behind_charts.extend(behind);
+            continue;
+        }
+        if rounds.charts.is_stuck(&evaluated.forma) {
+            return Ok(result);
+        }
+        if !rounds.is_first() {
+            say(format_args!("\napply: planning the stacks that have waited\n"));
+        }
+        let charts = rounds.charts.and(&evaluated.forma);
+        let unfinished = evaluated.forma.unfinished_stacks();
         let plans = report.plans();
         let exit = match Box::pin(run_round(session, arguments, evaluated, &rounds, report)).await {
             Err(CommandError::Refused { error, .. })
@@ -204,9 +231,13 @@ async fn run_rounds(
         }
         // A preview, a review and a plan that was declined add nothing to the report.
         let has_run = report.plans() > plans;
-        if !has_run || session.was_interrupted() || !report.may_continue() || !rounds.add(members, report) {
+        // After a failure, a chart may see an object that was to change.
+        let is_stopped = session.was_interrupted() || exit != Exit::Done && !unfinished.is_empty();
+        if !has_run || is_stopped || !report.may_continue() || !rounds.add(members, &unfinished, report) {
             return Ok(result);
         }
+        rounds.charts = charts;
+        behind_charts.clear();
     }
 }
 
@@ -215,6 +246,7 @@ async fn load(
     session: &Session,
     arguments: &FormaApply,
     rounds: &Rounds,
+    behind_charts: &[Waiting],
     reads: UpstreamReads,
 ) -> Result<AllFormae, CommandError> {
     let _phase = activity::enter(Phase::Evaluating);
@@ -232,8 +264,9 @@ async fn load(
     }
     let query = session.in_environment(&query);
     let may_move = arguments.take_over || !arguments.readdress.is_empty();
-    let lookups = lookups::through(session, arguments.project_id.as_ref(), may_move);
-    let input = AllInput { done: &rounds.done, failed: &rounds.failed, ..input(&arguments.forma) };
+    let lookups = lookups::through(session, arguments.project_id.as_ref(), may_move).letting_charts_wait();
+    let input =
+        AllInput { done: &rounds.done, failed: &rounds.failed, behind_charts, ..input(&arguments.forma) };
     let plan = async |upstream: Evaluated| plan_outputs(session, arguments, upstream, &query).await;
     Box::pin(all::load_all(&context(), input, &lookups, plan)).await
 }
@@ -311,9 +344,6 @@ async fn run_round(
     rounds: &Rounds,
     report: &mut ApplyReport,
 ) -> Result<Exit, CommandError> {
-    // The flags that name resources belong to the first plan. A later one has other stacks.
-    let given = selection::of(arguments)?;
-    forma.selection = if rounds.is_first() { given } else { for_every_round(&given) };
     let request = apply_request(arguments, &forma);
     let description = forma.description.take();
     drop(forma);

@@ -32,6 +32,7 @@ mod terraform;
 pub(super) mod terraform_json;
 mod unfinished_import;
 mod validate;
+mod waiting_charts;
 mod work;
 
 #[cfg(feature = "kubernetes")]
@@ -51,9 +52,11 @@ pub(super) use validate::check;
 pub(crate) use validate::validate;
 
 use super::answer::{query_source, request_error, send_request};
+use super::apply_report::ApplyReport;
 use super::language::{self, Language};
 use crate::args::{
-    Assignment, Consumer, FormaApply, FormaDestroy, FormaEval, Global, Graph, GraphFormat, Machine, VarFiles,
+    Assignment, Consumer, FormaApply, FormaDecisions, FormaDestroy, FormaEval, Global, Graph, GraphFormat,
+    Machine, VarFiles,
 };
 use crate::context::context;
 use crate::error::CommandError;
@@ -63,7 +66,7 @@ use crate::ui::activity::{self, Phase};
 use crate::ui::hint;
 use crate::ui::machine::print;
 use crate::ui::text::shell_word;
-use crate::ui::{graph as graph_view, json, plan};
+use crate::ui::{graph as graph_view, json, plan, say};
 use formwork_api::view::decode;
 use formwork_api::{FormaCommand, FormaCommandKind, GraphForma, HttpMethod, OnDependents, OnFailure};
 use formwork_client::forma::{self, Evaluated, FormaInput, request};
@@ -76,6 +79,7 @@ use refresh::RefreshOption;
 use serde_json::Value;
 use std::path::Path;
 use std::sync::Arc;
+use waiting_charts::ChartRounds;
 use work::{PlanWorkflow, Route};
 
 /// Evaluates a forma with the given variables. `command` and `mode` are visible to its code.
@@ -184,37 +188,81 @@ fn reject_saved_decisions(arguments: &FormaApply) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Evaluates a forma, then plans it and applies it as the arguments ask.
+/// Evaluates a forma, then plans it and applies it as the arguments ask. It repeats that while a chart waits.
 async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> Result<Exit, CommandError> {
+    template::reject_template_flags(arguments.template.name.as_ref(), &arguments.template.parameters)?;
+    // A forma that `import terraform` wrote must not be applied before its objects are adopted.
+    unfinished_import::reject(file)?;
+    let is_default = file == Path::new(crate::args::DEFAULT_FORMA);
+    let subject = if is_default { String::new() } else { format!(" {}", quoted_path(file)) };
+    let no_decisions = FormaDecisions::default();
+    let mut report = ApplyReport::default();
+    let mut rounds = ChartRounds::default();
+    let exit = loop {
+        let refresh = RefreshOption::of(session, arguments)?;
+        let mut evaluated = Box::pin(load_round(session, arguments, file, &rounds)).await?;
+        let description = evaluated.forma.description.clone();
+        let mut work = apply_workflow(session, arguments, Source::of_file(file)?, refresh, &subject);
+        work.confirm = description.as_ref();
+        if !rounds.is_first() {
+            work.options.decisions = &no_decisions;
+        }
+        Box::pin(rounds.hold(session, arguments, &work, &mut evaluated)).await?;
+        // `drawn` is the source map from which errors quote the code.
+        let Evaluated { forma, drawn } = evaluated;
+        if rounds.is_stuck(&forma) {
+            break Exit::Done;
+        }
+        if !rounds.is_first() {
+            say(format_args!("\napply: planning the charts that have waited\n"));
+        }
+        rounds = rounds.and(&forma);
+        let request = apply_request(arguments, &forma);
+        // The request has its own copy of the resources, which may be large, so free this one.
+        drop(forma);
+        if arguments.review.is_some() {
+            return work.run_source(session, arguments, request, drawn).await;
+        }
+        let plans = report.plans();
+        let exit = Box::pin(work.run_round(session, request, drawn, &mut report)).await?;
+        if exit != Exit::Done
+            || report.plans() == plans
+            || session.was_interrupted()
+            || !report.may_continue()
+        {
+            break exit;
+        }
+    };
+    report.conclude(exit, &arguments.output, "to continue, run the same command again")
+}
+
+/// Evaluates a forma for the round that follows these, and makes the checks that precede its plan.
+async fn load_round(
+    session: &Session,
+    arguments: &FormaApply,
+    file: &Path,
+    rounds: &ChartRounds,
+) -> Result<Evaluated, CommandError> {
     let mode = match arguments.mode() {
         formwork_api::FormaMode::Reconcile => "reconcile",
         formwork_api::FormaMode::Patch => "patch",
     };
-    template::reject_template_flags(arguments.template.name.as_ref(), &arguments.template.parameters)?;
-    // A forma that `import terraform` wrote must not be applied before its objects are adopted.
-    unfinished_import::reject(file)?;
-    let refresh = RefreshOption::of(session, arguments)?;
     let input = &arguments.forma;
-    let selection = selection::of(arguments)?;
+    let mut selection = selection::of(arguments)?;
     let may_move = arguments.take_over || !selection.readdress.is_empty();
-    let lookups = lookups::through(session, arguments.project_id.as_ref(), may_move);
-    // `drawn` is the source map from which errors quote the code.
-    let Evaluated { mut forma, drawn } =
-        load_forma(file, &input.var_files, &input.property, "apply", mode, &lookups)?;
-    forma.selection = selection;
-    check_no_stack_left_behind(session, &forma, arguments.project_id.as_deref()).await?;
+    if !rounds.is_first() {
+        selection::drop_spent(&mut selection);
+    }
+    let lookups = lookups::through(session, arguments.project_id.as_ref(), may_move).letting_charts_wait();
+    let mut evaluated = load_forma(file, &input.var_files, &input.property, "apply", mode, &lookups)?;
+    evaluated.forma.selection = selection;
+    let forma = &evaluated.forma;
+    check_no_stack_left_behind(session, forma, arguments.project_id.as_deref()).await?;
     #[cfg(feature = "terraform")]
-    super::root::check_backends(session, arguments, file, &forma).await?;
+    super::root::check_backends(session, arguments, file, forma).await?;
     #[cfg(feature = "terraform")]
-    sent_code::send(session, &forma, arguments.project_id.as_deref()).await?;
-    let request = apply_request(arguments, &forma);
-    // The request has its own copy of the resources, which may be large, so free this one.
-    forma.resources = Vec::new();
-    let is_default = file == Path::new(crate::args::DEFAULT_FORMA);
-    let subject = if is_default { String::new() } else { format!(" {}", quoted_path(file)) };
-    let mut work = apply_workflow(session, arguments, Source::of_file(file)?, refresh, &subject);
-    work.confirm = forma.description.as_ref();
-    work.run_source(session, arguments, request, drawn).await
+    sent_code::send(session, forma, arguments.project_id.as_deref()).await?;
+    Ok(evaluated)
 }
 
 /// The request that plans the apply of a forma.

@@ -43,6 +43,13 @@ pub(super) fn of(arguments: &FormaApply) -> Result<Selection, CommandError> {
     })
 }
 
+/// Removes the flags that the first plan of a command has carried out.
+pub(super) fn drop_spent(selection: &mut Selection) {
+    selection.replace.clear();
+    selection.delete_first.clear();
+    selection.readdress.clear();
+}
+
 /// The flags for a retry. `--replace` is left out, or the same resources would be replaced again.
 pub(super) fn retry_flags(arguments: &FormaApply) -> String {
     let lists = [

@@ -158,7 +158,8 @@ impl PlanWorkflow<'_> {
         let mut report = ApplyReport::default();
         let exit = Box::pin(self.run_round(session, request, sources, &mut report)).await?;
         // Here, only a saved plan can leave stacks waiting.
-        let advice = format!("to plan them, run `{} plan --all` with the same options", hint::program());
+        let all = if report.is_of_one_forma() { "" } else { " --all" };
+        let advice = format!("to plan them, run `{} plan{all}` with the same options", hint::program());
         report.conclude(exit, self.output, &advice)
     }
 

@@ -125,7 +125,7 @@ data: {word: {{ $password }}, fast: {{ eq $mode "fast" | toString | b64enc }} }
 "#;
     let Some(shop) = with_chart(3, template) else { return };
     shop.project.kubectl("create configmap theirs --from-literal=mode=fast");
-    assert!(apply(&shop, "").contains("looks up Secret `theirs`, which does not exist"));
+    apply(&shop, "");
     assert_eq!(secret(&shop, "ours", "fast"), "true");
     for password in ["first", "second"] {
         shop.project.kubectl("delete secret theirs --ignore-not-found");

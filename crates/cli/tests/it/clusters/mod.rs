@@ -7,6 +7,7 @@ mod chart_failures;
 mod chart_lookups;
 mod chart_removal;
 mod chart_upgrades;
+mod chart_waiting;
 mod charts;
 mod contents;
 mod drift;

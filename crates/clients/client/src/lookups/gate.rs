@@ -92,7 +92,11 @@ impl Gate {
             if self.unknowns == UnknownOutputs::Stop {
                 return Err(*trace.stop.insert(Stop::UnknownOutput));
             }
-            trace.unknown.insert(Awaited { stack: question.name.clone(), output: Some(name.clone()) });
+            trace.unknown.insert(Awaited {
+                stack: question.name.clone(),
+                output: Some(name.clone()),
+                resource: None,
+            });
         }
         Ok(Some(lookup))
     }

@@ -31,6 +31,8 @@ pub struct Lookups {
     source: AnswerSource,
     state: Arc<Mutex<SharedAnswers>>,
     check: Option<LookupCheck>,
+    /// Whether the caller decides about the errors of a chart that has looked up too early.
+    lets_charts_wait: bool,
     /// The rules for a forma that is one among several.
     gate: Option<Arc<Gate>>,
     pub(crate) checkouts: crate::state_addresses::Checkouts,
@@ -89,6 +91,13 @@ impl Lookups {
     #[must_use]
     pub fn checked_by(self, check: LookupCheck) -> Self {
         Self { check: Some(check), ..self }
+    }
+
+    /// Keeps a chart that fails after a `lookup` from failing its forma. The caller must then
+    /// [decide](formwork_forma::Forma::hold_charts) whether it waits.
+    #[must_use]
+    pub fn letting_charts_wait(self) -> Self {
+        Self { lets_charts_wait: true, ..self }
     }
 
     /// Gives stand-ins for all values, so that the rest of a forma can be checked.

@@ -7,6 +7,7 @@ use formwork_core_model::{Json, Secret};
 use formwork_forma::expansion::{
     Expander, Expansion, SourceCall, StoredResource, Surroundings, TargetAnswer, TargetReader,
 };
+use formwork_forma::observers::Completeness;
 use formwork_forma::{Forma, Lookup, LookupKind, wire};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -147,7 +148,12 @@ impl Expander for InformedSources {
             return self.expander.expand(call);
         }
         let surroundings = Surroundings { reader: Some(self), ..call.surroundings };
-        self.expander.expand(&SourceCall { surroundings, ..*call })
+        let mut expansion = self.expander.expand(&SourceCall { surroundings, ..*call });
+        expansion.seen.may_wait = self.lookups.lets_charts_wait;
+        if !expansion.seen.may_wait && expansion.seen.completeness == Completeness::Failed {
+            expansion.seen.completeness = Completeness::Whole;
+        }
+        expansion
     }
 }
 

@@ -453,7 +453,7 @@ impl Formae {
 
 /// The oldest file format that can express a request.
 fn format_of(request: &ApplyForma, has_sealed_plan: bool) -> u64 {
-    if request.forma.is_merged() {
+    if !request.forma.composition().is_empty() {
         FORMAT_OF_MERGED
     } else if has_sealed_plan {
         FORMAT_WITH_SEALED_PLAN

@@ -151,8 +151,13 @@ fn each_file_keeps_its_lookups_and_its_schemas() {
 #[test]
 fn the_files_that_wait_reach_the_server() {
     let mut forma = merge(document("a"), document("b")).unwrap();
-    let waits_for = vec![Awaited { stack: "b".to_owned(), output: Some("port".to_owned()) }];
-    forma.waiting.push(Waiting { source: "c.pkl".to_owned(), stacks: vec!["c".to_owned()], waits_for });
+    let waits_for = vec![Awaited { stack: "b".to_owned(), output: Some("port".to_owned()), resource: None }];
+    forma.waiting.push(Waiting {
+        source: "c.pkl".to_owned(),
+        stacks: vec!["c".to_owned()],
+        waits_for,
+        chart: None,
+    });
     assert_eq!(sent(&forma).composition(), forma.composition());
     assert_eq!(forma.composition().waiting_files(), ["c.pkl"]);
 }

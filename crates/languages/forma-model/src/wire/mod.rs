@@ -129,6 +129,9 @@ struct SharedSchemas {
     /// The same for a merged forma, whose stacks an older server would take for those of one file.
     #[serde(rename = "$merged")]
     _merged: Option<String>,
+    /// The same for a waiting chart, whose objects an older server would delete.
+    #[serde(rename = "$waiting")]
+    _waiting: Option<String>,
     #[serde(flatten)]
     by_type: HashMap<String, Schema>,
 }
@@ -263,6 +266,7 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
     let forma = Forma {
         parts: parts.collect::<Result<_, _>>()?,
         waiting: document.waiting,
+        observers: Vec::new(),
         outputs: reader.outputs(document.outputs, &Path::root())?,
         has_ignored_outputs: document.has_ignored_outputs,
         selection: document.selection,

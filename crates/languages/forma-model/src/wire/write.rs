@@ -67,6 +67,9 @@ fn write_forma(forma: &Forma, secrets: Secrets) -> Json {
     if secrets == Secrets::Clear && forma.is_merged() {
         schemas.insert("$merged".to_owned(), json!("`--all` needs a newer Formwork on the server"));
     }
+    if forma.waiting_charts().next().is_some() {
+        schemas.insert("$waiting".to_owned(), json!("a waiting chart needs a newer Formwork on the server"));
+    }
     let variables = match secrets {
         Secrets::Clear => json!(forma.properties),
         Secrets::Masked => json!(forma.shown_variables()),

@@ -29,7 +29,7 @@ impl Walk<'_, '_, '_> {
         let one = match found {
             // The resource may be one of a source that was not expanded, or the item that has an error.
             [] if self.has_unexpanded_source || self.has_failed_item => return Ok(Arc::from("")),
-            [] => None,
+            [] => self.unrendered_in.clone(),
             [(one, _)] => one.clone(),
             several => {
                 // Of several matches, prefer the one that sets no stack of its own.
@@ -104,7 +104,7 @@ impl Walk<'_, '_, '_> {
         self.check_output_names(forma);
         self.check_names(forma);
         self.check_aliases(forma);
-        if !self.has_failed_item && !self.has_unexpanded_source {
+        if !self.has_failed_item && !self.has_unexpanded_source && self.unrendered_in.is_none() {
             self.check_references(forma, &mut suggest);
         }
         self.check_credentials(forma);

@@ -45,6 +45,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             listed_sources: Vec::new(),
             source_resources: HashMap::new(),
             has_unexpanded_source: false,
+            unrendered_in: None,
             has_failed_item: false,
             nodes: Nodes::default(),
             defaults: formwork_forma_model::ClassDefaults::new(),
@@ -99,6 +100,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         self.check_silent_mistakes(&forma)?;
         self.check_unknown_members(has_outputs)?;
         self.check(&forma);
+        forma.hold_unrendered();
         Ok(forma)
     }
 

@@ -12,6 +12,7 @@ use formwork_core_model::{
 use formwork_forma_model::expansion::{
     Expanded, Expander, Expansion, Origin, Sharing, SourceCall, Surroundings,
 };
+use formwork_forma_model::observers::{Completeness, Observations, Observer};
 use formwork_forma_model::references::Envelope;
 use indexmap::IndexMap;
 use pkl_core::{Handle, View};
@@ -33,6 +34,9 @@ pub(super) struct ExpandedSource {
     /// The resources whose names its settings use.
     named: Vec<RefTarget>,
     resources: Vec<Expanded>,
+    seen: Observations,
+    /// The errors that count only if it does not wait.
+    failure: Vec<Diagnostic>,
 }
 
 /// A source as the forma lists it, with its latest expansion.
@@ -70,6 +74,46 @@ impl ListedSource {
     }
 }
 
+/// Takes from each chart the objects that it has looked up, and that another source declares too. The chart may leave them
+/// out once it finds them, so it waits for them, or else is rejected.
+fn yield_missed_objects(listed: &mut [ListedSource]) {
+    for at in (0..listed.len()).rev() {
+        let ListedSource { source, expansion, .. } = &listed[at];
+        let is_elsewhere = |own: &Expanded| {
+            let others = listed.iter().filter(|other| other.source.label != source.label);
+            let others = others.filter(|other| other.source.stack == source.stack);
+            let mut declared = others.flat_map(|other| &other.expansion.resources);
+            declared.any(|other| other.label == own.label && other.schema.type_name == own.schema.type_name)
+        };
+        let is_contested = |own: &Expanded| {
+            let mut asked = expansion.seen.asked.iter();
+            own.sharing == Sharing::None
+                && asked.any(|query| query.matches(own.schema.type_name.as_str(), &own.properties))
+                && is_elsewhere(own)
+        };
+        if !expansion.seen.may_wait || !expansion.resources.iter().any(is_contested) {
+            continue;
+        }
+        let contested: Vec<bool> = expansion.resources.iter().map(is_contested).collect();
+        let expansion = &mut listed[at].expansion;
+        for (mut resource, is_contested) in
+            std::mem::take(&mut expansion.resources).into_iter().zip(contested)
+        {
+            if is_contested {
+                let message =
+                    format!("`{}` is declared more than once: another source has it too", resource.label);
+                let error = Diagnostic::error(DiagnosticCode::DuplicateKey, Path::root(), message);
+                expansion.found.push(error.refined(ErrorCode::DuplicateDeclaration));
+            } else {
+                // The positions have shifted, and these resources only hold the chart's place.
+                resource.after.clear();
+                expansion.resources.push(resource);
+            }
+        }
+        expansion.seen.completeness = Completeness::Failed;
+    }
+}
+
 impl Walk<'_, '_, '_> {
     /// Expands the listed sources, and indexes their resources for references and dependencies.
     pub(super) fn expand_sources(
@@ -88,6 +132,9 @@ impl Walk<'_, '_, '_> {
                 self.has_unexpanded_source = true;
                 continue;
             };
+            if source.expansion.seen.completeness != Completeness::Whole {
+                self.unrendered_in = Some(Arc::clone(&source.source.stack));
+            }
             // The settings of the next source may refer to these resources.
             self.index_resources(&source.source, &source.expansion.resources, heads)?;
             listed.push(source);
@@ -96,12 +143,24 @@ impl Walk<'_, '_, '_> {
         // Discard the provisional index, and build it again from the final expansions.
         self.stacks = without_sources;
         self.source_resources.clear();
+        self.unrendered_in = None;
+        yield_missed_objects(&mut listed);
 
         let mut expanded: Vec<ExpandedSource> = Vec::new();
-        for ListedSource { source, settings, expansion, .. } in listed {
-            let has_failed = expansion.found.iter().any(|found| found.severity == Severity::Error);
+        for ListedSource { mut source, settings, expansion, .. } in listed {
+            let mut has_failed = false;
             for diagnostic in expansion.found {
-                self.report_of_source(diagnostic, &settings);
+                let diagnostic = self.located(diagnostic, &settings);
+                let is_error = diagnostic.severity == Severity::Error;
+                if is_error && expansion.seen.completeness == Completeness::Failed {
+                    source.failure.push(diagnostic);
+                } else {
+                    has_failed |= is_error;
+                    self.push(diagnostic);
+                }
+            }
+            if expansion.seen.completeness != Completeness::Whole {
+                self.unrendered_in = Some(Arc::clone(&source.stack));
             }
             if has_failed {
                 self.has_unexpanded_source = true;
@@ -115,7 +174,7 @@ impl Walk<'_, '_, '_> {
                 continue;
             }
             self.index_resources(&source, &expansion.resources, heads)?;
-            expanded.push(ExpandedSource { resources: expansion.resources, ..source });
+            expanded.push(ExpandedSource { resources: expansion.resources, seen: expansion.seen, ..source });
         }
         Ok(expanded)
     }
@@ -247,21 +306,22 @@ impl Walk<'_, '_, '_> {
             return Ok(None);
         };
         let (known, named) = self.with_declared_names(&settings.value, heads);
-        let source = ExpandedSource { value, span, label, stack, target, named, resources: Vec::new() };
+        let (resources, seen, failure) = Default::default();
+        let source = ExpandedSource { value, span, label, stack, target, named, resources, seen, failure };
         let mut listed = ListedSource { source, renderer, settings, known, expansion: Expansion::default() };
         listed.expand(expander, forma, &[]);
         Ok(Some(listed))
     }
 
-    /// Adds a diagnostic of the expander. Without a location, it gets that of the nearest setting on its path.
-    fn report_of_source(&mut self, mut diagnostic: Diagnostic, settings: &Lowered) {
+    /// Gives a diagnostic of the expander that has no location that of the nearest setting on its path.
+    fn located(&mut self, mut diagnostic: Diagnostic, settings: &Lowered) -> Diagnostic {
         let path = std::mem::take(&mut diagnostic.path);
         if diagnostic.place.is_none() {
             let mut segments = path.segments().iter();
             let nearest = segments.try_fold(&settings.node, |node, segment| node.child(segment).ok_or(node));
             diagnostic.place = self.place(nearest.unwrap_or_else(|last| last).span);
         }
-        self.push(diagnostic);
+        diagnostic
     }
 
     /// The settings with each reference to a declared resource's identifier replaced by its value, and those resources.
@@ -333,7 +393,11 @@ impl Walk<'_, '_, '_> {
 
     /// Adds one source's resources to the forma. Each inherits the source's stack, target and dependencies.
     fn add_source(&mut self, source: ExpandedSource, forma: &mut Forma) -> Result<(), Stop> {
-        let ExpandedSource { value, span, label, stack, target, named, resources } = source;
+        let ExpandedSource { value, span, label, stack, target, named, resources, seen, failure } = source;
+        if !seen.asked.is_empty() || seen.completeness != Completeness::Whole {
+            let [stack, label, target] = [&stack, &label, &target].map(Arc::clone);
+            forma.observers.push(Observer { stack, label, target, seen, failure });
+        }
         let listed = self.source_dependencies(value, span);
         let mut shared = self.recovered(listed, span)?.unwrap_or_default();
         shared.extend(named);

@@ -218,6 +218,8 @@ struct Walk<'w, 's, 'ir> {
     source_resources: HashMap<Arc<str>, Vec<RefTarget>>,
     /// Whether a source has an error, or was skipped because of another.
     has_unexpanded_source: bool,
+    /// The stack of a chart whose resources are not known yet.
+    unrendered_in: Option<Arc<str>>,
     /// Whether an item of the listing has an error that keeps its label from being known.
     has_failed_item: bool,
     nodes: Nodes,

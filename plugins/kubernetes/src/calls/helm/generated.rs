@@ -64,6 +64,18 @@ pub(crate) async fn try_settle(session: &Session, declared: &mut DeclaredObject)
         check_hooks_run(session, &declared.identity, edited).await?;
     }
     let mut opinion = settled.warnings.iter().cloned().fold(Opinion::default(), Opinion::warn);
+    // The other values keep their generated parts, whatever happens to the text around those.
+    let mut stays =
+        !known.stored.is_empty() && !settled.warnings.iter().any(|own| own.contains("generates "));
+    for entry in
+        entries.iter().filter(is_edited).filter(|entry| entry.copies.is_some() && !entry.path.is_empty())
+    {
+        opinion = opinion.warn(format!("changes {}", entry.shown()));
+        stays = false;
+    }
+    if stays {
+        opinion = opinion.warn("keeps the generated values".to_owned());
+    }
     let mut copied: BTreeSet<String> =
         known.earlier.iter().flat_map(Entry::foreign_sources).map(Source::shown).collect();
     for entry in &entries {

@@ -1,20 +1,22 @@
 //! Renders a chart for its release, as Helm would: as an installation, or as the next revision with `lookup` answered
-//! from the cluster. While nothing has changed, the chart sees again what it saw at its last apply.
+//! from the cluster. While nothing has changed, the chart sees its own objects as at its last apply.
 //!
 //! | file | job |
 //! |---|---|
 //! | `mod.rs` | whether a plan makes a new revision |
 //! | `revision.rs` | the rendering of a new revision |
+//! | `outside.rs` | the objects of others, at which every plan looks again |
 //! | `observer.rs` | the questions to the cluster and to the state |
 
 mod observer;
+pub(super) mod outside;
 mod revision;
 
 use super::{Rendered, warning};
 use crate::capabilities::Capabilities;
 use crate::helm::generated_values::copies::Source;
 use crate::helm::situation::{Address, History, Outcome, Query, Recording, ReleaseName, Situation, Standing};
-use formwork_core_model::{Diagnostic, ErrorCode};
+use formwork_core_model::{Diagnostic, ErrorCode, Severity};
 use formwork_forma_model::expansion::{Expanded, SourceCall, TargetReader};
 use observer::{Depth, Observer};
 use revision::Revision;
@@ -108,7 +110,19 @@ pub(super) fn rendered(
         return next();
     }
     if needs.calls_lookup {
-        let news = new_values(&observer, &history, outcome)?;
+        let is_same =
+            |now: Rendering| now.rendered.outcome.digests.fingerprint == outcome.digests.fingerprint;
+        if let Some(situation) = outside::changed(&observer, &repeated, history.standing)?
+            && !stages.in_situation(situation).is_ok_and(is_same)
+        {
+            match next() {
+                // That comparison ends at any question, and only a new revision gets the answers.
+                Ok(upgrade) if outside::is_same(&upgrade.situation, &repeated) => {}
+                Ok(upgrade) => return Ok(upgrade),
+                Err(errors) => return Ok(outdated(stages.in_situation(repeated.situation.clone())?, errors)),
+            }
+        }
+        let news = edited_values(&observer, &history, outcome)?;
         // A chart keeps a value by copying it, or by leaving its object out.
         let keeps = |upgrade: &Outcome, source: &Source| {
             upgrade.copies(source) || outcome.has(&source.object) && !upgrade.has(&source.object)
@@ -178,17 +192,23 @@ fn without_history(observer: &Observer<'_>, stages: &dyn Stages, reason: &str) -
     Ok(rendering)
 }
 
-/// The values that an unchanged chart might copy if it looked again: those that were changed by hand in its own
-/// objects, and those of other Secrets that it did not find.
-fn new_values(observer: &Observer<'_>, history: &History, outcome: &Outcome) -> Fallible<Vec<Source>> {
-    let answers = history.situation.iter().flat_map(|situation| &situation.answers);
-    let mut addresses: Vec<Address> = Vec::new();
-    for answer in answers {
-        let is_missed_secret = answer.address.is_of_secret() && answer.found.is_empty();
-        if is_missed_secret || outcome.has(&answer.address) {
-            addresses.push(answer.address.clone());
-        }
+/// The applied rendering of an unchanged chart that fails with the objects as they are now, with those errors as warnings.
+fn outdated(mut applied: Rendering, errors: Vec<Diagnostic>) -> Rendering {
+    for mut error in errors {
+        error.severity = Severity::Warning;
+        applied
+            .rendered
+            .warnings
+            .push(error.note("an object that it looks up has changed, so it stays as it was applied"));
     }
+    applied
+}
+
+/// The values that were changed by hand in a chart's own objects, which it might copy if it looked again.
+fn edited_values(observer: &Observer<'_>, history: &History, outcome: &Outcome) -> Fallible<Vec<Source>> {
+    let answers = history.situation.iter().flat_map(|situation| &situation.answers);
+    let mut addresses: Vec<Address> = answers.map(|answer| answer.address.clone()).collect();
+    addresses.retain(|address| outcome.has(address));
     // An installation may not have looked for its Secrets.
     addresses.extend(outcome.objects.iter().filter(|address| address.is_of_secret()).cloned());
     addresses.sort();
@@ -202,7 +222,7 @@ fn new_values(observer: &Observer<'_>, history: &History, outcome: &Outcome) -> 
     {
         for source in &found.sources {
             let is_edited = found.edited.iter().any(|key| source.key() == Some(key));
-            if (is_edited || !outcome.has(&source.object)) && !outcome.copies(source) {
+            if is_edited && !outcome.copies(source) {
                 news.push(source.clone());
             }
         }

@@ -17,7 +17,7 @@ use serde_json::json;
 use std::cell::OnceCell;
 
 /// The annotations with which Helm marks the objects of a release.
-const RELEASE_NAME: &str = "meta.helm.sh/release-name";
+pub(super) const RELEASE_NAME: &str = "meta.helm.sh/release-name";
 const RELEASE_NAMESPACE: &str = "meta.helm.sh/release-namespace";
 
 /// How much of an object to ask for.
@@ -57,14 +57,7 @@ impl<'a> Observer<'a> {
 
     /// The real text of a field, or the reason why this caller does not get it.
     pub(super) fn reveal(&self, source: &Source) -> Result<String, String> {
-        let Address { api_version, kind, namespace, name } = &source.object;
-        let built_in = kinds::by_manifest(api_version, kind);
-        let id = match built_in {
-            Some(_) if namespace.is_empty() => name.clone(),
-            Some(_) => format!("{namespace}/{name}"),
-            None => format!("{api_version}/{kind}/{namespace}/{name}"),
-        };
-        let type_name = built_in.map_or(kinds::CUSTOM_RESOURCE, |kind| kind.type_name.as_str());
+        let (type_name, id) = source.object.type_and_id();
         let live: Json = self.send(VALUES, &json!({"type": type_name, "id": id}))?;
         let value = live.pointer(&source.pointer).and_then(Json::as_str);
         let value = value.filter(|value| source.value_of(value).is_some());

@@ -339,19 +339,12 @@ impl<'a> Revision<'a> {
     fn remark(&self, answer: &Answer, rendering: &Rendering) -> Option<Diagnostic> {
         let Answer { address, found, is_denied } = answer;
         let shown = address.shown();
-        let is_installation = self.history.standing == Standing::Absent;
-        let is_other_secret =
-            address.is_of_secret() && !address.name.is_empty() && !rendering.rendered.outcome.has(address);
         let is_copied = |source: &Source| rendering.rendered.outcome.copies(source);
         let predicate = if *is_denied {
             format!("looks up {shown}, and finds nothing: the target's credentials may not read that")
         } else if found.iter().any(|found| found.has_more && found.sources.iter().any(is_copied)) {
             format!(
                 "can only copy the contents of {shown}: to let it read them, plan with the permission to apply"
-            )
-        } else if is_installation && is_other_secret && found.is_empty() {
-            format!(
-                "looks up {shown}, which does not exist. If this apply creates it, apply again afterwards"
             )
         } else {
             return None;

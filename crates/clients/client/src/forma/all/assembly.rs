@@ -195,6 +195,7 @@ impl<'a> Assembly<'a> {
                         source: member.source.clone(),
                         stacks: member.stacks.clone(),
                         waits_for,
+                        chart: None,
                     });
                 }
                 Outcome::Absent => {}
@@ -207,7 +208,7 @@ impl<'a> Assembly<'a> {
             members.push(member);
         }
         let mut evaluated = self.merged(parts)?;
-        evaluated.forma.waiting = waiting;
+        evaluated.forma.waiting.extend(waiting);
         Ok((AllFormae { evaluated, members, skipped }, self.evaluator.unchecked.into_iter().collect()))
     }
 
@@ -372,7 +373,13 @@ impl<'a> Assembly<'a> {
         let outcome = match self.entries[at].earlier {
             Some(Earlier::Done) => Outcome::LeftOut,
             Some(Earlier::Failed) => Outcome::Failed,
-            None if blockers.is_empty() => return self.judge(at),
+            None if blockers.is_empty() => {
+                let source = &self.entries[at].listed.source;
+                match self.evaluator.input.behind_charts.iter().find(|waiting| waiting.source == *source) {
+                    Some(waiting) => Outcome::Waiting(waiting.waits_for.clone()),
+                    None => return self.judge(at),
+                }
+            }
             None => self.blocked_by(&blockers),
         };
         self.conclude(at, outcome);
@@ -393,7 +400,7 @@ impl<'a> Assembly<'a> {
         if names.is_empty() {
             names.push(&self.entries[at].listed.source);
         }
-        names.into_iter().map(|name| Awaited { stack: name.to_owned(), output: None }).collect()
+        names.into_iter().map(|name| Awaited { stack: name.to_owned(), ..Awaited::default() }).collect()
     }
 
     /// [`settle`](Self::settle), for a forma that nothing upstream blocks.
@@ -489,7 +496,7 @@ impl<'a> Assembly<'a> {
             let name = input.name();
             if self.planned.unknown_inputs.contains(&name) && self.planned.changes_stack(&input.stack) {
                 let output = name.strip_prefix(&format!("{}/", input.stack)).map(str::to_owned);
-                found.insert(Awaited { stack: input.stack, output });
+                found.insert(Awaited { stack: input.stack, output, resource: None });
             }
         }
         let owners =

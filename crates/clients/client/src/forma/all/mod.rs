@@ -29,7 +29,7 @@ use assembly::{Assembly, Step};
 use attempt::Purpose;
 use formwork_api::ApiError;
 use formwork_core_model::ErrorCode;
-use formwork_forma::{Awaited, Description};
+use formwork_forma::{Awaited, Description, Waiting};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
@@ -53,6 +53,8 @@ pub struct AllInput<'a> {
     pub done: &'a [PathBuf],
     /// The formae whose apply has failed. They are left out with all that is downstream of them.
     pub failed: &'a [PathBuf],
+    /// The formae that wait, because a chart of one that they depend on does.
+    pub behind_charts: &'a [Waiting],
 }
 
 /// One of the selected formae.

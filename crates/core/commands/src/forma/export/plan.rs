@@ -38,7 +38,7 @@ pub(in crate::forma) async fn plan_snapshot(
     let mut snapshot = SnapshotBuilder::new(prepared, catalog).build(&request.forma);
     let selection = &request.forma.selection;
     snapshot.is_partial =
-        request.mode == Mode::Patch || !selection.only.is_empty() || !selection.exclude.is_empty();
+        request.mode == Mode::Patch || !selection.only.is_empty() || request.forma.leaves_out();
     for stack in &prepared.plan.stacks {
         let rows: Vec<Row> = prepared.rows.iter().filter(|row| row.stack == stack.id).cloned().collect();
         snapshot.provider_versions.extend(pipeline.versions.used_by(&stack.id, &rows).await?);

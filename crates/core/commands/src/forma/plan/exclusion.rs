@@ -1,4 +1,4 @@
-//! `--exclude`: leaving resources, and all that depends on them, out of an apply.
+//! `--exclude` and waiting charts: leaving resources, and all that depends on them, out of an apply.
 //!
 //! The excluded declarations are dropped and their rows are set aside, so the planner sees neither and plans the rest as
 //! usual, with its moves and deletions. The safety check sees the rows again.
@@ -16,7 +16,7 @@ use formwork_core_model::{
     TARGET_TYPE, is_target_stack, target_stack,
 };
 use formwork_deploy::shared::steps::ResourceKey;
-use formwork_forma_model::{Forma, stack_id};
+use formwork_forma_model::{Annotations, Forma, stack_id};
 use formwork_planner::{Move, decide_new_labels, possible_moves};
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,6 +31,8 @@ pub struct Exclusion {
     rows: BTreeMap<RowId, Row>,
     /// The rows that stay in view but are not read, so that their drift is left alone.
     pub(in crate::forma) unread: BTreeSet<RowId>,
+    /// Whether they only wait for a later plan, which follows the replacement of a dependency.
+    is_temporary: bool,
 }
 
 impl Exclusion {
@@ -66,8 +68,8 @@ impl Exclusion {
             .collect();
         for step in &plan.steps {
             let verb = match step.action {
-                Action::Replace => "replaces",
-                _ if step.recreates_lost() => "may replace",
+                Action::Replace if !self.is_temporary => "replaces",
+                _ if step.recreates_lost() && !self.is_temporary => "may replace",
                 Action::Delete { replacing: false } => "deletes",
                 _ => continue,
             };
@@ -97,10 +99,11 @@ impl ApplyPlanner {
         input: &mut FormaPlanInput,
     ) -> Result<Option<Diagnostic>, ControlError> {
         let selection = &forma.selection;
-        if selection.exclude.is_empty() {
+        if !forma.leaves_out() {
             return Ok(None);
         }
-        if !selection.only.is_empty() {
+        let is_temporary = selection.exclude.is_empty();
+        if !is_temporary && !selection.only.is_empty() {
             return Err(ControlError::validation("`--only` and `--exclude` cannot be used together."));
         }
         (input.rows, input.known) = self.planner.stored_rows(input).await?;
@@ -119,7 +122,8 @@ impl ApplyPlanner {
         // Find the excluded resources: the named ones, declared or about to be deleted, and their dependents.
         let owners = owners(desired, &rows, &moves);
         let dropped: Vec<&Row> = rows.iter().filter(|row| is_dropped(desired, row, &owners)).collect();
-        let Named { whole, mut objects } = named(forma, desired, &dropped)?;
+        let Named { mut whole, mut objects } = named(forma, desired, &dropped)?;
+        whole.extend(waiting(forma, desired, &dropped));
         let mut keys = dependents(desired, whole.iter().chain(objects.keys()).cloned().collect());
         keys.extend(whole);
         objects.retain(|call, _| !keys.contains(call));
@@ -141,7 +145,12 @@ impl ApplyPlanner {
             if let Some(replaced) =
                 excluded.iter().find(|resource| resource.handling.fixed.iter().any(Path::is_root))
             {
-                let message = format!("Cannot replace `{}`: `--exclude` leaves it out.", replaced.label);
+                let reason = if is_temporary {
+                    "it waits. Apply without `--replace` first"
+                } else {
+                    "`--exclude` leaves it out"
+                };
+                let message = format!("Cannot replace `{}`: {reason}.", replaced.label);
                 return Err(ControlError::validation(message));
             }
         }
@@ -159,7 +168,8 @@ impl ApplyPlanner {
         }
         let warning = warning(&names, !objects.is_empty());
         input.exclusion.rows = aside.into_iter().map(|row| (row.id.clone(), row.clone())).collect();
-        Ok(Some(warning))
+        input.exclusion.is_temporary = is_temporary;
+        Ok((!is_temporary).then_some(warning))
     }
 
     /// Fails if a resource would be created because an excluded one declares the name of its object. Only the provider
@@ -259,6 +269,24 @@ fn named(forma: &Forma, desired: &Desired, dropped: &[&Row]) -> Result<Named, Co
         }
     }
     Ok(found)
+}
+
+/// The resources that wait with a chart, and the rows of such a chart that the forma does not declare. A chart with a new
+/// label has those under a group that is gone.
+fn waiting(forma: &Forma, desired: &Desired, dropped: &[&Row]) -> BTreeSet<ResourceKey> {
+    let groups: BTreeSet<&Arc<str>> = forma.resources.iter().filter_map(|own| own.group.as_ref()).collect();
+    let mut keys = BTreeSet::new();
+    for chart in forma.waiting_charts() {
+        for own in forma.resources.iter().filter(|own| chart.resources.contains(&own.address())) {
+            keys.insert((stack_id(&desired.project, &own.stack), own.type_name.clone(), own.label.clone()));
+        }
+        let may_be_own = |group: Arc<str>| {
+            *group == *chart.label || !chart.resources.is_empty() && !groups.contains(&group)
+        };
+        let own = dropped.iter().filter(|row| Annotations::of(&row.metadata).group.is_some_and(may_be_own));
+        keys.extend(own.copied().map(key_of_row));
+    }
+    keys
 }
 
 /// The resources and targets that depend on those in `open`, directly or not.

@@ -38,7 +38,7 @@ impl ApplyPlanner {
         plan: &Plan,
     ) -> Result<(), ControlError> {
         // The resources that are left out may be the ones that give an output its value.
-        if !forma.selection.only.is_empty() || !forma.selection.exclude.is_empty() {
+        if !forma.selection.only.is_empty() || forma.leaves_out() {
             return Ok(());
         }
         let mut found = Diagnostics::default();

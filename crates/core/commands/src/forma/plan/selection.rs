@@ -142,6 +142,7 @@ pub(in crate::forma) fn narrowed(
         inputs: forma.inputs.clone(),
         lookups: forma.lookups.clone(),
         parts: forma.parts.iter().map(without_outputs).collect(),
+        waiting: forma.waiting.clone(),
         root_states: forma.root_states.clone(),
         package_versions: forma.package_versions.clone(),
         source_map: std::sync::Arc::clone(&forma.source_map),

@@ -14,7 +14,7 @@ pub(in crate::forma) fn of(request: &ApplyForma, plan: &Plan) -> PartsByStack {
     let forma = &request.forma;
     let declares_stacks = forma.selection.only.is_empty();
     let is_reconcile = declares_stacks && request.mode == Mode::Reconcile;
-    let is_whole = is_reconcile && forma.selection.exclude.is_empty();
+    let is_whole = is_reconcile && !forma.leaves_out();
     let own = plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
     let names: BTreeMap<&StackId, &str> = own.map(|stack| (&stack.id, &*stack.key.name)).collect();
     let mut parts = PartsByStack::new();

@@ -359,7 +359,7 @@ impl ApplyPlanner {
         warnings: &[Diagnostic],
     ) -> Result<Vec<ObjectChange>, ControlError> {
         let forma = &request.forma;
-        let is_whole = forma.selection.only.is_empty() && forma.selection.exclude.is_empty();
+        let is_whole = forma.selection.only.is_empty() && !forma.leaves_out();
         let is_warned =
             warnings.iter().any(|warning| warning.precise_code == Some(ErrorCode::StackAppliedElsewhere));
         let mut changes = Vec::new();

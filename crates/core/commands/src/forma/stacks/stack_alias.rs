@@ -77,6 +77,12 @@ impl StackRenamer {
                 return Err(both_exist(forma, stack, alias));
             }
             request.origin_of(&stack.label).check_reached(std::slice::from_ref(&rename.from.doc))?;
+            if let Some(chart) = forma.waiting_charts().find(|chart| chart.stack == *stack.label) {
+                return Err(ControlError::validation(format!(
+                    "Cannot rename the stack `{alias}` while its chart `{}` waits. Apply the new name and the change that the chart looks up one after the other.",
+                    chart.label
+                )));
+            }
             if request.mode == Mode::Patch
                 || !forma.selection.only.is_empty()
                 || !forma.selection.exclude.is_empty()

@@ -101,7 +101,7 @@ async fn caught_up(
     // A file with only a stack's policies says nothing about its resources.
     let is_whole = request.mode == Mode::Reconcile
         && forma.selection.only.is_empty()
-        && forma.selection.exclude.is_empty()
+        && !forma.leaves_out()
         && forma.resources.iter().any(|resource| *resource.stack == *doc.label);
     let changes: Vec<_> =
         plan.steps.iter().filter(|step| step.stack == stored.id && step.action != Action::NoOp).collect();

@@ -1,0 +1,67 @@
+//! The objects outside its release that a chart looks up. Every plan looks at them again.
+
+use super::observer::{Depth, Observer};
+use super::{Fallible, Rendering};
+use crate::helm::situation::{Address, Answer, Found, Outcome, Situation, Standing};
+use formwork_core_model::Json;
+use formwork_forma_model::observers::{ObjectQuery, Observations};
+use std::collections::BTreeMap;
+
+fn is_own(outcome: &Outcome, address: &Address) -> bool {
+    outcome.has(address) || address.name.starts_with("formwork.helm.")
+}
+
+/// The applied situation with the objects outside the release as they are now; `None` if none has changed.
+pub(super) fn changed(
+    observer: &Observer<'_>,
+    applied: &Rendering,
+    standing: Standing,
+) -> Fallible<Option<Situation>> {
+    let outcome = &applied.rendered.outcome;
+    let is_outside = |found: &Found| !is_own(outcome, &Address::of(&found.object));
+    let mut situation = Situation { is_open: true, ..applied.situation.clone() };
+    let depth = if situation.is_private() { Depth::Contents } else { Depth::Outline };
+    for answer in situation.answers.iter_mut().filter(|answer| !is_own(outcome, &answer.address)) {
+        let now = observer.look_up(vec![answer.address.clone()], standing, depth)?.pop();
+        // An object that may no longer be read has not gone.
+        let Some(mut now) = now.filter(|now| !now.is_denied) else { continue };
+        now.found.retain(is_outside);
+        for found in &mut now.found {
+            let old = answer.found.iter().find(|old| Address::of(&old.object) == Address::of(&found.object));
+            for source in found.sources.clone() {
+                if old.is_some_and(|old| old.sources.iter().all(|own| own.pointer != source.pointer)) {
+                    observer.show_from_stack(found, &source);
+                }
+            }
+        }
+        now.found.extend(answer.found.iter().filter(|old| !is_outside(old)).cloned());
+        now.found.sort_by_key(|found| Address::of(&found.object));
+        *answer = now;
+    }
+    Ok((!is_same(&situation, applied)).then_some(situation))
+}
+
+/// Whether a situation has the same objects outside the release as the applied one.
+pub(super) fn is_same(situation: &Situation, applied: &Rendering) -> bool {
+    let objects = |situation: &Situation| -> BTreeMap<Address, Json> {
+        let all = situation.found().map(|found| (Address::of(&found.object), found.object.clone()));
+        all.filter(|(address, _)| !is_own(&applied.rendered.outcome, address)).collect()
+    };
+    objects(situation) == objects(&applied.situation)
+}
+
+/// The answers of a rendering, from which the client decides whether the chart waits for another resource.
+pub(in crate::sources) fn observations(answers: &[Answer], release: &str) -> Observations {
+    let mut seen = Observations::default();
+    for Answer { address, found, .. } in answers {
+        let Address { kind, namespace, name, .. } = address.clone();
+        seen.has_missed |= found.is_empty() || name.is_empty();
+        seen.asked.push(ObjectQuery { kind, namespace, name });
+        for Found { object, .. } in found.iter().filter(|found| found.is_applied) {
+            if object["metadata"]["annotations"][super::observer::RELEASE_NAME] != release {
+                seen.managed.push(Address::of(object).type_and_id());
+            }
+        }
+    }
+    seen
+}
