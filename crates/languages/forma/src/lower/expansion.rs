@@ -150,7 +150,7 @@ impl Walk<'_, '_, '_> {
         for ListedSource { mut source, settings, expansion, .. } in listed {
             let mut has_failed = false;
             for diagnostic in expansion.found {
-                let diagnostic = self.located(diagnostic, &settings);
+                let diagnostic = self.placed_in_settings(diagnostic, &settings);
                 let is_error = diagnostic.severity == Severity::Error;
                 if is_error && expansion.seen.completeness == Completeness::Failed {
                     source.failure.push(diagnostic);
@@ -314,7 +314,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Gives a diagnostic of the expander that has no location that of the nearest setting on its path.
-    fn located(&mut self, mut diagnostic: Diagnostic, settings: &Lowered) -> Diagnostic {
+    fn placed_in_settings(&mut self, mut diagnostic: Diagnostic, settings: &Lowered) -> Diagnostic {
         let path = std::mem::take(&mut diagnostic.path);
         if diagnostic.place.is_none() {
             let mut segments = path.segments().iter();

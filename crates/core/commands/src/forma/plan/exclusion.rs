@@ -283,7 +283,7 @@ fn waiting(forma: &Forma, desired: &Desired, dropped: &[&Row]) -> BTreeSet<Resou
         let may_be_own = |group: Arc<str>| {
             *group == *chart.label || !chart.resources.is_empty() && !groups.contains(&group)
         };
-        let own = dropped.iter().filter(|row| Annotations::of(&row.metadata).group.is_some_and(may_be_own));
+        let own = dropped.iter().filter(|row| Annotations::of_row(row).group.is_some_and(may_be_own));
         keys.extend(own.copied().map(key_of_row));
     }
     keys
