@@ -177,9 +177,14 @@ async fn run_rounds(
     let mut result = Exit::Done;
     let mut reads = UpstreamReads::None;
     let mut behind_charts = Vec::new();
+    let mut has_loaded = false;
     loop {
         let loaded = load(session, arguments, &rounds, &behind_charts, reads).await?;
         let AllFormae { mut evaluated, members, skipped } = loaded;
+        if !has_loaded && arguments.forma.all.from.is_none() {
+            warn_of_deleted_formae(session, arguments.project_id.as_ref(), &members).await;
+        }
+        has_loaded = true;
         for member in skipped {
             report.skip(&member.source);
             rounds.failed.push(member.file);
