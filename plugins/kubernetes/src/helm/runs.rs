@@ -130,7 +130,7 @@ impl<'a> Runs<'a> {
         }
         add_pinned(&objects, &mut fields, &seen.pinned);
         let mut renderings =
-            Renderings { definitions, objects, fields, expected, untraced, ..Renderings::default() };
+            Renderings { definitions, objects, fields, untraced, expected, ..Renderings::default() };
         // 6. Render it with stand-ins for the secret values, to find the fields that depend on secrets.
         if let Some(stand_in) = &values.stand_in {
             let objects = self.objects(real, stand_in).map_err(|_| {
