@@ -13,6 +13,9 @@ pub(crate) fn conceal(answer: &mut Json, is_shown: &dyn Fn(&str) -> bool) {
     for list in ["/plan/parts", "/plan/waiting"] {
         let Some(files) = answer.pointer_mut(list).and_then(Json::as_array_mut) else { continue };
         files.retain_mut(|file| {
+            if let Some(awaited) = file.get_mut("waits_for").and_then(Json::as_array_mut) {
+                awaited.retain(|output| output["stack"].as_str().is_some_and(is_shown));
+            }
             let Some(stacks) = file.get_mut("stacks").and_then(Json::as_array_mut) else { return true };
             let had_none = stacks.is_empty();
             stacks.retain(|name| name.as_str().is_some_and(is_shown));
@@ -56,8 +59,11 @@ mod tests {
         let file = |source: &str, stacks: &[&str]| json!({ "source": source, "stacks": stacks });
         let parts = [file("app.pkl", &["app", "payroll"]), file("audit.pkl", &["audit"])];
         let mut answer = json!({ "plan": { "parts": parts, "waiting": [file("later.pkl", &["ledger"])] } });
+        answer["plan"]["waiting"][0]["waits_for"] = json!([{ "stack": "audit" }, { "stack": "app" }]);
         conceal(&mut answer, &|name| name == "app");
-        let expected = json!({ "parts": [file("app.pkl", &["app"])], "waiting": [file("later.pkl", &[])] });
+        let mut expected =
+            json!({ "parts": [file("app.pkl", &["app"])], "waiting": [file("later.pkl", &[])] });
+        expected["waiting"][0]["waits_for"] = json!([{ "stack": "app" }]);
         assert_eq!(answer["plan"], expected);
     }
 }

@@ -336,7 +336,7 @@ impl Formae {
             }
         }
         if let Some(unchanged) = unchanged {
-            unchanged.add_to(&mut prepared, &mut checks);
+            unchanged.add_to(&mut prepared, &mut checks, intent);
         }
         // If the request asks for a restore after a failure, prepare what that needs.
         Box::pin(self.restorer.arm(clearance, &mut prepared, &request.options, intent)).await?;

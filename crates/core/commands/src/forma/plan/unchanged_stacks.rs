@@ -42,9 +42,14 @@ pub(in crate::forma) struct UnchangedStacks {
 }
 
 impl UnchangedStacks {
-    /// Adds the findings to the plan of the changed stacks.
-    pub(super) fn add_to(self, prepared: &mut PreparedPlan, checks: &mut CommandChecks<'_>) {
-        let Self { mut whole, warnings } = self;
+    /// Adds the findings to the plan of the changed stacks. A review gets no further warning, since its readers may not see the
+    /// unchanged ones.
+    pub(super) fn add_to(self, prepared: &mut PreparedPlan, checks: &mut CommandChecks<'_>, intent: Intent) {
+        let Self { mut whole, mut warnings } = self;
+        if intent == Intent::Review {
+            warnings.retain(|warning| checks.warnings.iter().any(|own| own.message == warning.message));
+            whole.warnings.clear();
+        }
         checks.warnings = warnings;
         let known: BTreeSet<String> = prepared.warnings.iter().map(|own| own.message.clone()).collect();
         let of_whole = std::mem::take(&mut whole.warnings);
