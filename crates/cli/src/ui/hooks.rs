@@ -13,7 +13,11 @@ pub(super) fn render(hooks: &[PlannedHook]) -> String {
         let Some(width) = listed.iter().map(|hook| hook.event.len()).max() else { continue };
         let _ = writeln!(text, "\n{heading}:");
         for PlannedHook { event, kind, name, logical_id, .. } in listed {
-            let line = format!("{event:width$}  {kind} {name}   of {logical_id}");
+            let release =
+                logical_id.split_once("Phase.helm.formwork/").and_then(|(_, rest)| rest.rsplit_once('.'));
+            let owner =
+                release.map_or_else(|| logical_id.clone(), |(release, _)| format!("release {release}"));
+            let line = format!("{event:width$}  {kind} {name}   of {owner}");
             let _ = writeln!(text, "  ! {}", clean(&line));
         }
     }
