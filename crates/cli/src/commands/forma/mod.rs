@@ -524,9 +524,7 @@ pub(crate) fn report_destroyed(arguments: &FormaDestroy, name: &str) -> Result<E
     let no_changes = serde_json::json!({ "changes_required": false, "plan": { "changes": [] } });
     super::answer::print_output(&arguments.output, &no_changes, || {
         let name = formwork_diagnostics::clean(name);
-        crate::ui::say(format_args!(
-            "destroy: `{name}` is destroyed; the interrupted operation had deleted all of it"
-        ));
+        say(format_args!("destroy: `{name}` is destroyed; the interrupted operation had deleted all of it"));
         Ok(())
     })?;
     Ok(Exit::Done)

@@ -4,12 +4,11 @@
 use super::apply_request;
 use super::work::PlanWorkflow;
 use crate::args::FormaApply;
-use crate::context::context;
 use crate::error::CommandError;
 use crate::session::Session;
+use crate::ui::error;
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{FormaCommand, ShownAction};
-use formwork_client::context::Notice;
 use formwork_client::forma::Evaluated;
 use formwork_core_model::{Diagnostic, Diagnostics, Severity};
 use formwork_forma::observers::{Completeness, Writes};
@@ -84,7 +83,7 @@ impl ChartRounds {
         }
         if !failures.doubtful.is_empty() {
             let diagnostics = with_severity(failures.doubtful, Severity::Warning);
-            context().notify(Notice::Warnings { diagnostics: &diagnostics, map: &evaluated.drawn });
+            error::print_diagnostics(&diagnostics, &evaluated.drawn);
         }
         Ok(())
     }
