@@ -344,7 +344,7 @@ impl Dependents {
                 }
             }
         }
-        // Only a chart's own place in the order of the files matters here.
+        // A chart depends on the files that its own follows, and those that follow its own depend on it.
         for observer in &forma.observers {
             let members = forma.members(observer);
             let own = forma.part_of(&observer.stack);
