@@ -69,7 +69,7 @@ pub struct Lookup {
 impl Lookup {
     /// The most distinct lookups of one forma.
     pub const MAX_COUNT: usize = 100;
-    /// The largest lookup, in bytes of JSON.
+    /// The largest lookup that a forma keeps, in bytes of JSON.
     pub const MAX_BYTES: usize = 1 << 20;
     /// The largest size of all lookups of one forma, in bytes of JSON.
     pub const MAX_TOTAL_BYTES: usize = 8 << 20;

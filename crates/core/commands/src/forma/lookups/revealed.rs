@@ -3,7 +3,7 @@
 
 use super::{DataLookups, failed};
 use crate::forma::stacks::StackDoc;
-use formwork_core_model::ProjectId;
+use formwork_core_model::{ProjectId, TargetName};
 use formwork_deploy::authorise::{Clearance, Effect, Purpose};
 use formwork_forma_model::{Lookup, stack_id};
 use formwork_identity::{TokenRecord, tokens};
@@ -24,7 +24,7 @@ impl DataLookups {
             ["type", "id"].map(|name| asked.arguments["message"][name].as_str().unwrap_or_default());
         let mut effects = Vec::new();
         for row in self.pipeline.locator.owners(&type_name.into(), &id.into()).await? {
-            if row.target().map(|name| name.as_str()) == asked.target.as_deref()
+            if row.target().map(TargetName::as_str) == asked.target.as_deref()
                 && let Some(stack) = StackDoc::load(&*self.reader, row.stack.as_str()).await?
                 && stack_id(project, &stack.doc.label) == row.stack
             {
