@@ -39,6 +39,9 @@ pub(crate) async fn prepare(command: &Command) -> Result<(), CommandError> {
         }
         _ => Vec::from_iter(context().subject),
     };
+    if files.iter().any(|file| names_root_class(file)) {
+        super::create_store()?;
+    }
     let projects: BTreeSet<PathBuf> =
         files.iter().filter_map(|file| nearest_project(file.canonicalize().ok()?.parent()?)).collect();
     for directory in &projects {
@@ -48,6 +51,11 @@ pub(crate) async fn prepare(command: &Command) -> Result<(), CommandError> {
         crate::context::use_providers(shared_versions(&projects)?);
     }
     Ok(())
+}
+
+/// Whether a forma's text names the class of roots. The lock lists a root only after its first evaluation.
+fn names_root_class(file: &Path) -> bool {
+    file.is_file() && std::fs::read_to_string(file).is_ok_and(|text| text.contains("RootDirectory"))
 }
 
 /// The locked versions of the providers of several projects. One plan has one version of each, and a newer one would write

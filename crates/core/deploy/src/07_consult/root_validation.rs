@@ -48,9 +48,9 @@ impl Consultant {
             };
             let problems = answer.unwrap_or_else(|reason| {
                 result.unchecked.push(root.label.to_string());
-                result.found.push(
-                    warning(&format!("it was not validated: {reason}")).refined(ErrorCode::CheckFailed),
-                );
+                let message = about(&format!("it was not validated: {reason}"));
+                let failed = Diagnostic::warning(DiagnosticCode::UnreadableResource, path.clone(), message);
+                result.found.push(failed.refined(ErrorCode::CheckFailed));
                 Vec::new()
             });
             for problem in problems {

@@ -148,7 +148,8 @@ fn no_terraform(call: &ResourceDesired) -> Diagnostic {
     );
     Diagnostic::error(DiagnosticCode::UnknownType, call.path.clone(), message).hint(
         "restart the server with `FORMWORK_SENT_CODE=on` and `FORMWORK_ALLOWED_PROVIDERS=TERRAFORM`, and attach a policy \
-         with `targets:SendCode`. Or run `formwork module install` there, and restart it",
+         with `targets:SendCode`. Or run `formwork module install` there, and restart it. Without a server, \
+         run the command again",
     )
 }
 
