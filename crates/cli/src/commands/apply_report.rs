@@ -61,10 +61,19 @@ struct StackOutcome {
     waits_for: String,
 }
 
+/// A resource that a plan moves between stacks. Its step belongs to the new one.
+#[derive(Debug)]
+struct MovedResource {
+    from: String,
+    to: String,
+    label: String,
+}
+
 /// The stacks of one plan. Those that it changes count as stopped until its operation has ended.
 #[derive(Debug, Default)]
 pub(super) struct PlannedStacks {
     stacks: Vec<StackOutcome>,
+    moves: Vec<MovedResource>,
     /// Whether a failure undoes the changes of the other stacks too.
     undoes: bool,
 }
@@ -101,7 +110,12 @@ impl PlannedStacks {
                 });
             }
         }
-        Self { stacks, undoes: planned.restores || planned.rolls_back }
+        let moves = plan_stacks::moves(planned).map(|(from, change)| MovedResource {
+            from: from.to_owned(),
+            to: change.stack.clone().unwrap_or_default(),
+            label: change.logical_id.clone(),
+        });
+        Self { stacks, moves: moves.collect(), undoes: planned.restores || planned.rolls_back }
     }
 
     /// Makes exactly these formae wait. A review that is applied from its source has run a later plan than it shows.
@@ -133,6 +147,8 @@ impl PlannedStacks {
 #[derive(Debug, Default)]
 pub(super) struct ApplyReport {
     stacks: Vec<StackOutcome>,
+    /// The moves of the last plan.
+    moves: Vec<MovedResource>,
     undoes: bool,
     /// Whether no further plan may run, as after a cancellation.
     is_stopped: bool,
@@ -153,6 +169,7 @@ impl ApplyReport {
         let sources: BTreeSet<&String> = planned.stacks.iter().map(|own| &own.source).collect();
         self.stacks.retain(|own| own.chart.is_none() && !sources.contains(&own.source));
         self.stacks.extend(planned.stacks);
+        self.moves = planned.moves;
         self.undoes = planned.undoes;
         self.plans += 1;
         self.operations.extend(operation.map(str::to_owned));
@@ -161,6 +178,12 @@ impl ApplyReport {
     /// Whether the plans were those of a single forma.
     pub(super) fn is_of_one_forma(&self) -> bool {
         self.stacks.iter().all(|own| own.chart.is_some())
+    }
+
+    /// The labels of the stacks; none for a single forma.
+    pub(super) fn labels(&self) -> Vec<String> {
+        let of_formae = self.stacks.iter().filter(|own| own.chart.is_none());
+        of_formae.filter_map(|own| own.stack.clone()).collect()
     }
 
     /// The number of plans that were started.
@@ -197,7 +220,14 @@ impl ApplyReport {
             if is_planned && failed.contains(formwork_forma::stack_id(&project, stack).as_str()) {
                 own.outcome = Outcome::Failed;
             } else if own.outcome == Outcome::Stopped {
-                let updates: Vec<_> = updates.iter().filter(|update| update.stack_name == *stack).collect();
+                let is_own = |update: &&CommandUpdate| {
+                    let mut lost = self.moves.iter().filter(|moved| moved.from == *stack);
+                    update.stack_name == *stack
+                        || lost.any(|moved| {
+                            moved.to == update.stack_name && moved.label == update.resource_label
+                        })
+                };
+                let updates: Vec<_> = updates.iter().filter(is_own).collect();
                 own.outcome = match Outcome::of_updates(&updates) {
                     Outcome::Finished if is_unclear => Outcome::Stopped,
                     outcome => outcome,

@@ -19,7 +19,7 @@ use crate::ui::{json, say};
 use formwork_api::view::{Outcome, decode};
 use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem};
 use formwork_client::session::{Involvement, Planned};
-use formwork_core_model::{OperationStatus, WireCode};
+use formwork_core_model::{OperationStatus, ProjectId, WireCode};
 use formwork_diagnostics::clean;
 use serde_json::{Value, json};
 
@@ -297,17 +297,26 @@ pub(super) async fn follow(
     operation: &str,
     next: Option<NextStep<'_>>,
 ) -> Result<Option<Exit>, CommandError> {
-    Ok(follow_to_end(session, operation, next).await?.early_exit())
+    Ok(follow_to_end(session, operation, next, &[]).await?.early_exit())
 }
 
-/// Like [`follow`], and also tells whether the operation has succeeded.
+/// Like [`follow`], and also tells whether the operation has succeeded. The resources of these `stacks` are shown with
+/// their stack's label.
 pub(super) async fn follow_to_end(
     session: &Session,
     operation: &str,
     next: Option<NextStep<'_>>,
+    stacks: &[String],
 ) -> Result<Followed, CommandError> {
     let involvement = if next.is_some() { Involvement::Started } else { Involvement::Found };
-    follow_with(Progress::new(session.progress()), session, operation, involvement, next).await
+    let mut progress = Progress::new(session.progress());
+    // An event has only the id of its stack, which depends on the project.
+    if !stacks.is_empty()
+        && let Ok(found) = session.client().get_operation(operation).await
+    {
+        progress.name_stacks(&ProjectId::from(found.project_id.as_str()), stacks);
+    }
+    follow_with(progress, session, operation, involvement, next).await
 }
 
 /// [`follow`] for the restore of an apply that this command has started. Its report says what comes next.

@@ -5,7 +5,7 @@
 use super::answer::{exit_code, print_decoded, print_output, send_request};
 use super::applied_outputs;
 use super::apply_report::{ApplyReport, PlannedStacks};
-use super::deploy::{follow, unknown_outcomes};
+use super::deploy::{follow_to_end, unknown_outcomes};
 use super::incomplete_rollback::{fail_as_incomplete, is_incomplete_rollback};
 use crate::args::{self, FormaDecisions, FormaOutput, PlanFormat, ReviewId, StateScope, Verdict};
 use crate::context::context;
@@ -408,7 +408,17 @@ async fn preview(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -
     check_environment(&review, "apply")?;
     show(&id.output, &response, false)?;
     let (exit, cause) = match review.status.as_str() {
-        "approved" => return check_approved(session, id, decisions).await,
+        "approved" => {
+            let exit = check_approved(session, id, decisions).await?;
+            if exit != Exit::Done || review.waiting.is_empty() {
+                return Ok(exit);
+            }
+            let waiting = lines(&review.waiting.join(", "));
+            say(format_args!(
+                "review apply: would not finish, because these wait and need a review of their own afterwards: {waiting}"
+            ));
+            return Ok(Exit::Failed);
+        }
         "pending" => (Exit::Unauthorised, format!("is not approved yet; {}", how_to_approve(&review))),
         "applied" => (Exit::Drifted, format!("was already {}", lines(&shown::status(&review)))),
         "outdated" => (Exit::Drifted, "is outdated; submit the plan again".to_owned()),
@@ -544,7 +554,9 @@ pub(super) async fn follow_applied(
         report.set_document(response.clone());
         return report.conclude(Exit::Done, &id.output, &advice);
     };
-    if let Some(exit) = follow(session, operation, Some(NextStep::Replan(&again))).await? {
+    let followed =
+        follow_to_end(session, operation, Some(NextStep::Replan(&again)), &report.labels()).await?;
+    if let Some(exit) = followed.early_exit() {
         return Ok(exit);
     }
     let apply = operation;

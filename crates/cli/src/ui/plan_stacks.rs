@@ -21,6 +21,11 @@ pub(crate) fn changed(planned: &Plan) -> BTreeSet<&str> {
     Summary::of(planned).stacks
 }
 
+/// The changes that move a resource to another stack, each after the stack that loses it.
+pub(crate) fn moves(planned: &Plan) -> impl Iterator<Item = (&str, &Change)> {
+    planned.changes.iter().filter_map(|change| Some((plan_summary::former_stack(change)?, change)))
+}
+
 /// A line for each stack in the plan's order, then one for each that waits. None for the plan of a single forma.
 pub(super) fn lines(planned: &Plan, summary: &Summary<'_>, style: Styles) -> Vec<StackLine> {
     let mut lines = Vec::new();
@@ -32,13 +37,19 @@ pub(super) fn lines(planned: &Plan, summary: &Summary<'_>, style: Styles) -> Vec
     for setting in &summary.settings {
         settings.entry(setting.stack.as_deref()).or_default().push(setting);
     }
+    let moves: Vec<_> = moves(planned).collect();
     let listed: Vec<&str> = planned.parts.iter().flat_map(|part| &part.stacks).map(String::as_str).collect();
     // A plan may also update the dependents in stacks that are not listed.
     let others = summary.stacks.iter().filter(|stack| !listed.is_empty() && !listed.contains(stack));
     for stack in listed.iter().chain(others).copied() {
         let text = if summary.stacks.contains(stack) {
             let changes = changes.remove(&Some(stack)).unwrap_or_default();
-            plan_summary::count(&changes, &settings.remove(&Some(stack)).unwrap_or_default(), style.error)
+            let settings = settings.remove(&Some(stack)).unwrap_or_default();
+            let moved = moves.iter().filter(|(former, _)| *former == stack).count();
+            let moved = (moved > 0).then(|| format!("{moved} to move out"));
+            let own =
+                Some(plan_summary::count(&changes, &settings, style.error)).filter(|own| !own.is_empty());
+            moved.into_iter().chain(own).collect::<Vec<_>>().join(" · ")
         } else {
             "no changes".style(style.quiet).to_string()
         };
@@ -146,6 +157,16 @@ mod tests {
         Summary   2 to update · 1 to delete · 1 output to change · 1 unchanged · 2 formae waiting
           delete  File  app/f
         ");
+    }
+
+    #[test]
+    fn a_stack_that_loses_a_moved_resource_changes() {
+        let mut moved = change("b", "update");
+        moved["moved_from"] = json!({ "stack": "a" });
+        let planned = json!({ "changes": [moved], "parts": [part("a"), part("b")] });
+        assert!(text(&planned).contains("  a   1 to move out\n  b   1 to move\n"), "{}", text(&planned));
+        let planned: Plan = formwork_api::view::decode(&planned).expect("a plan");
+        assert_eq!(changed(&planned), BTreeSet::from(["a", "b"]));
     }
 
     #[test]

@@ -116,9 +116,12 @@ impl<'a> Summary<'a> {
         if settings.is_empty() && changed().next().is_none() {
             settings = planned.settings.iter().collect();
         }
+        let is_listed =
+            |stack: &&str| planned.parts.iter().flat_map(|part| &part.stacks).any(|own| own == *stack);
         let stacks = changed()
             .filter_map(stack_of)
             .chain(settings.iter().filter_map(|setting| setting.stack.as_deref()))
+            .chain(changed().filter_map(former_stack).filter(is_listed))
             .collect();
         let created_at = changed()
             .filter(|change| change.effect.shown_action == ShownAction::Create)
@@ -411,6 +414,11 @@ fn wrapped(mut names: &[&str], most: usize) -> Vec<String> {
 /// Whether an action deletes an object. A replacement does.
 fn deletes(action: &ShownAction) -> bool {
     Risk::of(action).is_some_and(Risk::deletes)
+}
+
+/// The stack that a change moves its resource out of.
+pub(super) fn former_stack(change: &Change) -> Option<&str> {
+    change.details.moved_from.get("stack").map(String::as_str)
 }
 
 /// The stack of a change; targets are in none.

@@ -575,7 +575,8 @@ impl PlanWorkflow<'_> {
             return Ok(Exit::Done);
         };
         drop(started);
-        let followed = follow_to_end(session, operation, Some(self.retry_advice(request))).await?;
+        let followed =
+            follow_to_end(session, operation, Some(self.retry_advice(request)), &report.labels()).await?;
         if let Some(exit) = followed.early_exit() {
             return Ok(exit);
         }

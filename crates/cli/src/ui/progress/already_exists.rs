@@ -37,18 +37,18 @@ impl ExistingObjects {
         self.was_empty = !steps.is_empty() && steps.iter().all(is_new);
     }
 
-    /// Records the event's resource, if its create failed with `ALREADY_EXISTS`.
-    pub(super) fn note_failure(&mut self, event: &OperationEvent) {
+    /// Records the event's resource under this name, if its create failed with `ALREADY_EXISTS`.
+    pub(super) fn note_failure(&mut self, event: &OperationEvent, name: String) {
         let error =
             event.error.as_ref().filter(|error| error.code == OperationErrorCode::AlreadyExists.as_str());
         // A replacement has an object already, so it cannot import another.
-        if let (Some(error), Some(label), EventAction::Create) = (error, &event.logical_id, event.action) {
+        if let (Some(error), Some(_), EventAction::Create) = (error, &event.logical_id, event.action) {
             self.is_template = event.formation_id.starts_with("form_");
             let namespace = event.resource_type.as_deref().and_then(|type_name| type_name.split("::").next());
             if !self.is_template && namespace == Some("K8S") {
                 self.in_kubernetes += 1;
             } else {
-                self.found.push((label.clone(), error.known_meta().existing_id));
+                self.found.push((name, error.known_meta().existing_id));
             }
         }
     }

@@ -12,7 +12,7 @@ use crate::ui::style::Styles;
 use crate::ui::{object_id, text};
 use bar::Bar;
 use formwork_api::{OperationEnd, OperationEvent, PlannedStep, WaitingFor};
-use formwork_core_model::{EventAction, EventStatus, OperationStatus};
+use formwork_core_model::{EventAction, EventStatus, OperationStatus, ProjectId};
 use formwork_diagnostics::clean;
 use indexmap::IndexMap;
 use screen::{Line, Screen};
@@ -60,6 +60,8 @@ pub(crate) struct Progress {
     places: Option<HashMap<(String, String), String>>,
     /// The resources that are only removed from the state, for the steps that fail or are skipped; read with `places`.
     forgets: HashSet<(String, String)>,
+    /// The labels of the stacks that are shown with their resources, by id.
+    stacks: HashMap<String, String>,
     ticker: tokio::time::Interval,
 }
 
@@ -130,6 +132,7 @@ impl Progress {
             waiting: waiting_deletes::WaitingDeletes::default(),
             places: None,
             forgets: HashSet::new(),
+            stacks: HashMap::new(),
             ticker,
         }
     }
@@ -147,6 +150,20 @@ impl Progress {
     /// Records whether the state is this machine's own, which the advice after a failure may mention.
     pub(crate) fn set_local(&mut self, is_local: bool) {
         self.existing.is_local = is_local;
+    }
+
+    /// Shows the resources of these stacks as `STACK/LABEL`.
+    pub(crate) fn name_stacks(&mut self, project: &ProjectId, labels: &[String]) {
+        let id = |label: &str| formwork_forma::stack_id(project, label).as_str().to_owned();
+        self.stacks = labels.iter().map(|label| (id(label), label.clone())).collect();
+    }
+
+    /// The name by which an event's resource is shown.
+    fn name_of(&self, event: &OperationEvent) -> String {
+        let label = event.logical_id.as_deref().unwrap_or_default();
+        self.stacks
+            .get(&event.formation_id)
+            .map_or_else(|| label.to_owned(), |stack| format!("{stack}/{label}"))
     }
 
     /// Sets the steps that the bar counts. Call it before the first event.
@@ -200,12 +217,13 @@ impl Progress {
             Mode::Plain | Mode::Live | Mode::Failures => {}
         }
         let Some(label) = &event.logical_id else { return };
+        let name = self.name_of(event);
         if let Some(line) = run_log::line_of(event) {
             // The next tick redraws, since a script may print thousands of lines at once.
-            return self.log_line(event, label, &line);
+            return self.log_line(event, &name, &line);
         }
         let kind = event.resource_type.as_deref().unwrap_or_default();
-        let subject = |action: &str| clean(&format!("{action} {kind} {label}"));
+        let subject = |action: &str| clean(&format!("{action} {kind} {name}"));
         let planned = subject(action_name(event));
         match event.status {
             EventStatus::Started => self.step_started(event, planned),
@@ -215,7 +233,7 @@ impl Progress {
                     .active
                     .shift_remove(&active_key(event, &planned))
                     .map(|active| active.since.elapsed());
-                self.end_log(event, label);
+                self.end_log(event, &name);
                 self.bar.finish(event);
                 let forgets = event.is_forget()
                     || event.action == EventAction::Delete
@@ -289,7 +307,8 @@ impl Progress {
                 let why = clean(&format!("{why}{place}"));
                 self.print_marked("✗", self.style.error, &format!("{subject}{took}  {why}"));
                 self.failures.push(subject.to_owned());
-                self.existing.note_failure(event);
+                let name = self.name_of(event);
+                self.existing.note_failure(event, name);
                 self.waiting.note(event);
                 self.unknown.extend(event.error.as_ref().and_then(unknown_outcome::name));
             }

@@ -67,6 +67,21 @@ impl Team {
 }
 
 #[test]
+fn the_dry_run_of_a_review_fails_like_its_apply_while_a_stack_waits() {
+    use crate::projects::all_formae::{forma, output};
+    let team @ Team { home, ada, bob, .. } = &Team::new();
+    let out = home.path().join("listed");
+    std::fs::create_dir(&out).expect("created");
+    home.write("formwork.json", r#"{"id": "site-1", "formae": ["db.pkl", "audit.pkl"]}"#);
+    home.write("db.pkl", forma(&out, "db", "5432"));
+    home.write("audit.pkl", forma(&out, "audit", &output("db", "sum")));
+    let id = team.submit(ada, "plan --all --submit");
+    team.by(bob, &format!("review approve {id}")).ok();
+    team.refuses(bob, &format!("review apply {id} --dry-run"), 1, "of their own afterwards: audit.pkl");
+    assert!(!out.join("db").exists());
+}
+
+#[test]
 fn a_narrow_requirement_restricts_only_the_stacks_inside_its_objects() {
     let home = project();
     let root = home.path().join("shared");
