@@ -154,7 +154,7 @@ pub(super) async fn load_for_destroy(
 pub(super) async fn apply(session: &Session, arguments: &FormaApply) -> Result<Exit, CommandError> {
     let mut report = ApplyReport::default();
     let exit = Box::pin(run_rounds(session, arguments, &mut report)).await;
-    let exit = exit.inspect_err(|_| report.print_stacks())?;
+    let exit = exit.inspect_err(|_| report.print_stacks()).map_err(CommandError::of_all_formae)?;
     let given = &arguments.forma;
     let again = format!(
         "{} apply{}{}{}",

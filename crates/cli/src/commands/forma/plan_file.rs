@@ -36,6 +36,20 @@ pub(super) fn read(path: &Path) -> Result<String, CommandError> {
     Ok(read_text(path, LIMIT)?)
 }
 
+/// Whether a plan was made with `--all`. The server reports a text that is no plan.
+pub(super) fn has_parts(text: &str) -> bool {
+    #[derive(serde::Deserialize)]
+    struct Saved {
+        composition: Composition,
+    }
+    #[derive(serde::Deserialize)]
+    struct Composition {
+        #[serde(rename = "Parts")]
+        parts: Vec<serde::de::IgnoredAny>,
+    }
+    serde_json::from_str::<Saved>(text).is_ok_and(|saved| !saved.composition.parts.is_empty())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
