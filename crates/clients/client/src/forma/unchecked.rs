@@ -34,16 +34,18 @@ pub struct Checked {
 /// The forma has an error that does not depend on a lookup.
 pub fn check(context: &Context, input: &FormaInput<'_>) -> Result<Checked, LoadError> {
     let (evaluated, unchecked) =
-        check_with(context, input, &Lookups::standing_in(), |context| load(context, input))?;
+        check_with(context, input, &Lookups::standing_in(), |context| load(context, input), true)?;
     Ok(Checked { evaluated, unchecked })
 }
 
-/// [`check`] with the caller's way to load the forma, and its `lookups`, which stand in. Also returns the unchecked ones.
+/// [`check`] with the caller's way to load the forma, and its `lookups`, which stand in. Also returns the unchecked ones,
+/// and names them in a warning if `warns`.
 pub(super) fn check_with<T>(
     context: &Context,
     input: &FormaInput<'_>,
     lookups: &Lookups,
     load: impl FnOnce(&Context) -> Result<T, LoadError>,
+    warns: bool,
 ) -> Result<(Option<T>, Vec<String>), LoadError> {
     let loaded = load(&context.clone().with_lookups(lookups));
     let unchecked = lookups.unanswered();
@@ -71,16 +73,25 @@ pub(super) fn check_with<T>(
     if found.has_errors() {
         return Err(LoadError::Invalid { diagnostics: found, map });
     }
+    if warns {
+        found.push(unchecked_warning(&unchecked, evaluated.is_some()));
+    }
+    if found.iter().next().is_some() {
+        context.notify(Notice::Warnings { diagnostics: &found, map: &map });
+    }
+    Ok((evaluated, unchecked))
+}
+
+/// The warning that names the lookups which were not performed.
+pub(super) fn unchecked_warning(unchecked: &[String], is_complete: bool) -> Diagnostic {
     let message = format!("Nothing that depends on these lookups was checked: {}", unchecked.join(", "));
     let mut warning =
         not_checked(Diagnostic::warning(DiagnosticCode::EvaluationFailed, Path::root(), message));
-    if evaluated.is_none() {
+    if !is_complete {
         warning = warning
             .note("the forma is incomplete without them, so its plugins' rules were not checked either");
     }
-    found.push(warning.hint("`formwork plan` performs the lookups, and checks everything"));
-    context.notify(Notice::Warnings { diagnostics: &found, map: &map });
-    Ok((evaluated, unchecked))
+    warning.hint("`formwork plan` performs the lookups, and checks everything")
 }
 
 /// Drops the notices of a repeated evaluation, which the first one has sent.

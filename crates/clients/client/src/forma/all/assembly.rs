@@ -9,13 +9,14 @@ use super::graph::{Graph, Name};
 use super::planned::Planned;
 use super::root_inputs::RootInput;
 use super::{AllFormae, AllInput, Member};
-use crate::context::{BoxFuture, Context};
+use crate::context::{BoxFuture, Context, Notice};
 use crate::error::{AllError, LoadError};
 use crate::forma::Evaluated;
 use crate::forma::shared_variables::SharedVariables;
+use crate::forma::unchecked::unchecked_warning;
 use crate::lookups::{LookupTrace, Lookups, StackSource, for_each_referent};
 use formwork_api::StackOutputs;
-use formwork_core_model::RefTarget;
+use formwork_core_model::{Diagnostics, RefTarget, SourceMap};
 use formwork_forma::{Awaited, Forma, LookupKind, MergeError, Waiting};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -173,6 +174,19 @@ impl<'a> Assembly<'a> {
             }
         }
         self.applied = Some(applied);
+    }
+
+    /// Warns of the lookups that a check has not performed. Those of a listed forma's outputs are how a project is meant
+    /// to be linked, so they get no warning.
+    pub(super) fn warn_of_unchecked(&self) {
+        let stacks = self.positions().flat_map(|at| self.graph.stacks(at));
+        let own: BTreeSet<String> = stacks.map(|stack| LookupKind::Stack.subject(stack)).collect();
+        let others: Vec<String> = self.evaluator.unchecked.difference(&own).cloned().collect();
+        if !others.is_empty() {
+            let mut found = Diagnostics::default();
+            found.push(unchecked_warning(&others, self.entries.iter().all(|entry| entry.is_evaluated)));
+            self.context.notify(Notice::Warnings { diagnostics: &found, map: &SourceMap::default() });
+        }
     }
 
     /// The result, and the lookups that a check has not performed.

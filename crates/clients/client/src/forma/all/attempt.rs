@@ -141,7 +141,7 @@ impl<'a> Evaluator<'a> {
         let lookups = Lookups::standing_in().for_forma(&gate);
         let input = self.input_for(listed);
         let load = |context: &Context| load_shared(context, &input, &mut self.variables);
-        let ending = match check_with(&listed.context, &input, &lookups, load) {
+        let ending = match check_with(&listed.context, &input, &lookups, load, false) {
             Ok((forma, unchecked)) => {
                 self.unchecked.extend(unchecked);
                 forma.map_or(Ending::Unchecked, |forma| Ending::Evaluated(Box::new(forma)))

@@ -148,6 +148,7 @@ pub fn load_all_as_applied<'a>(
 pub fn check_all(context: &Context, input: AllInput<'_>) -> Result<CheckedAll, AllError> {
     let mut assembly = Assembly::new(context, input, &Lookups::default(), Purpose::Check)?;
     assembly.advance()?;
+    assembly.warn_of_unchecked();
     let (AllFormae { evaluated, members, .. }, unchecked) = assembly.finish()?;
     Ok(CheckedAll { evaluated: evaluated.forma.is_merged().then_some(evaluated), members, unchecked })
 }
