@@ -68,7 +68,9 @@ fn outcomes(document: &Value) -> Vec<String> {
 #[test]
 fn a_failure_stops_only_its_dependents_and_the_next_apply_completes_them() {
     let home = estate();
-    run(&home, "validate --all").ok();
+    let validated = run(&home, "validate --all").ok();
+    assert!(!validated.stderr.contains("warning"), "{}", validated.stderr);
+    assert!(validated.stdout.contains("without its lookups"), "{}", validated.stdout);
     let plan = run(&home, "plan --all --detailed-exitcode").exits(10).stdout;
     // The lines before these have the path of the home.
     golden!("plan_of_all_formae", &plan[plan.find("  ? looked up").expect("a lookup")..]);
@@ -78,6 +80,7 @@ fn a_failure_stops_only_its_dependents_and_the_next_apply_completes_them() {
     let failed = run(&home, "apply --all --yes --json").exits(1);
     assert_eq!(outcomes(&failed.json()), ["app failed", "audit finished", "db finished", "report skipped"]);
     assert!(failed.stderr.contains("then `formwork apply --all`"), "{}", failed.stderr);
+    assert!(failed.stderr.contains("failed: create LOCAL::FS::File app/app\n"), "{}", failed.stderr);
 
     fs::remove_dir(&obstacle).expect("removed");
     let completed = run(&home, "apply --all --yes --json").ok().json();
@@ -134,6 +137,42 @@ fn a_plan_file_does_not_cover_the_stacks_that_waited() {
     let (_, ending) = applied.stderr.rsplit_once("\n\nResult\n").expect("the result");
     golden!("end_of_an_apply_with_waiting_stacks", ending);
     assert!(content(&home, "app").is_some() && content(&home, "audit").is_none());
+    says(&home, "apply --plan first.plan --yes", 3, "run `formwork plan --all`");
+}
+
+#[test]
+fn validation_warns_of_a_lookup_of_a_stack_that_is_not_listed() {
+    let home = estate();
+    declare(&home, "audit", &output("other", "value"));
+    says(&home, "validate --all", 0, "was checked: the outputs of the stack `other`\n");
+}
+
+#[test]
+fn a_reference_to_a_resource_that_another_forma_lacks_has_a_remedy() {
+    let home = project(r#"{"id": "site-1", "formae": ["db.pkl", "app.pkl"]}"#);
+    let out = home.path().join("site/out");
+    home.write("site/db.pkl", forma(&out, "db", "5432"));
+    let reference = r#"content = new fs.FileResolvable { label = "gone"; stack = "db" }.sha256"#;
+    home.write("site/app.pkl", forma(&out, "app", "").replace("content = text", reference));
+    let stderr = run(&home, "plan --all").exits(1).stderr;
+    assert!(stderr.contains("'db/gone' does not exist in the forma of its stack"), "{stderr}");
+    assert!(stderr.contains("remove the reference too"), "{stderr}");
+}
+
+#[cfg(feature = "terraform")]
+#[test]
+fn the_first_command_on_a_new_root_has_the_plugin_that_runs_it() {
+    let home = project(r#"{"id": "site-1", "formae": ["main.pkl"]}"#);
+    fs::create_dir(home.path().join("site/shop")).expect("created");
+    home.write("site/shop/main.tf", r#"resource "terraform_data" "x" {}"#);
+    let source = r#"amends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@formae/terraform.pkl"
+local root = new terraform.RootDirectory { path = "shop" }
+forma { new formae.Stack { label = "shop" }; new formae.Target { label = "shop"; config = root.config }; root }
+"#;
+    home.write("site/main.pkl", source);
+    says(&home, "FORMWORK_TERRAFORM=/nonexistent validate --all", 0, "its Terraform root was not validated");
 }
 
 #[test]

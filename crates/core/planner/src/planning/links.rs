@@ -6,7 +6,8 @@ use crate::graph::{
     Csr, MAX_SUGGESTIONS, dependency_cycle, kahn, narrow, self_reference, shortest_cycle, unknown_reference,
 };
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, Expr, ExprLeaf, Part, Path, Ref, RefTarget,
+    Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, Expr, ExprLeaf, Part, Path, Ref,
+    RefTarget,
 };
 
 /// The dependencies of each declared resource.
@@ -193,10 +194,30 @@ impl Linker<'_, '_> {
                 let suggest = self.found.error_count() < MAX_SUGGESTIONS;
                 let nodes = self.world.nodes.iter().filter(|other| suggest && other.stack == node.stack);
                 let labels = nodes.map(|other| other.resource.label.as_str());
-                Diagnostic { detail: if_missing, ..unknown_reference(to, labels, path, source) }
+                let error = Diagnostic { detail: if_missing, ..unknown_reference(to, labels, path, source) };
+                explain_undeclared(error, to, self.world.request.desired, node.stack)
             }
         });
     }
+}
+
+/// Rewords the error for the missing resource `to`, if the request declares its stack and that is not the one at `own`.
+pub(crate) fn explain_undeclared(
+    mut error: Diagnostic,
+    to: &str,
+    desired: &Desired,
+    own: usize,
+) -> Diagnostic {
+    let Some(DiagnosticDetail::MissingInStack { stack }) = &error.detail else { return error };
+    if desired.stacks.iter().position(|other| *other.key.name == **stack).is_none_or(|at| at == own) {
+        return error;
+    }
+    error.message = format!("Referenced resource '{to}' does not exist in the forma of its stack");
+    error.hint.get_or_insert_with(|| {
+        "declare it there, or correct this reference. To delete the resource, remove the reference too"
+            .to_owned()
+    });
+    error
 }
 
 /// The error for a label that several resources have.

@@ -1,7 +1,7 @@
 //! The stacks of a plan, with their outputs and metadata.
 
 use super::inputs::{Binder, Slots};
-use super::links::{for_each_ref, missing_in_stack, several, target_text};
+use super::links::{explain_undeclared, for_each_ref, missing_in_stack, several, target_text};
 use super::request_index::{Referent, RequestIndex};
 use super::resolve::{SecretSource, is_never_reported};
 use crate::graph::unknown_reference;
@@ -88,7 +88,8 @@ pub(super) fn report_outputs(world: &RequestIndex<'_>, found: &mut Diagnostics) 
                         let nodes = world.nodes.iter().filter(|node| node.stack == at);
                         let labels = nodes.map(|node| node.resource.label.as_str());
                         let detail = missing_in_stack(&reference.to);
-                        found.push(Diagnostic { detail, ..unknown_reference(&to, labels, &path, source) });
+                        let error = Diagnostic { detail, ..unknown_reference(&to, labels, &path, source) };
+                        found.push(explain_undeclared(error, &to, world.request.desired, at));
                     }
                 }
             });
