@@ -209,3 +209,21 @@ async fn a_later_submission_supersedes_the_first_although_it_changes_other_stack
         submit(&world, together(&world, vec![file("a.pkl", "a", 1), file("b.pkl", "b", 2)], &[])).await;
     assert_eq!(second.supersedes, [first.id]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stack_that_will_not_exist_gives_no_outputs() {
+    let world = world().await;
+    let request = |count: usize| {
+        let mut files = vec![file("c.pkl", "c", count), file("b.pkl", "b", 1)];
+        files[0].1["Outputs"] = json!({ "port": 5432 });
+        files[1].1["Lookups"] =
+            json!([{ "Kind": "stack", "Name": "c", "Arguments": null, "Values": { "port": 5432 } }]);
+        together(&world, files, &[])
+    };
+    let never_created = world.control.formae().plan(&world.admin, &request(0)).await.unwrap_err();
+    apply(&world, request(1)).await;
+    let emptied = world.control.formae().plan(&world.admin, &request(0)).await.unwrap_err();
+    for error in [never_created, emptied] {
+        assert!(format!("{error:?}").contains("the stack has no resources"), "{error:?}");
+    }
+}

@@ -105,6 +105,11 @@ impl OutputForecast<'_> {
             if lookup.kind != LookupKind::Stack || !own.contains(&lookup.name) {
                 continue;
             }
+            if self.leaves_no_stack(&lookup.name).await? {
+                let why = "the stack has no resources, so it does not exist after this plan";
+                let hint = "declare a resource in it, or move its values to a module that the formae import";
+                return Err(too_early(lookup, why, hint));
+            }
             let planned = self.of_stack(&lookup.name, &mut rows).await?;
             if !lookup.agrees_with(&lookup.wanted_of(&planned)) {
                 let why = "this plan gives them other values than the forma was evaluated with";
@@ -112,6 +117,25 @@ impl OutputForecast<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Whether a stack is declared without resources, and so is not created, or is emptied and ends.
+    async fn leaves_no_stack(&self, label: &str) -> Result<bool, ControlError> {
+        if self.forma.resources.iter().any(|resource| *resource.stack == *label) {
+            return Ok(false);
+        }
+        let plan = &self.planned.plan;
+        let id = stack_id(&plan.project, label);
+        if self.reader.object(id.as_str()).await?.is_none() {
+            return Ok(plan.steps.iter().all(|step| step.stack != id));
+        }
+        let is_removed = |row: &Row| {
+            let mut own = plan.steps.iter().filter(|step| step.row.existing() == Some(&row.id));
+            own.any(|step| matches!(step.action, Action::Delete { .. } | Action::Forget))
+        };
+        let mut rows = self.reader.rows(&id).await?;
+        rows.retain(Row::is_live);
+        Ok(!rows.is_empty() && rows.iter().all(is_removed))
     }
 
     /// The outputs of a stack in the order of a lookup's answer, which has the declared secrets last.
