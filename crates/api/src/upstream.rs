@@ -43,4 +43,7 @@ pub struct ChangedUpstream {
     pub upstream: Option<String>,
     /// The names of the changed outputs, and the changed referenced values as `label.property`.
     pub values: Vec<String>,
+    /// Whether the values only may have changed: the upstream's apply has not succeeded, or they were too large to keep.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub uncertain: bool,
 }

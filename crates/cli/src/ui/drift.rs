@@ -66,8 +66,15 @@ fn render(found: &DriftReport, values: Values, style: Styles) -> String {
 fn behind(stack: &DriftReport, style: Styles) -> String {
     let mut text = String::new();
     for changed in &stack.behind {
+        let values = changed.values.join("`, `");
         let line = match &changed.upstream {
-            Some(name) => format!("behind `{name}`, which has changed `{}`", changed.values.join("`, `")),
+            Some(name) if changed.uncertain => {
+                format!(
+                    "may be behind `{name}`: `{values}` cannot be compared. First apply `{name}` to the end"
+                )
+            }
+            Some(name) => format!("behind `{name}`, which has changed `{values}`"),
+            None if changed.uncertain => "may be behind a hidden stack".to_owned(),
             None => "behind a hidden stack".to_owned(),
         };
         let _ = writeln!(text, "  {} {}", "!".style(style.warning), clean(&line));
@@ -300,7 +307,7 @@ mod tests {
 
     #[test]
     fn a_stack_that_is_behind_has_its_upstreams_and_the_command_to_type() {
-        let behind = json!([{ "upstream": "database-dev", "values": ["host", "port"] }, { "values": [] }]);
+        let behind = json!([{ "upstream": "database-dev", "values": ["host", "port"] }, { "values": [] }, { "upstream": "queue", "values": ["url"], "uncertain": true }]);
         let billing = json!({
             "stack": "billing-dev", "drifted": true, "checked": 1, "behind": behind, "source_file": "apps/billing.pkl",
         });
@@ -311,6 +318,7 @@ mod tests {
         billing-dev
           ! behind `database-dev`, which has changed `host`, `port`
           ! behind a hidden stack
+          ! may be behind `queue`: `url` cannot be compared. First apply `queue` to the end
               to catch up, run `formwork apply apps/billing.pkl` in its project
         ");
     }

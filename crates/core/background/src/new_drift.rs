@@ -58,7 +58,9 @@ impl Behind {
         rows: &[Row],
     ) -> Result<Option<Self>, ControlError> {
         let Some(record) = stacks.known_stack(project, label).await?.record else { return Ok(None) };
-        let upstreams = Upstreams::new(stacks, project).changed(&record.doc, rows).await?;
+        let mut upstreams = Upstreams::new(stacks, project).changed(&record.doc, rows).await?;
+        // Each apply of an upstream makes its outputs uncertain for a while, which is no news.
+        upstreams.retain(|upstream| !upstream.is_uncertain);
         if upstreams.is_empty() {
             return Ok(None);
         }
@@ -166,6 +168,7 @@ mod tests {
         let upstream = ChangedUpstream {
             name: Some("db".to_owned()),
             is_formation: false,
+            is_uncertain: false,
             values: ["port".to_owned()].into(),
         };
         let data = event_data("app", &[], &[upstream]);

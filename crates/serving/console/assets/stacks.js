@@ -45,7 +45,7 @@ const drift = ({ name, drifted }) =>
 
 /** @param {Stack} stack */
 const driftOrLag = (stack) => {
-  const upstreams = (stack.behind ?? []).map((it) => badge("orange", `Behind ${clean(it.upstream ?? "a hidden stack")}`));
+  const upstreams = (stack.behind ?? []).map((it) => badge("orange", `${it.uncertain ? "May be behind" : "Behind"} ${clean(it.upstream ?? "a hidden stack")}`));
   return upstreams.length ? html`<span class="badges">${stack.drifted ? drift(stack) : nothing}${upstreams}</span>` : drift(stack);
 };
 

@@ -210,3 +210,24 @@ async fn a_review_hides_the_users_that_its_reader_may_not_know() {
         assert_eq!(plan.contains("web"), is_named, "{plan}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_output_whose_apply_has_failed_does_not_count_as_unchanged() {
+    let world = World::with(Cloud::default(), database("5432", "north")).await;
+    world.apply(looking_up(&world, None).await).await.unwrap();
+    let mut edited = database("6432", "north");
+    edited["Stacks"][0]["Outputs"]["port"] = "6432".into();
+    world.provider.next(
+        Operation::Update,
+        "db0",
+        How::Refuse(OperationErrorCode::InvalidRequest, "no".into()),
+    );
+    let applied = world.control.formae().apply(&world.admin, world.request(edited)).await.unwrap();
+    world.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
+    assert_eq!(behind(&world).await, [r#"app < db {"port"}"#]);
+    let stacks = world.control.overview().stacks(&world.admin, None).await.unwrap();
+    assert!(stacks[0].behind[0].is_uncertain);
+
+    world.apply(database("5432", "north")).await.unwrap();
+    assert_eq!(behind(&world).await, NOBODY);
+}

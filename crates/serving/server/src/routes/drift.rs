@@ -161,6 +161,7 @@ pub(super) fn changed_upstream(upstream: &control::ChangedUpstream) -> wire::Cha
     let mut view = wire::ChangedUpstream::default();
     view.upstream.clone_from(&upstream.name);
     view.values = upstream.values.iter().cloned().collect();
+    view.uncertain = upstream.is_uncertain;
     view
 }
 

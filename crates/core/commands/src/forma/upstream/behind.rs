@@ -24,6 +24,8 @@ pub struct ChangedUpstream {
     /// Its name; `None` if it is gone, or the caller may not see it.
     pub name: Option<String>,
     pub is_formation: bool,
+    /// Whether the values cannot be compared, so that they only may have changed.
+    pub is_uncertain: bool,
     /// The names of the outputs, and the referenced values as `label.property`.
     pub values: BTreeSet<String>,
 }
@@ -50,8 +52,8 @@ impl ChangedUpstream {
     }
 }
 
-/// The names of changed values, by the name of their upstream and whether that is a formation.
-type ChangedValues = BTreeMap<(Option<String>, bool), BTreeSet<String>>;
+/// The names of changed values, by the name of their upstream, whether that is a formation, and whether they are uncertain.
+type ChangedValues = BTreeMap<(Option<String>, bool, bool), BTreeSet<String>>;
 
 /// A property of a row that would be sent another value now, because a resource of another stack has changed.
 pub(super) struct StaleValue {
@@ -101,16 +103,21 @@ impl<'a> Upstreams<'a> {
             stale.retain(|value| !doc.taken.accepted.contains(&value.mark));
             for StaleValue { sources, .. } in stale {
                 for (stack, value) in sources {
-                    let upstream = self.name_of(stack).await?;
-                    changed.entry(upstream).or_default().insert(value);
+                    let (name, is_formation) = self.name_of(stack).await?;
+                    changed.entry((name, is_formation, false)).or_default().insert(value);
                 }
             }
-            let upstream = |((name, is_formation), values)| ChangedUpstream { name, is_formation, values };
+            let upstream = |((name, is_formation, is_uncertain), values)| ChangedUpstream {
+                name,
+                is_formation,
+                is_uncertain,
+                values,
+            };
             Ok(changed.into_iter().map(upstream).collect())
         })
     }
 
-    /// The outputs that a stack has looked up, and for which a lookup would now get another answer.
+    /// The outputs that a stack has looked up, and for which a lookup would now get another answer, or may.
     async fn changed_outputs(&mut self, doc: &StackDoc) -> Result<ChangedValues, ControlError> {
         let mut changed = ChangedValues::new();
         let lookups: Vec<_> = doc.held_lookups().collect();
@@ -122,11 +129,11 @@ impl<'a> Upstreams<'a> {
                     PresentOutputs::read(self.reader, self.project, lookup.kind, &lookup.name).await?,
                 ),
             };
-            for name in looked_up_names(lookup) {
+            for name in looked_up_names(lookup, present) {
                 let now = present.get(name);
-                let used = used_value(lookup, name).filter(|used| !used.is_unknown());
-                if !now.is_unknown() && used.is_some_and(|used| !used.is_same(now)) {
-                    let upstream = (Some(lookup.name.clone()), is_formation);
+                if let Some(used) = used_value(lookup, name).filter(|used| !used.is_same(now)) {
+                    let is_uncertain = used.is_unknown() || now.is_unknown();
+                    let upstream = (Some(lookup.name.clone()), is_formation, is_uncertain);
                     changed.entry(upstream).or_default().insert(name.to_owned());
                 }
             }

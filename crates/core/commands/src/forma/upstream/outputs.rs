@@ -61,12 +61,12 @@ pub(super) fn used_value(lookup: &Lookup, name: &str) -> Option<OutputValue> {
     }
 }
 
-/// The names of the outputs that a recorded lookup has asked for or got.
-pub(super) fn looked_up_names(lookup: &Lookup) -> Vec<&str> {
+/// The names of the outputs that a recorded lookup has asked for or got. If its answer was not kept, any may be among them.
+pub(super) fn looked_up_names<'a>(lookup: &'a Lookup, present: &'a PresentOutputs) -> Vec<&'a str> {
     match (&lookup.arguments, &lookup.values) {
         (Json::Array(names), _) => names.iter().filter_map(Json::as_str).collect(),
         (_, Json::Object(values)) => values.keys().map(|key| unescaped_key(key)).collect(),
-        _ => Vec::new(),
+        _ => present.names().collect(),
     }
 }
 
