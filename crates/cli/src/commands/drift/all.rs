@@ -25,7 +25,8 @@ pub(super) async fn report(session: &Session, arguments: &Drift) -> Result<Value
     let forma = loaded.evaluated.forma;
     let mut whole = json!({ "drifted": false, "stacks": [] });
     for part in &forma.parts {
-        add(&mut whole, declared::report(session, arguments, &forma.alone(part)).await?);
+        let whole_stacks = if part.is_unevaluated { part.stacks.as_slice() } else { &[] };
+        add(&mut whole, declared::report(session, arguments, &forma.alone(part), whole_stacks).await?);
     }
     for member in loaded.members.iter().filter(|own| forma.parts.iter().all(|part| part.source != own.source))
     {

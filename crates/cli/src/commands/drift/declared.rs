@@ -10,17 +10,21 @@ use formwork_core_model::WireCode;
 use formwork_forma::Forma;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The labels that a stack's declared resources have or had, each with its type.
 type DeclaredLabels<'f> = BTreeSet<(&'f str, &'f str)>;
 
-/// Checks each stack of the forma, and combines the results in the format of a whole project's drift report.
+/// Checks each stack of the forma, and combines the results in the format of a whole project's drift report. In
+/// `whole_stacks`, undeclared resources count too.
 pub(super) async fn report(
     session: &Session,
     arguments: &Drift,
     forma: &Forma,
+    whole_stacks: &[Arc<str>],
 ) -> Result<Value, CommandError> {
-    let names: BTreeSet<&str> = forma.resources.iter().map(|resource| &*resource.stack).collect();
+    let mut names: BTreeSet<&str> = forma.resources.iter().map(|resource| &*resource.stack).collect();
+    names.extend(whole_stacks.iter().map(|label| &**label));
     let source = with_roots(session, arguments, Some(forma)).await?;
     let mut stacks = Vec::new();
     let mut busy = Vec::new();
@@ -43,6 +47,8 @@ pub(super) async fn report(
             busy.push(name);
         } else if has_failed(&answer, WireCode::ResourceNotFound) {
             warn(&format!("the stack `{name}` was not checked, because it has not been applied"));
+        } else if whole_stacks.iter().any(|label| **label == *name) {
+            stacks.push(answer?);
         } else {
             stacks.push(without_undeclared(answer?, &declared_in(forma, name)));
         }

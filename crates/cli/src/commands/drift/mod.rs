@@ -80,7 +80,7 @@ async fn report(
         (_, Some(formation), _) => {
             fetch(session, arguments, &format!("/formations/{}/drift", Client::segment(formation))).await?
         }
-        (None, None, Some(forma)) => declared::report(session, arguments, forma).await?,
+        (None, None, Some(forma)) => declared::report(session, arguments, forma, &[]).await?,
         (None, None, None) => {
             let found = fetch(session, arguments, "/drift").await?;
             warn_of_empty_environment(&found);

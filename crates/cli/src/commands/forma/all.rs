@@ -105,6 +105,14 @@ pub(in crate::commands) async fn load_as_applied(
     let _phase = activity::enter(Phase::Evaluating);
     let lookups = lookups::of_applied(session, project_id, take_over);
     let loaded = Box::pin(all::load_all_as_applied(&context(), input, &lookups)).await?;
+    for part in loaded.evaluated.forma.parts.iter().filter(|part| part.is_unevaluated) {
+        notice::warn(&format!(
+            "`{}` cannot be evaluated with the applied outputs, so all resources that the state has in `{}` are {}",
+            part.source,
+            part.stacks.join("`, `"),
+            if input.destroys { "part of this destroy" } else { "checked" }
+        ));
+    }
     if input.from.is_none() {
         warn_of_deleted_formae(session, project_id, &loaded.members).await;
     }

@@ -43,3 +43,36 @@ fn a_plan_names_the_consumer_and_drift_reports_it_until_it_is_applied() {
     home.run(&["apply", "--yes"]).ok();
     home.run(&["drift", "--detailed-exitcode"]).ok();
 }
+
+#[test]
+fn an_output_that_is_not_applied_yet_stops_neither_a_check_nor_a_destroy_of_all() {
+    let home = Home::new();
+    home.run(&["project", "init", ".", "--include", "local", "--yes"]).ok();
+    home.write("formwork.json", r#"{"id": "estate", "formae": ["database.pkl", "main.pkl", "app*.pkl"]}"#);
+    let reading =
+        |stack: &str, name: &str| forma(stack, &format!(r#"lookup.stack("database").outputs.{name}"#), "");
+    home.write("database.pkl", forma("database", "\"\"", r#"outputs { port = "5432" }"#));
+    home.write("main.pkl", reading("billing", "port"));
+    home.write("app.pkl", reading("app", "port"));
+    home.run(&["apply", "--all", "--yes"]).ok();
+
+    home.write("database.pkl", forma("database", "\"\"", r#"outputs { port = "5432"; host = "db" }"#));
+    home.write("main.pkl", reading("billing", "host"));
+    home.write("app2.pkl", reading("new", "host"));
+    home.write("billing.conf", "by hand");
+    let drift = home.run(&["drift", "--all", "--detailed-exitcode"]);
+    assert_eq!(drift.code, Some(10), "{}", drift.stderr);
+    assert!(drift.stderr.contains("1 changed (of 3 checked)"), "{}", drift.stderr);
+
+    // The stack that the file has applied is no longer the one that it names.
+    home.write("main.pkl", reading("invoices", "host"));
+    let refused = home.run(&["destroy", "--all", "--yes"]);
+    assert_eq!(refused.code, Some(1), "{}", refused.stderr);
+    assert!(refused.stderr.contains("destroy --stack billing"), "{}", refused.stderr);
+
+    home.write("main.pkl", reading("billing", "host"));
+    home.write("billing.conf", "5432");
+    home.run(&["destroy", "--all", "--yes"]).ok();
+    let left = home.run(&["drift"]);
+    assert!(left.stderr.contains("(of 0 checked)"), "{}", left.stderr);
+}

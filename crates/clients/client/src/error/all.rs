@@ -21,6 +21,11 @@ pub enum AllError {
     /// One forma cannot be loaded. `file` is its path in the project.
     #[error("cannot load `{file}`: {error}")]
     Load { file: String, error: Box<LoadError> },
+    /// A destroy cannot evaluate a forma, and the state does not prove that these stacks are exactly its own.
+    #[error(
+        "`{file}` cannot be evaluated with the applied outputs, and its stacks are not certain; nothing was destroyed"
+    )]
+    UncertainStacks { file: String, stacks: Vec<String> },
     /// The formae contradict each other, or a request about all of them has failed.
     #[error(transparent)]
     Whole(Box<LoadError>),
@@ -47,6 +52,14 @@ impl AllError {
             Self::Load { .. } | Self::Whole(_) => return None,
             Self::UnknownProperty { near, .. } => {
                 return near.as_ref().map(|near| format!("did you mean `{near}`?"));
+            }
+            Self::UncertainStacks { stacks, .. } => {
+                let commands: Vec<String> =
+                    stacks.iter().map(|stack| format!("`formwork destroy --stack {stack}`")).collect();
+                return Some(format!(
+                    "undo its edit, or first destroy those that are its own: {}",
+                    commands.join(", ")
+                ));
             }
             Self::NoProject => "run the command in the project, or name one forma",
             Self::NoFormae { .. } => r#"add them there, as in `"formae": ["network.pkl", "apps/*.pkl"]`"#,

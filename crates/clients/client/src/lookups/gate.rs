@@ -47,6 +47,7 @@ pub(crate) struct LookupTrace {
     pub(crate) targets: BTreeSet<String>,
     /// The addresses of the states that its roots read, and whose roots are in the checkout but have no stack.
     pub(crate) missing_states: BTreeSet<String>,
+    pub(crate) has_lookups: bool,
     pub(crate) reads_data: bool,
     /// The kind of the lookup that the server has rejected.
     pub(crate) rejected: Option<LookupKind>,
@@ -73,6 +74,7 @@ impl Gate {
     /// Records a lookup, and answers it if its stack is planned. `None` leaves it to the server.
     pub(super) fn admit(&self, kind: LookupKind, question: &LookupRequest) -> Result<Option<Lookup>, Stop> {
         let mut trace = self.trace();
+        trace.has_lookups = true;
         if kind == LookupKind::Data {
             trace.reads_data = true;
             trace.targets.extend(question.target.as_ref().and_then(Json::as_str).map(str::to_owned));

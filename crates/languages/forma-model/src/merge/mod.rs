@@ -177,6 +177,7 @@ impl Merger {
             lookups: forma.lookups,
             outputs: forma.outputs,
             has_ignored_outputs: forma.has_ignored_outputs,
+            is_unevaluated: false,
             path: self.sources.push("Parts", node),
         };
         for stack in forma.stacks {

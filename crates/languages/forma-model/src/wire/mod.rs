@@ -119,6 +119,7 @@ struct DeclaredPart {
     outputs: IndexMap<Arc<str>, Json>,
     output_stack: Option<Arc<str>>,
     has_ignored_outputs: bool,
+    is_unevaluated: bool,
 }
 
 #[derive(Default, Deserialize)]
@@ -378,6 +379,7 @@ impl Reader<'_> {
             outputs: self.outputs(part.outputs, &path)?,
             output_stack: part.output_stack,
             has_ignored_outputs: part.has_ignored_outputs,
+            is_unevaluated: part.is_unevaluated,
             path,
         })
     }

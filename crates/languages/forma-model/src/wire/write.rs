@@ -163,6 +163,7 @@ fn part(forma: &Forma, part: &crate::Part, secrets: Secrets) -> Json {
         ("Outputs", outputs(&part.outputs, secrets)),
         ("OutputStack", json!(part.output_stack)),
         ("HasIgnoredOutputs", json!(part.has_ignored_outputs.then_some(true))),
+        ("IsUnevaluated", json!(part.is_unevaluated.then_some(true))),
     ])
 }
 

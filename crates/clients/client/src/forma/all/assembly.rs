@@ -16,9 +16,9 @@ use crate::forma::shared_variables::SharedVariables;
 use crate::forma::unchecked::unchecked_warning;
 use crate::lookups::{LookupTrace, Lookups, StackSource, for_each_referent};
 use formwork_api::StackOutputs;
-use formwork_core_model::{Diagnostics, RefTarget, SourceMap};
-use formwork_forma::{Awaited, Forma, LookupKind, MergeError, Waiting};
-use serde_json::Value;
+use formwork_core_model::{Diagnostics, ProjectId, RefTarget, SourceMap};
+use formwork_forma::{Awaited, Forma, LookupKind, MergeError, Waiting, wire};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -304,8 +304,9 @@ impl<'a> Assembly<'a> {
         let sources = (is_new && self.evaluator.purpose == Purpose::Apply).then(|| self.sources(at));
         let Attempt { ending, trace } = self.evaluator.attempt(&self.entries[at].listed, sources.as_ref());
         let may_be_early = trace.reads_data && self.evaluator.purpose == Purpose::Apply;
+        let may_pass = may_be_early || trace.rejected.is_some() || self.may_be_edited(&ending, &trace);
         let ending = match ending {
-            Ending::Failed(error) if is_new && !may_be_early && trace.rejected.is_none() => {
+            Ending::Failed(error) if is_new && !may_pass => {
                 return Err(self.failure(at, error));
             }
             ending => ending,
@@ -326,6 +327,13 @@ impl<'a> Assembly<'a> {
             None => self.outline(at),
         }
         Ok(())
+    }
+
+    /// Whether an evaluation with the applied answers may have failed only because the formae were edited since.
+    fn may_be_edited(&self, ending: &Ending, trace: &LookupTrace) -> bool {
+        let is_invalid =
+            matches!(ending, Ending::Failed(error) if matches!(**error, LoadError::Invalid { .. }));
+        self.evaluator.purpose == Purpose::Destroy && trace.has_lookups && is_invalid
     }
 
     /// The source of each stack whose outputs a forma can be given.
@@ -423,7 +431,8 @@ impl<'a> Assembly<'a> {
         let is_selected = self.entries[at].is_selected;
         let is_apply = self.evaluator.purpose == Purpose::Apply;
         // Its lookups may fail if the formae that it needs were never applied. That matters only if it was itself.
-        let is_dispensable = attempt.trace.rejected.is_some() && !(is_apply && is_selected);
+        let may_be_edited = self.may_be_edited(&attempt.ending, &attempt.trace);
+        let is_dispensable = may_be_edited || attempt.trace.rejected.is_some() && !(is_apply && is_selected);
         if is_dispensable && self.applied.is_none() {
             return Ok(Some(Step::ListStacks));
         }
@@ -449,11 +458,15 @@ impl<'a> Assembly<'a> {
             }
             Ending::Waits(outputs) => Outcome::Waiting(outputs),
             _ if !changing.is_empty() => Outcome::Waiting(changing),
-            Ending::Failed(error) if !is_dispensable || self.was_applied(at) => {
+            Ending::Failed(error) if !may_be_edited && (!is_dispensable || self.was_applied(at)) => {
                 return Err(self.failure(at, error));
             }
             _ if !is_selected => Outcome::LeftOut,
             Ending::Evaluated(forma) => Outcome::Included(forma),
+            Ending::Failed(error) if self.was_applied(at) => match naming(&self.applied_stacks(at)?) {
+                Some(forma) => Outcome::Included(Box::new(forma)),
+                None => return Err(self.failure(at, error)),
+            },
             Ending::Failed(_) | Ending::Unchecked => Outcome::Absent,
         };
         self.conclude(at, outcome);
@@ -523,6 +536,30 @@ impl<'a> Assembly<'a> {
         self.applied.iter().flatten().any(|stack| {
             self.entries[at].listed.has_applied(stack) || self.graph.stacks(at).any(|own| own == stack.stack)
         })
+    }
+
+    /// The existing stacks of a forma that cannot be evaluated: those that it names, and those last applied from its file.
+    ///
+    /// # Errors
+    /// They are to be destroyed, and the two differ. The file may have been applied with other variables, for example.
+    fn applied_stacks(&self, at: usize) -> Result<BTreeSet<String>, AllError> {
+        let listed = &self.entries[at].listed;
+        let outline = self.evaluator.outline(listed).unwrap_or_default();
+        let mut stacks = BTreeSet::new();
+        let mut is_certain = true;
+        for stack in self.applied.iter().flatten() {
+            let name = Name::Stack(stack.stack.clone());
+            let (is_named, is_recorded) = (outline.contains(&name), listed.has_applied(stack));
+            if is_named || is_recorded && self.graph.owner(&name).is_none_or(|owner| owner == at) {
+                is_certain &= is_named && is_recorded;
+                stacks.insert(stack.stack.clone());
+            }
+        }
+        if self.evaluator.input.destroys && !is_certain {
+            let stacks = stacks.into_iter().collect();
+            return Err(AllError::UncertainStacks { file: listed.source.clone(), stacks });
+        }
+        Ok(stacks)
     }
 
     /// The step that plans some formae, with those that are upstream of them.
@@ -629,11 +666,18 @@ impl<'a> Assembly<'a> {
         let mut forma = Forma::merge(parts).map_err(|MergeError { diagnostics, map }| {
             AllError::Whole(Box::new(LoadError::Invalid { diagnostics, map }))
         })?;
-        for listed in self.entries.iter().map(|entry| &entry.listed).filter(|own| own.owner.is_some()) {
+        for Entry { listed, is_evaluated, .. } in &self.entries {
             if let Some(part) = forma.parts.iter_mut().find(|part| part.source == listed.source) {
                 part.owner.clone_from(&listed.owner);
+                part.is_unevaluated = !is_evaluated;
             }
         }
         Ok(Evaluated { drawn: Arc::new(forma.drawable()), forma })
     }
+}
+
+/// A forma that only names some stacks; `None` if there are none.
+fn naming(stacks: &BTreeSet<String>) -> Option<Forma> {
+    let declared: Value = stacks.iter().map(|label| json!({ "Label": label })).collect();
+    wire::from_json(json!({ "Stacks": declared }), &ProjectId::from("")).ok().filter(|_| !stacks.is_empty())
 }

@@ -124,8 +124,8 @@ pub async fn load_all<E: From<AllError>>(
     Ok(assembly.finish()?.0)
 }
 
-/// Loads the formae with the answers that their stacks were last applied with, which `lookups` must prefer. One that was
-/// never applied, and whose lookups have no answer, is a member without declarations. Evaluating blocks.
+/// Loads the formae with the answers that their stacks were last applied with, which `lookups` must prefer. One that fails
+/// after a lookup is a member without a part if it was never applied, and else its part only names its stacks. Evaluating blocks.
 ///
 /// # Errors
 /// [`AllError`].

@@ -79,6 +79,8 @@ enum RowFilter<'a> {
         /// The targets whose configuration refers to resources, which they must not outlive. If the forma declares
         /// no resources, all of its targets.
         targets: BTreeSet<&'a str>,
+        /// The stacks of the files that could not be evaluated. All of their resources are selected.
+        unevaluated: BTreeSet<&'a str>,
     },
     Found(Query),
     Stack(&'a str),
@@ -100,11 +102,26 @@ impl RowFilter<'_> {
         others.map(|stack| stack.doc.label.as_str()).filter(|label| !named.contains(label)).collect()
     }
 
+    /// Rejects taking a stack's resources from the state unless the file that last applied it has declared them.
+    fn check_unevaluated(&self, stacks: &[StackRecord]) -> Result<(), ControlError> {
+        let Self::Declared { unevaluated, .. } = self else { return Ok(()) };
+        let mut own =
+            stacks.iter().map(|stack| &stack.doc).filter(|doc| unevaluated.contains(doc.label.as_str()));
+        let Some(doc) = own.find(|doc| doc.resources_file != doc.source_file) else { return Ok(()) };
+        let label = &doc.label;
+        Err(ControlError::validation(format!(
+            "The forma of the stack `{label}` cannot be evaluated, and its resources may be from another file; nothing was \
+             destroyed. To delete all of them, run `formwork destroy --stack {label}`."
+        )))
+    }
+
     /// Whether a row in the stack with this label is selected.
     fn has(&self, stack: &str, row: &Row) -> bool {
         match self {
             Self::Declared { targets, .. } if stack == TARGET_STACK => targets.contains(row.label.as_str()),
-            Self::Declared { resources, .. } => resources.contains(&(stack, &row.type_name, &row.label)),
+            Self::Declared { resources, unevaluated, .. } => {
+                unevaluated.contains(stack) || resources.contains(&(stack, &row.type_name, &row.label))
+            }
             Self::Found(_) | Self::Stack(_) if stack == TARGET_STACK => false,
             Self::Stack(wanted) => *wanted == stack,
             Self::Found(query) => query.passes(&SearchableRow { stack, row }),
@@ -123,10 +140,12 @@ impl DestroySelector {
                         .map(|resource| (&*resource.stack, &resource.type_name, &resource.label))
                         .collect(),
                     targets: BTreeSet::new(),
+                    unevaluated: BTreeSet::new(),
                 })
             }
             Self::Declared(forma) => {
                 let resources = forma.resources.iter();
+                let parts = forma.parts.iter().filter(|part| part.is_unevaluated);
                 let is_deleted = |target: &&formwork_forma_model::Target| {
                     forma.is_declared_without_resources(&target.label) || has_reference(&target.config)
                 };
@@ -140,6 +159,7 @@ impl DestroySelector {
                         .filter(is_deleted)
                         .map(|target| target.label.as_str())
                         .collect(),
+                    unevaluated: parts.flat_map(|part| &part.stacks).map(|label| &**label).collect(),
                 })
             }
             Self::Found(text) => {
@@ -202,6 +222,7 @@ impl DestroySet {
         all: &[(String, Vec<Row>)],
     ) -> Result<Self, ControlError> {
         let wanted = request.what.row_filter()?;
+        wanted.check_unevaluated(stacks)?;
         let unsearched = wanted.unsearched(&request.options, stacks);
         let is_selected = |label: &str, row: &Row| wanted.has(label, row) && !unsearched.contains(label);
         Ok(Self::selecting(all, is_selected))
