@@ -1,11 +1,11 @@
 //! Approves, rejects and applies reviews.
 
 use crate::requirements::MAX_APPROVERS;
-use crate::{Review, Reviews, sees, view, with_pull_request};
+use crate::{Review, Reviews, knows_stack, sees, teams, view, with_pull_request};
 use formwork_access::authorise::{self, Permit};
 use formwork_access::stacks::{APPROVE, stack_request};
 use formwork_core_model::{Json, PlanHash, WireCode};
-use formwork_deploy::approval::{Decision, Requirements, ReviewRecord, may_name};
+use formwork_deploy::approval::{Decision, Requirements, ReviewRecord};
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_identity::Principal;
 use formwork_platform::work::Event;
@@ -25,7 +25,7 @@ pub(crate) fn may_approve(
     record: &ReviewRecord,
     required: &Requirements,
 ) -> Result<(), ControlError> {
-    check_approve_permission(principal, record)?;
+    check_approve_permission(principal, record, required)?;
     let forbidden = |message: &str| Err(ControlError::new(WireCode::Forbidden, message));
     if principal.via.login_id.is_none() || principal.via.is_job {
         return forbidden(
@@ -37,18 +37,34 @@ pub(crate) fn may_approve(
     }
     let has_approved = record.doc.approvals.iter().any(|approval| approval.by.owner == principal.owner);
     if has_approved && record.doc.status == ReviewStatus::Pending {
-        return Err(ControlError::validation(format!(
-            "You have already approved this review. It needs {} more from other people.",
-            record.doc.missing_approvals()
-        )));
+        let rest = teams::describe_lacking(principal, record).unwrap_or_else(|| {
+            format!("It needs {} more from other people.", record.doc.missing_approvals())
+        });
+        return Err(ControlError::validation(format!("You have already approved this review. {rest}")));
     }
     Ok(())
 }
 
-/// Checks that a principal has the permission to approve on each stack that a review affects.
-fn check_approve_permission(principal: &Principal, record: &ReviewRecord) -> Result<(), ControlError> {
+/// Checks that a principal's approval would count for a stack of a review.
+fn check_approve_permission(
+    principal: &Principal,
+    record: &ReviewRecord,
+    required: &Requirements,
+) -> Result<(), ControlError> {
     let ReviewRecord { project, doc, .. } = record;
     let check = |name: &str| authorise::check_allowed(principal, &stack_request(APPROVE, project, name));
+    if doc.is_approved_by_stack(required) {
+        if !record.stacks_approved_by(principal, required).is_empty() {
+            return Ok(());
+        }
+        if let Some(name) = doc.affected.iter().find(|name| check(name).is_ok()) {
+            let message = format!(
+                "Forbidden: parts of this plan that you may not see affect `{name}` or use its secrets. Ask an approver \
+                 of `{name}` who may also plan the other stacks."
+            );
+            return Err(ControlError::new(WireCode::Forbidden, message));
+        }
+    }
     for name in &doc.affected {
         let Err(mut error) = check(name) else { continue };
         // The approvers of the changed stacks must learn whom to ask. Nobody else learns of a stack in this way.
@@ -61,10 +77,14 @@ fn check_approve_permission(principal: &Principal, record: &ReviewRecord) -> Res
                  may approve both `{name}` and {}.",
                 some_names(&changed)
             );
-        } else if !doc.stacks.contains(name) && !may_name(principal, project, name) {
+        } else if !knows_stack(principal, record)(name.as_str()) {
+            let relation = if doc.stacks.contains(name) {
+                "you may not see"
+            } else {
+                "uses a target or a policy of the plan"
+            };
             error.message = format!(
-                "Forbidden: this needs `{APPROVE}` on a stack that uses a target or a policy of the plan. Ask someone \
-                 who may approve all stacks."
+                "Forbidden: this needs `{APPROVE}` on a stack that {relation}. Ask someone who may approve all stacks."
             );
             error.meta = None;
         }
@@ -142,7 +162,7 @@ impl Reviews {
         comment: Option<String>,
         plan_hash: Option<PlanHash>,
     ) -> Result<Review, ControlError> {
-        let record = self.record(principal, id).await?;
+        let record = self.record_to_judge(principal, id).await?;
         may_approve(principal, &record, &Requirements::load(&*self.reader, &record.project).await?)?;
         if record.doc.status != ReviewStatus::Pending {
             return Err(record.wrong_status());
@@ -177,13 +197,14 @@ impl Reviews {
         id: &str,
         comment: Option<String>,
     ) -> Result<Review, ControlError> {
-        let record = self.record(principal, id).await?;
+        let record = self.record_to_judge(principal, id).await?;
         let submitter = &record.doc.submitter;
         let verdict = if principal.actor == submitter.actor || principal.actor == submitter.owner {
             ReviewVerdict::Withdrawn
         } else {
             let is_of_pull_request = record.doc.report.pull_request.is_some();
-            match check_approve_permission(principal, &record) {
+            let required = Requirements::load(&*self.reader, &record.project).await?;
+            match check_approve_permission(principal, &record, &required) {
                 Ok(()) => ReviewVerdict::Rejected,
                 Err(_) if is_of_pull_request && record.may_be_applied_by(principal) => {
                     ReviewVerdict::Obsolete
@@ -238,7 +259,11 @@ impl Reviews {
         }
         let mut writes = record.writes();
         writes.extend(self.announce_verdict(&record, &required, verdict, &decision).await?);
-        let audit = record.doc.affected.iter().map(|name| {
+        let mut stacks = record.stacks_approved_by(principal, &required);
+        if verdict.withdraws() || stacks.is_empty() {
+            stacks = record.doc.affected.iter().collect();
+        }
+        let audit = stacks.into_iter().map(|name| {
             let judged = self.authoriser.decision_record(
                 principal,
                 &stack_request(APPROVE, &record.project, name),
@@ -325,7 +350,7 @@ impl Reviews {
             if !options.dry_run {
                 self.pipeline.approvals.audit_if_pending(principal, &record).await?;
             }
-            self.check_applicable(&record).await?;
+            self.check_applicable(principal, &record).await?;
             check_not_overtaken(&record)?;
             let mut attempts = 1;
             let error = loop {
@@ -337,7 +362,7 @@ impl Reviews {
                 let version = record.original.as_ref().map(Original::version);
                 // Another request may have applied or superseded it, which explains any error of this one.
                 record = self.record(principal, id).await?;
-                self.check_applicable(&record).await?;
+                self.check_applicable(principal, &record).await?;
                 check_not_overtaken(&record)?;
                 if record.original.as_ref().map(Original::version) == version {
                     break error;

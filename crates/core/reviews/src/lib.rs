@@ -20,6 +20,7 @@ mod stack_users;
 mod staleness;
 mod status_changes;
 pub mod submit;
+mod teams;
 mod triggerers;
 
 use formwork_access::stacks::{APPLY, APPROVE, PLAN, stack_request};
@@ -27,7 +28,7 @@ use formwork_access::{Authoriser, authorise, projects};
 use formwork_commands::forma::{Formae, State};
 use formwork_commands::formation::{FormationRecords, Formations};
 use formwork_commands::selection::Owner;
-use formwork_core_model::{InstanceKey, Json, OperationId, PlanHash, ProjectId, Timestamp};
+use formwork_core_model::{InstanceKey, Json, OperationId, PlanHash, ProjectId, Timestamp, WireCode};
 use formwork_deploy::approval::{Decision, Participant, Requirements, ReviewRecord, may_name};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::secrets::later_secrets::SecretHistory;
@@ -60,7 +61,7 @@ pub struct Review {
     pub reason: Option<String>,
     /// Whether its stored plan is outdated, so that it can be applied only from a source that plans the same changes.
     pub needs_source: bool,
-    /// Facts from the past that its approvers should know.
+    /// Facts that its approvers should know, such as the stacks that still lack approvals.
     pub notes: Vec<String>,
     /// The formae that its plan leaves out, by file. They need a plan of their own.
     pub waiting: Vec<String>,
@@ -207,7 +208,7 @@ impl Reviews {
         id: &'a str,
     ) -> BoxFuture<'a, Result<Review, ControlError>> {
         Box::pin(async move {
-            let record = self.record(principal, id).await?;
+            let record = self.record_to_judge(principal, id).await?;
             let required = Requirements::load(&*self.reader, &record.project).await?;
             let mut plan = self.reader.object(&ReviewRecord::plan_id(id)).await?.map(|object| object.doc);
             if let Some(plan) = &mut plan
@@ -216,19 +217,34 @@ impl Reviews {
                 self.conceal_later_secrets(&record, plan).await?;
             }
             if let Some(plan) = &mut plan {
-                stack_users::conceal(plan, &|name| {
-                    record.doc.stacks.contains(name) || may_name(principal, &record.project, name)
-                });
+                if !sees_whole(principal, &record) {
+                    *plan = teams::part_of(plan, &|name| record.shows_stack_to(principal, name));
+                }
+                stack_users::conceal(plan, &knows_stack(principal, &record));
             }
             let outcome = self.outcome(&record.doc).await?;
             Ok(Review { outcome, plan, ..view(principal, record, &required) })
         })
     }
 
-    /// Loads a review that the principal may see, with its present status.
+    /// Loads a review that the principal may see whole, with its present status.
     async fn record(&self, principal: &Principal, id: &str) -> Result<ReviewRecord, ControlError> {
+        let record = self.record_to_judge(principal, id).await?;
+        if !sees_whole(principal, &record) {
+            let message = "Forbidden: this review also has stacks that you may not see. Ask someone who may apply all of them.";
+            return Err(ControlError::new(WireCode::Forbidden, message));
+        }
+        Ok(record)
+    }
+
+    /// Loads a review of which the principal may see at least a part, with its present status.
+    async fn record_to_judge(&self, principal: &Principal, id: &str) -> Result<ReviewRecord, ControlError> {
         let found = ReviewRecord::load(&*self.reader, id).await?.filter(|record| sees(principal, record));
-        self.refreshed(found.ok_or_else(|| ControlError::not_found("Review", id))?).await
+        let mut record = self.refreshed(found.ok_or_else(|| ControlError::not_found("Review", id))?).await?;
+        if !sees_whole(principal, &record) {
+            teams::conceal_reason(&mut record.doc);
+        }
+        Ok(record)
     }
 
     /// The reviews of a project, oldest first, with their present status.
@@ -314,8 +330,15 @@ impl Reviews {
     }
 }
 
-/// Whether a principal may see a review: it may plan, apply or approve each stack that the plan shows.
+/// Whether a principal may see a review, or at least its own part of a plan of several formae.
 fn sees(principal: &Principal, record: &ReviewRecord) -> bool {
+    let ReviewRecord { project, doc, .. } = record;
+    let may_approve = |name: &String| authorise::may(principal, &stack_request(APPROVE, project, name));
+    sees_whole(principal, record) || !doc.merged_stacks.is_empty() && doc.affected.iter().any(may_approve)
+}
+
+/// Whether a principal may see all of a review: it may plan, apply or approve each stack that the plan shows.
+fn sees_whole(principal: &Principal, record: &ReviewRecord) -> bool {
     let project = &record.project;
     let may_see = |name: &str| {
         let may = |action| authorise::may(principal, &stack_request(action, project, name));
@@ -330,16 +353,22 @@ fn sees(principal: &Principal, record: &ReviewRecord) -> bool {
             || record.doc.stacks.iter().all(|name| may_see(name)))
 }
 
+/// The test of whether a reader of a review may learn a stack's name from it.
+fn knows_stack<'a>(principal: &'a Principal, record: &'a ReviewRecord) -> impl Fn(&str) -> bool + 'a {
+    let is_whole = record.doc.merged_stacks.is_empty() || sees_whole(principal, record);
+    move |name: &str| {
+        is_whole && record.doc.stacks.contains(name) || may_name(principal, &record.project, name)
+    }
+}
+
 /// The affected stacks that a principal may know of.
 fn shown_stacks(principal: &Principal, record: &ReviewRecord) -> Vec<String> {
-    let ReviewRecord { project, doc, .. } = record;
-    let is_shown =
-        |name: &String| name != "*" && (doc.stacks.contains(name) || may_name(principal, project, name));
-    doc.affected.iter().filter(|name| is_shown(name)).cloned().collect()
+    let is_known = knows_stack(principal, record);
+    record.doc.affected.iter().filter(|name| *name != "*" && is_known(name.as_str())).cloned().collect()
 }
 
 /// A review as this principal sees it, without its plan and its outcome.
-fn view(principal: &Principal, record: ReviewRecord, required: &Requirements) -> Review {
+fn view(principal: &Principal, mut record: ReviewRecord, required: &Requirements) -> Review {
     let is_pending = record.doc.status == ReviewStatus::Pending;
     let cannot_approve = if is_pending {
         decide::may_approve(principal, &record, required).err().map(|error| error.message)
@@ -347,6 +376,11 @@ fn view(principal: &Principal, record: ReviewRecord, required: &Requirements) ->
         None
     };
     let stacks = shown_stacks(principal, &record);
+    if !record.doc.merged_stacks.is_empty() && !sees_whole(principal, &record) {
+        teams::conceal_rest(&mut record.doc);
+    }
+    let lacking = teams::describe_lacking(principal, &record);
+    record.doc.notes.extend(lacking);
     let ReviewRecord { id, project, created_at, doc, .. } = record;
     Review {
         stacks,

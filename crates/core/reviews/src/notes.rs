@@ -139,7 +139,7 @@ fn departing_secrets(new: &ReviewDoc, plan: &Plan, required: &Requirements) -> B
 }
 
 /// The names of the stacks that a step's secret values refer to.
-fn sources_of_secrets(step: &Step) -> BTreeSet<String> {
+pub(crate) fn sources_of_secrets(step: &Step) -> BTreeSet<String> {
     let mut sources = BTreeSet::new();
     let (Some(inputs), Some(after)) = (&step.inputs, &step.after) else { return sources };
     inputs.for_each_leaf(&mut |path, leaf| {

@@ -3,6 +3,7 @@
 use crate::Reviews;
 use formwork_core_model::{OperationStatus, WireCode};
 use formwork_deploy::approval::{ReviewDoc, ReviewRecord};
+use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_store_core::{OperationEnd, ReviewStatus};
 
@@ -56,8 +57,15 @@ impl Reviews {
     }
 
     /// Fails unless a review may be applied. The error for an applied one says if its changes were not all made.
-    pub(crate) async fn check_applicable(&self, record: &ReviewRecord) -> Result<(), ControlError> {
+    pub(crate) async fn check_applicable(
+        &self,
+        principal: &Principal,
+        record: &ReviewRecord,
+    ) -> Result<(), ControlError> {
         let Err(mut error) = record.check_approved() else { return Ok(()) };
+        if let Some(lacking) = crate::teams::describe_lacking(principal, record) {
+            error.message = format!("{} {lacking}", error.message);
+        }
         let Some(outcome) = self.outcome(&record.doc).await? else { return Err(error) };
         if let Some(meta) = &mut error.meta {
             meta["outcome"] = outcome.as_str().into();

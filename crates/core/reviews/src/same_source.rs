@@ -68,7 +68,7 @@ impl Reviews {
     async fn open_record(&self, principal: &Principal, id: &str) -> Result<ReviewRecord, ControlError> {
         let record = self.record(principal, id).await?;
         if !record.doc.status.is_open() {
-            self.check_applicable(&record).await?;
+            self.check_applicable(principal, &record).await?;
         }
         Ok(record)
     }
@@ -83,7 +83,7 @@ impl Reviews {
         if !options.dry_run {
             self.pipeline.approvals.audit_if_pending(principal, record).await?;
         }
-        self.check_applicable(record).await?;
+        self.check_applicable(principal, record).await?;
         let options = RequestOptions {
             review_id: Some(record.id.clone()),
             equivalent_plan: Some(fresh.planned.hash),

@@ -5,7 +5,7 @@
 use crate::coverage::Coverage;
 use crate::proposal::{Proposal, Proposed, Request};
 use crate::rivals::{ExistingReview, ExistingReviews, has_newer};
-use crate::{Review, Reviews, sees, view, with_pull_request};
+use crate::{Review, Reviews, sees, teams, view, with_pull_request};
 use formwork_access::authorise::Permit;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_commands::forma::destroy::saved_destroy::declared_roots;
@@ -285,7 +285,7 @@ impl Reviews {
         if let Some(contents) = &draft.contents {
             let required = Requirements::load(&*self.reader, &record.project).await?;
             record.doc.triggered_by = self.triggerers(principal, &record.project, &record.doc).await?;
-            record.doc.approvals_required = Some(record.doc.requirement(&required).approvers());
+            self.pipeline.approvals.tally(&mut record, &required).await?;
             if let Some(index) = self.repeated(&superseded, &record.doc, contents).await? {
                 let earlier = superseded.remove(index).stored.clone();
                 record = resubmitted(earlier, record);
@@ -437,7 +437,7 @@ impl Reviews {
         request: &Request,
     ) -> Result<ReviewDoc, ControlError> {
         let plan = &*planned.plan;
-        let AffectedStacks { changed, guarded, reasons, targets_of_own_updates } = &planned.stacks;
+        let AffectedStacks { changed, guarded, reasons, targets_of_own_updates, .. } = &planned.stacks;
         // Any later operation on one of these stacks outdates the stored plan.
         let mut after = BTreeMap::new();
         for stack in changed {
@@ -478,6 +478,8 @@ impl Reviews {
             parts: Some(parts),
             confirmations,
             affected,
+            separable: teams::separable_stacks(planned),
+            lacking: BTreeMap::new(),
             reasons: reasons.clone(),
             targets_of_own_updates: targets_of_own_updates.clone(),
             changes: Provenance::count(plan),

@@ -1,11 +1,12 @@
 //! A merged forma: each stack belongs to its own file, and a saved plan keeps which files wait.
 
+use crate::roles::member;
 use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, PlannedForma, Proposal, Provenance,
-    RequestOptions, RequestSource, Review, Submission,
+    RequestOptions, RequestSource, Requirement, Review, Submission,
 };
-use formwork_core_model::{ErrorCode, Json, mask};
+use formwork_core_model::{ErrorCode, Json, WireCode, mask};
 use formwork_forma_model::{Forma, Waiting, wire};
 use serde_json::json;
 
@@ -226,4 +227,70 @@ async fn a_stack_that_will_not_exist_gives_no_outputs() {
     for error in [never_created, emptied] {
         assert!(format!("{error:?}").contains("the stack has no resources"), "{error:?}");
     }
+}
+
+/// Guards `a` and `b`, and submits a change of both. `b` needs this many approvers.
+async fn review_of_two_teams(world: &World, approvers: u32) -> String {
+    apply(world, together(world, both(), &[])).await;
+    let reviews = world.control.reviews();
+    for (stack, approvers) in [("a", 1), ("b", approvers)] {
+        let requirement = Requirement { approvers: Some(approvers), ..Requirement::default() };
+        reviews.require(&world.admin, None, stack, requirement).await.unwrap();
+    }
+    let mut files = both();
+    for (_, declared) in &mut files {
+        declared["Resources"][0]["Properties"]["value"] = json!("changed");
+    }
+    let proposal = Proposal::Apply(together(world, files, &[]));
+    let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
+    let render = |_: PlannedForma| {
+        let changes = ["a", "b"].map(|stack| json!({ "stack": stack, "logical_id": format!("{stack}0") }));
+        let settings = json!([{ "kind": "output", "stack": "b", "name": "port", "after": 6432 }]);
+        let lookups = json!([{ "kind": "stack", "name": "b", "values": { "port": 6432 } }]);
+        json!({ "plan": { "changes": changes, "settings": settings, "lookups": lookups, "other": "b0" } })
+    };
+    reviews.submit(&world.admin, submission, render).await.unwrap().id
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_guarded_stack_needs_its_own_number_of_its_own_approvers() {
+    let world = world().await;
+    let (reviews, id) = (world.control.reviews(), review_of_two_teams(&world, 2).await);
+    let mut submitter = world.admin.clone();
+    submitter.via.login_id = Some("login".to_owned());
+    let own = reviews.approve(&submitter, &id, None, None).await.unwrap_err();
+    assert!(own.message.starts_with("You submitted this review"), "{own}");
+    for (name, role) in [("ann", "approver:a*"), ("abe", "approver:a*"), ("bob", "approver:b*")] {
+        let review = reviews.approve(&member(&world, name, role).await, &id, None, None).await.unwrap();
+        assert_eq!(review.status.as_str(), "pending");
+    }
+    let early = reviews.apply(&world.admin, &id, &RequestOptions::default()).await.unwrap_err();
+    assert!(early.message.ends_with("Approvals still needed: 1 for `b`."), "{early}");
+
+    let review = reviews.approve(&member(&world, "bea", "approver:b*").await, &id, None, None).await.unwrap();
+    assert_eq!(review.status.as_str(), "approved");
+    let applied = reviews.apply(&world.admin, &id, &RequestOptions::default()).await.unwrap();
+    world.succeeds(&applied.operation.unwrap()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_team_reads_only_its_part_of_a_review_and_learns_that_there_is_more() {
+    let world = world().await;
+    let (reviews, id) = (world.control.reviews(), review_of_two_teams(&world, 1).await);
+    let ann = member(&world, "ann", "approver:a*").await;
+    let review = reviews.get(&ann, &id).await.unwrap();
+    assert_eq!(review.stacks, ["a"]);
+    let plan = review.plan.unwrap().to_string();
+    assert!(plan.contains("a0") && !plan.contains("b0") && !plan.contains("6432"), "{plan}");
+    assert_eq!(
+        review.notes,
+        [
+            "This review also has stacks that you may not see. Only your part of its plan is shown.",
+            "Approvals still needed: 1 for `a`, some for stacks that you may not see."
+        ]
+    );
+    let refused = reviews.apply(&ann, &id, &RequestOptions::default()).await.unwrap_err();
+    assert_eq!(refused.code, WireCode::Forbidden);
+    let stranger = member(&world, "cy", "approver:c*").await;
+    assert!(reviews.get(&stranger, &id).await.unwrap_err().message.contains("not found"));
 }

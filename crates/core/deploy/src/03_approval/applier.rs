@@ -23,11 +23,20 @@ struct Mandate<'a> {
     record: &'a ReviewRecord,
     /// Each with the time of the approval.
     approvers: Vec<(Principal, Timestamp)>,
+    required: &'a Requirements,
 }
 
 impl Mandate<'_> {
+    /// Whether an approver has judged all that the plan does to a stack, or with it.
+    fn has_judged(&self, approver: &Principal, name: &str) -> bool {
+        let Self { record, required, .. } = self;
+        !record.doc.is_approved_by_stack(required)
+            || record.shows_effects_to(approver, name)
+            || record.stacks_approved_by(approver, required).len() == record.doc.affected.len()
+    }
+
     /// Whether the caller may apply reviews of a stack, and the approvals meet its requirement.
-    fn covers(&self, stack: &Srn, requirement: Requirement) -> bool {
+    fn covers(&self, name: &str, stack: &Srn, requirement: Requirement) -> bool {
         let ReviewRecord { project, doc, .. } = self.record;
         let may = |principal: &Principal, action: &str| {
             authorise::may(principal, &AccessRequest::new(action, project, stack.clone()))
@@ -38,7 +47,10 @@ impl Mandate<'_> {
 
         let mut approvals = 0;
         for (approver, at) in &self.approvers {
-            if may(approver, APPROVE) && doc.objection(approver, requirement, Some(*at)).is_none() {
+            if may(approver, APPROVE)
+                && self.has_judged(approver, name)
+                && doc.objection(approver, requirement, Some(*at)).is_none()
+            {
                 approvals += 1;
             }
         }
@@ -59,14 +71,18 @@ impl Approvals {
         if caller.is_unlimited() || !matches!(doc.status, ReviewStatus::Approved | ReviewStatus::Applied) {
             return Ok(applier);
         }
-        let mandate = Mandate { caller, record, approvers: self.approvers_of(record).await? };
         let required = Requirements::load(&*self.reader, project).await?;
+        let mandate =
+            Mandate { caller, record, approvers: self.approvers_of(record).await?, required: &required };
         // Without a requirement it takes one other person, so that nobody gains a stack by approving their own plan.
         let is_covered = |name: &String| {
             let requirement = required.stacks.get(name).copied().unwrap_or_default();
-            mandate.covers(&Srn::new(project, STACK_SRN_TYPE, name), requirement)
+            mandate.covers(name, &Srn::new(project, STACK_SRN_TYPE, name), requirement)
         };
-        if !doc.affected.iter().all(is_covered) {
+        // Where each team approves its own stacks, an unguarded one may be left to the caller's own permissions.
+        let is_by_stack = doc.is_approved_by_stack(&required);
+        let is_optional = |name: &String| is_by_stack && !required.stacks.contains_key(name);
+        if !doc.affected.iter().all(|name| is_optional(name) || is_covered(name)) {
             return Ok(applier);
         }
 
@@ -84,7 +100,7 @@ impl Approvals {
         );
 
         // A target without resources follows from no stack. The approval guard still protects those of guarded stacks.
-        if mandate.covers(&Srn::unknown(project, STACK_SRN_TYPE), Requirement::default()) {
+        if mandate.covers("*", &Srn::unknown(project, STACK_SRN_TYPE), Requirement::default()) {
             subject.allow(id, &[USE_TARGET], vec![resource(TARGET_SRN_TYPE, "*")]);
         }
         // Such a target has other stacks too, whose approvers had no say.

@@ -96,6 +96,12 @@ pub struct ReviewDoc {
     pub confirmations: LatestConfirmations,
     /// The stacks on which an approver needs the permission.
     pub affected: BTreeSet<String>,
+    /// For a plan of several formae: the changed stacks that can be judged without the rest of the plan.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub separable: BTreeSet<String>,
+    /// For a plan of several formae: the number of approvals that each guarded stack lacked at the last count.
+    #[serde(skip)]
+    pub lacking: BTreeMap<String, u32>,
     /// For each of those that it reaches only through their places or objects, the sentences that say how.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub reasons: BTreeMap<String, String>,

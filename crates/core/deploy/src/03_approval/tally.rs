@@ -6,7 +6,7 @@
 use super::{Requirement, Requirements, ReviewDoc, ReviewRecord};
 use crate::approval::Approvals;
 use formwork_access::authorise;
-use formwork_access::stacks::{APPROVE, stack_request};
+use formwork_access::stacks::{APPLY, APPROVE, PLAN, stack_request};
 use formwork_core_model::{ActorId, ProjectId, Timestamp};
 use formwork_identity::sign_on::JobPerson;
 use formwork_identity::users::{self, UserRecord};
@@ -15,6 +15,7 @@ use formwork_services::error::ControlError;
 use formwork_services::records::damaged::reported;
 use formwork_store_core::{ListQuery, ReviewStatus};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A person who triggered a CI job that submitted a review's plan.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -67,6 +68,11 @@ impl ReviewDoc {
             .fold(weakest, Requirement::and)
     }
 
+    /// Whether each guarded stack is approved by its own approvers. Otherwise each approver answers for all stacks.
+    pub fn is_approved_by_stack(&self, required: &Requirements) -> bool {
+        !self.merged_stacks.is_empty() && self.affected.iter().any(|name| required.stacks.contains_key(name))
+    }
+
     /// The reason to refuse a principal's approval as a self-approval, if there is one.
     ///
     /// For an approval that was given `at` some time, later jobs do not count: an approver who runs the job again, to
@@ -86,6 +92,35 @@ impl ReviewDoc {
         let mut earlier =
             self.triggered_by.iter().filter(|triggerer| at.is_none_or(|at| triggerer.since <= at));
         earlier.find_map(|triggerer| triggerer.objection(principal))
+    }
+}
+
+impl ReviewRecord {
+    /// Whether a principal may read the part of a forma's plan that is about a stack.
+    pub fn shows_stack_to(&self, principal: &Principal, name: &str) -> bool {
+        [APPROVE, PLAN, APPLY]
+            .iter()
+            .any(|action| authorise::may(principal, &stack_request(action, &self.project, name)))
+    }
+
+    /// Whether a principal may read all that a plan of several formae does to a stack.
+    pub(super) fn shows_effects_to(&self, principal: &Principal, name: &str) -> bool {
+        self.doc.separable.contains(name)
+            || self.doc.stacks.iter().all(|shown| self.shows_stack_to(principal, shown))
+    }
+
+    /// The stacks for which a principal's approval counts.
+    pub fn stacks_approved_by(&self, principal: &Principal, required: &Requirements) -> Vec<&String> {
+        let may_approve =
+            |name: &String| authorise::may(principal, &stack_request(APPROVE, &self.project, name));
+        let affected = &self.doc.affected;
+        if affected.iter().all(may_approve) {
+            return affected.iter().collect();
+        }
+        if !self.doc.is_approved_by_stack(required) {
+            return Vec::new();
+        }
+        affected.iter().filter(|name| may_approve(name) && self.shows_effects_to(principal, name)).collect()
     }
 }
 
@@ -125,6 +160,11 @@ impl Approvals {
             return Ok(());
         }
         let requirement = record.doc.requirement(required);
+        let is_by_stack = record.doc.is_approved_by_stack(required);
+        let mut lacking: BTreeMap<String, u32> = BTreeMap::new();
+        for name in record.doc.affected.iter().filter(|_| is_by_stack) {
+            lacking.extend(required.stacks.get(name).map(|own| (name.clone(), own.approvers())));
+        }
         // An approval counts only while its approver exists, may approve, and is independent of the plan.
         for approval in std::mem::take(&mut record.doc.approvals) {
             let approver = match self.authenticator.resume(&approval.by.owner, self.clock.now()).await {
@@ -132,16 +172,25 @@ impl Approvals {
                 Err(IdentityError::InvalidToken) => continue,
                 Err(error) => return Err(error.into()),
             };
-            let may_approve =
-                |name: &String| authorise::may(&approver, &stack_request(APPROVE, &record.project, name));
-            if record.doc.affected.iter().all(may_approve)
-                && record.doc.objection(&approver, requirement, Some(approval.at)).is_none()
+            let stacks = record.stacks_approved_by(&approver, required);
+            if stacks.is_empty() || record.doc.objection(&approver, requirement, Some(approval.at)).is_some()
             {
-                record.doc.approvals.push(approval);
+                continue;
             }
+            for name in stacks {
+                if let Some(missing) = lacking.get_mut(name) {
+                    *missing = missing.saturating_sub(1);
+                }
+            }
+            record.doc.approvals.push(approval);
         }
         let doc = &mut record.doc;
-        doc.approvals_required = Some(requirement.approvers());
+        lacking.retain(|_, missing| *missing > 0);
+        // One person may approve several stacks, so this is the least number that can be enough.
+        let given = u32::try_from(doc.approvals.len()).unwrap_or(u32::MAX);
+        let least = lacking.values().max().map(|missing| given.saturating_add(*missing));
+        doc.approvals_required = Some(least.unwrap_or(requirement.approvers()));
+        doc.lacking = lacking;
         if doc.missing_approvals() == 0 {
             doc.status = ReviewStatus::Approved;
             doc.decision = doc.approvals.last().cloned();

@@ -82,6 +82,8 @@ pub struct AffectedStacks {
     pub guarded: BTreeSet<String>,
     /// For each of those that it reaches only through their places or objects, the sentences that say how.
     pub reasons: BTreeMap<String, String>,
+    /// Those whose places or objects it reaches from other stacks, whether it also changes them or not.
+    pub reached: BTreeSet<String>,
     /// The targets at other stacks' guarded places through which it only updates its stacks' own objects.
     pub targets_of_own_updates: BTreeSet<String>,
 }

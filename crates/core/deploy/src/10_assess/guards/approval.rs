@@ -48,6 +48,7 @@ pub(super) async fn check(
             guardians.insert(name, "A delete would take one of its objects along, or detach it.".to_owned());
         }
     }
+    let reached = guardians.keys().cloned().collect();
     guardians.retain(|name, _| !guarded.contains_key(name));
     for name in guardians.keys() {
         guarded.extend(required.stacks.get(name).map(|requirement| (name.clone(), *requirement)));
@@ -58,6 +59,7 @@ pub(super) async fn check(
         changed,
         guarded: guarded.keys().cloned().collect(),
         reasons: guardians.clone(),
+        reached,
         targets_of_own_updates: assessment.facts.targets_of_own_updates.clone(),
     };
 
