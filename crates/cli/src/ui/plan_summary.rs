@@ -268,7 +268,7 @@ impl<'a> Summary<'a> {
             let is_warned_of = *action == ShownAction::Update && !warnings.is_empty();
             if let Some(release) = releases::of_bookkeeping(change).filter(|_| releases::is_summed_up(change))
             {
-                let note = releases::remarks(change).collect::<Vec<_>>().join("; ");
+                let note = warnings.join("; ");
                 if *action != ShownAction::Create && !note.is_empty() {
                     let object = ObjectAtRisk { type_name: "Helm release", name: release, note };
                     found.entry(Risk::Warning).or_default().push(object);

@@ -11,8 +11,9 @@ use std::fmt::Write as _;
 
 const PHASE_TYPE: &str = "K8S::Custom::Resource";
 const SECRET_TYPE: &str = "K8S::Core::Secret";
-/// The plugin's remark on a write that changes no generated value.
 const KEEPS: &str = "keeps the generated values";
+/// The starts of the plugin's warnings about a value that changes.
+const CHANGES: [&str; 3] = ["regenerates ", "generates ", "changes "];
 
 /// The release of a change, as `NAMESPACE/NAME`, if that creates, updates or deletes such a resource. The object decides,
 /// since an author can give any resource any label.
@@ -48,11 +49,6 @@ pub(super) fn is_summed_up(change: &Change) -> bool {
     change.effect.shown_action != ShownAction::NoOp && of_bookkeeping(change).is_some()
 }
 
-/// The plugin's warnings about such a change.
-pub(super) fn remarks(change: &Change) -> impl Iterator<Item = &str> {
-    change.details.warnings.iter().map(String::as_str).filter(|warning| *warning != KEEPS)
-}
-
 /// A line for each release whose record or generated values are written, with the plugin's remarks on those.
 pub(super) fn render(planned: &Plan, style: Styles) -> String {
     let mut releases: IndexMap<String, Vec<&Change>> = IndexMap::new();
@@ -64,8 +60,8 @@ pub(super) fn render(planned: &Plan, style: Styles) -> String {
     releases.retain(|_, changes| changes.iter().any(|change| is_summed_up(change)));
     let mut text = if releases.is_empty() { String::new() } else { "\nHelm releases:\n".to_owned() };
     for (release, changes) in releases {
-        let _ = writeln!(text, "  {}   {}", clean(&release), summary(&changes));
-        for warning in changes.iter().flat_map(|change| remarks(change)) {
+        let _ = writeln!(text, "  {}   {}", clean(&release), summary(planned, &changes));
+        for warning in changes.iter().flat_map(|change| &change.details.warnings) {
             let _ = writeln!(text, "      {}", clean(&format!("warning: {warning}")).style(style.warning));
         }
     }
@@ -73,7 +69,7 @@ pub(super) fn render(planned: &Plan, style: Styles) -> String {
 }
 
 /// The event of a release, and the fate of its generated values as far as the plan knows it.
-fn summary(changes: &[&Change]) -> String {
+fn summary(planned: &Plan, changes: &[&Change]) -> String {
     let (secrets, phases): (Vec<&Change>, Vec<&Change>) =
         changes.iter().partition(|change| change.resource_type == SECRET_TYPE);
     let are_all = |action: ShownAction| {
@@ -84,14 +80,26 @@ fn summary(changes: &[&Change]) -> String {
     }
     let event = if are_all(ShownAction::Create) { "install" } else { "upgrade" };
     let Some(secret) = secrets.first() else { return event.to_owned() };
-    let warnings = &secret.details.warnings;
+    let label = &secret.logical_id;
+    let is_warned = |start: &str| {
+        let start = format!("`{label}`: {start}");
+        planned.warnings.iter().any(|warning| warning.message.starts_with(&start))
+    };
+    // A field follows its value unless the plugin's dry run has found that to stay.
+    let value = format!("{label}.decodedData");
+    let is_followed = || {
+        let updates =
+            planned.changes.iter().filter(|change| change.effect.shown_action != ShownAction::Create);
+        let mut properties = updates.flat_map(|change| change.details.properties.iter().flatten());
+        properties
+            .any(|property| property.after.as_ref().is_some_and(|after| after.to_string().contains(&value)))
+    };
     let values = match secret.effect.shown_action {
         ShownAction::Create => "stores its generated values",
         ShownAction::Delete => "has no generated values any more",
-        ShownAction::NoOp => KEEPS,
-        _ if warnings.iter().any(|warning| warning == KEEPS) => KEEPS,
-        _ if warnings.is_empty() => "may change generated values",
-        _ => "changes generated values",
+        _ if CHANGES.into_iter().any(is_warned) => "changes generated values",
+        _ if is_warned(KEEPS) || !is_followed() => KEEPS,
+        _ => "may change generated values",
     };
     format!("{event} · {values}")
 }
@@ -103,23 +111,21 @@ mod tests {
     use anstream::adapter::strip_str;
     use serde_json::{Value, json};
 
-    fn update(resource_type: &str, id: &str, warnings: &[&str]) -> Value {
-        json!({ "logical_id": id, "resource_type": resource_type, "action": "update", "physical_resource_id": id, "warnings": warnings })
+    fn update(resource_type: &str, id: &str) -> Value {
+        json!({ "logical_id": id, "resource_type": resource_type, "action": "update", "physical_resource_id": id })
     }
 
     #[test]
     fn a_release_says_whether_its_passwords_change_in_place_of_its_bookkeeping() {
         let changes = [
-            update(PHASE_TYPE, "helm.formwork/v1/Phase/shop/web.before", &[]),
-            update(SECRET_TYPE, "shop/formwork.helm.web.generated", &[KEEPS]),
-            update(
-                SECRET_TYPE,
-                "shop/formwork.helm.db.generated",
-                &["regenerates `data.root` of Secret `db`"],
-            ),
-            update(SECRET_TYPE, "shop/db", &[]),
+            update(PHASE_TYPE, "helm.formwork/v1/Phase/shop/web.before"),
+            update(SECRET_TYPE, "shop/formwork.helm.web.generated"),
+            update(SECRET_TYPE, "shop/formwork.helm.db.generated"),
+            update(SECRET_TYPE, "shop/db"),
         ];
-        let planned: Plan = formwork_api::view::decode(&json!({ "changes": changes })).expect("a plan");
+        let message = "`shop/formwork.helm.db.generated`: regenerates `data.root` of Secret `db`";
+        let planned = json!({ "changes": changes, "warnings": [{ "path": "", "message": message }] });
+        let planned: Plan = formwork_api::view::decode(&planned).expect("a plan");
         let (text, _) = plan::render(&planned, plan::Options::default(), Styles::new());
         let text = strip_str(&text).to_string();
         assert!(text.starts_with("Plan   1 to update\n") && !text.contains("formwork"), "{text}");
@@ -127,7 +133,6 @@ mod tests {
         Helm releases:
           shop/web   upgrade · keeps the generated values
           shop/db   upgrade · changes generated values
-              warning: regenerates `data.root` of Secret `db`
         ");
     }
 }

@@ -65,8 +65,8 @@ pub(crate) async fn try_settle(session: &Session, declared: &mut DeclaredObject)
     }
     let mut opinion = settled.warnings.iter().cloned().fold(Opinion::default(), Opinion::warn);
     // The other values keep their generated parts, whatever happens to the text around those.
-    let mut stays =
-        !known.stored.is_empty() && !settled.warnings.iter().any(|own| own.contains("generates "));
+    let mut stays = entries.iter().any(|entry| is_edited(&entry))
+        && !settled.warnings.iter().any(|own| own.contains("generates "));
     for entry in
         entries.iter().filter(is_edited).filter(|entry| entry.copies.is_some() && !entry.path.is_empty())
     {
@@ -74,7 +74,8 @@ pub(crate) async fn try_settle(session: &Session, declared: &mut DeclaredObject)
         stays = false;
     }
     if stays {
-        opinion = opinion.warn("keeps the generated values".to_owned());
+        opinion = opinion
+            .warn("keeps the generated values, and updates the fields that are made from them".to_owned());
     }
     let mut copied: BTreeSet<String> =
         known.earlier.iter().flat_map(Entry::foreign_sources).map(Source::shown).collect();
