@@ -379,6 +379,16 @@ mod tests {
     use super::*;
     use serde_json::{Value, json};
 
+    #[test]
+    fn the_data_source_that_reveals_secrets_cannot_be_declared() {
+        for (name, is_rejected) in [("K8S::Target::Outline", false), ("K8S::Target::Values", true)] {
+            let mut found = formwork_core_model::Diagnostics::default();
+            let mut context = CheckContext { base: Path::root(), found: &mut found };
+            PluginTypeRules::for_sources(name.into()).check(&Expr::empty_object(), &mut context);
+            assert_eq!(found.has_errors(), is_rejected);
+        }
+    }
+
     /// A descriptor with these fields and hints. Each hint lists only the keys that differ from the defaults.
     #[expect(clippy::needless_pass_by_value, reason = "callers write the values out")]
     fn descriptor(fields: Value, hints: Value, member_hints: Value) -> ResourceDescriptor {

@@ -437,13 +437,14 @@ fn refer_to_generated(
             &patterns_key: json!(patterns).to_string(),
         },
     }));
-    for key in [INDEX, drawn_key.as_str(), patterns_key.as_str()] {
-        manifest.replace_plain(&Path::of(["stringData", key]), |value| match secret(value) {
-            // A repetition without the real values has nothing valid to send.
-            _ if derivation.is_some() && real.is_empty() => ExprLeaf::KeepPrevious,
-            index if key == INDEX => index,
-            other => ExprLeaf::Once(Box::new(Expr::Leaf(other))),
-        });
+    // A repetition without the real values has nothing valid to send.
+    let is_repeated = derivation.is_some() && real.is_empty();
+    let index = |value| if is_repeated { ExprLeaf::KeepPrevious } else { secret(value) };
+    manifest.replace_plain(&Path::of(["stringData", INDEX]), index);
+    for key in [&drawn_key, &patterns_key] {
+        let valid = |value: Json| if is_repeated { "{}".into() } else { value };
+        let once = |value| ExprLeaf::Once(Box::new(Expr::Leaf(secret(valid(value)))));
+        manifest.replace_plain(&Path::of(["stringData", key]), once);
     }
     let mut document = added_document(release, manifest);
     document.options.reads_others = entries.iter().any(|entry| entry.copies.is_some());

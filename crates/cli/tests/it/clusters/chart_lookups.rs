@@ -212,6 +212,7 @@ fn a_caller_who_may_only_plan_submits_an_upgrade_and_sees_no_contents() {
     by(&bob, &format!("apply --yes {project}")).ok();
     assert_eq!(shop.project.get("configmap/client")["data"]["loud"], root.to_uppercase());
     plan("--detailed-exitcode").ok();
+    assert_shows(&by(&bob, &format!("list-audit-entries {project}")).ok(), &["ReadStackSecrets"]);
     // On a server, nobody is shown a Secret of no stack.
     set_their_value(&shop, "canary");
     shop.write_own(&using_their_value("upper $value"));

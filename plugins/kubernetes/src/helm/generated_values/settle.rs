@@ -444,7 +444,7 @@ fn cannot_change_message(entry: &Entry) -> String {
 fn misfit_message(entry: &Entry, relation: &str, other: &Entry) -> String {
     format!(
         "{} {relation} {}, which was generated earlier. Copy that value from the cluster into the chart's `values`, \
-         or {}",
+         or {}. If the chart looks it up, it is enough to plan with the permission to reveal it",
         entry.shown(),
         other.shown(),
         other.regenerate_hint()

@@ -205,7 +205,7 @@ impl<'a> Revision<'a> {
             "to read it, plan with the permission to apply".to_owned()
         } else {
             let Err(reason) = self.reveal(source, |_| true) else { return Ok(()) };
-            reason
+            reason.split_once("Values`: ").map_or(reason.as_str(), |(_, why)| why).to_owned()
         };
         self.withheld.replace(Some((source.clone(), found.clone())));
         let (shown, purpose) = (source.shown(), &inspection.purpose);
@@ -270,7 +270,8 @@ impl<'a> Revision<'a> {
                 return Ok(blind);
             }
         }
-        outcome
+        // The stages keep the findings of their latest rendering.
+        self.attempt(hidden)
     }
 
     /// The objects of the release that the chart renders only if it does not find them. The plan would delete them.
