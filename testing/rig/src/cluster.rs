@@ -156,7 +156,7 @@ impl Cluster {
         let arguments = format!(
             "--etcd-servers http://127.0.0.1:{etcd} --bind-address 127.0.0.1 --advertise-address 127.0.0.1 \
              --external-hostname 127.0.0.1 --secure-port {port} --endpoint-reconciler-type none \
-             --enable-aggregator-routing --service-cluster-ip-range 10.0.0.0/24 --cert-dir . \
+             --enable-aggregator-routing --allow-privileged --service-cluster-ip-range 10.0.0.0/24 --cert-dir . \
              --tls-cert-file server.crt --tls-private-key-file server.key --client-ca-file ca.crt \
              --token-auth-file tokens.csv --authorization-mode RBAC --service-account-issuer {endpoint} \
              --service-account-key-file accounts.pub --service-account-signing-key-file accounts.key --profiling=false"
