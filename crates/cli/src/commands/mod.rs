@@ -321,7 +321,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Static::Blame(arguments) => history::blame(session, &arguments).await,
         Static::Rollback(arguments) => forma::rollback(session, &arguments).await,
         Static::Rotate(arguments) => forma::rotate(session, &arguments).await,
-        Static::Review(command) => review::run(session, &command).await,
+        Static::Review(command) => Box::pin(review::run(session, &command)).await,
         Static::Rules(command) => rules::run(session, &command).await,
         Static::Cancel(arguments) => command::cancel(session, &arguments).await,
         Static::ValidateFormation(arguments) => formation::validate(session, &arguments).await,

@@ -371,5 +371,5 @@ async fn run_round(
     if arguments.review.is_some() {
         return work.run_source(session, arguments, request, drawn).await;
     }
-    work.run_round(session, request, drawn, report).await
+    Box::pin(work.run_round(session, request, drawn, report)).await
 }
