@@ -53,7 +53,7 @@ fn check_approve_permission(
 ) -> Result<(), ControlError> {
     let ReviewRecord { project, doc, .. } = record;
     let check = |name: &str| authorise::check_allowed(principal, &stack_request(APPROVE, project, name));
-    if doc.is_approved_by_stack(required) {
+    if doc.is_approved_by_stack(required) || doc.affected.iter().all(|name| check(name).is_ok()) {
         if !record.stacks_approved_by(principal, required).is_empty() {
             return Ok(());
         }

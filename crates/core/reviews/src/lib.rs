@@ -377,7 +377,7 @@ fn view(principal: &Principal, mut record: ReviewRecord, required: &Requirements
     };
     let stacks = shown_stacks(principal, &record);
     if !record.doc.merged_stacks.is_empty() && !sees_whole(principal, &record) {
-        teams::conceal_rest(&mut record.doc);
+        teams::conceal_rest(principal, &mut record.doc);
     }
     let lacking = teams::describe_lacking(principal, &record);
     record.doc.notes.extend(lacking);

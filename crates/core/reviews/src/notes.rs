@@ -4,8 +4,7 @@
 use crate::Reviews;
 use crate::rivals::is_same_plan;
 use formwork_core_model::{
-    Action, InputLeaf, InputPart, OperationId, Plan, PlannedLeaf, PlannedStack, RefTarget, Step, Tree,
-    Visibility,
+    Action, InputLeaf, InputPart, OperationId, Plan, PlannedLeaf, PlannedStack, RefTarget, Step, Visibility,
 };
 use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord};
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
@@ -143,10 +142,14 @@ pub(crate) fn sources_of_secrets(step: &Step) -> BTreeSet<String> {
     let mut sources = BTreeSet::new();
     let (Some(inputs), Some(after)) = (&step.inputs, &step.after) else { return sources };
     inputs.for_each_leaf(&mut |path, leaf| {
-        let is_secret = matches!(
-            after.at(path),
-            Some(Tree::Leaf(PlannedLeaf::Secret(_) | PlannedLeaf::Unknown { secret: true, .. }))
-        );
+        // A reference may select an object with a secret in it.
+        let mut is_secret = false;
+        if let Some(value) = after.at(path) {
+            value.for_each_leaf(&mut |_, inner| {
+                is_secret |=
+                    matches!(inner, PlannedLeaf::Secret(_) | PlannedLeaf::Unknown { secret: true, .. });
+            });
+        }
         let parts = match leaf {
             InputLeaf::Ref(bound) => vec![InputPart::Ref(bound.clone())],
             InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => parts.clone(),

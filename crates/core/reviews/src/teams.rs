@@ -22,8 +22,9 @@ pub(crate) fn separable_stacks(planned: &PlannedForma) -> BTreeSet<String> {
     if planned.settings.iter().any(|setting| setting.stack.is_none() || setting.kind == "place") {
         return BTreeSet::new();
     }
-    for step in plan.steps.iter().filter(|step| changes_state(step)) {
-        if is_target_stack(&step.stack) && step.action != Action::Create {
+    // A read changes nothing, but a data source may be sent a secret.
+    for step in plan.steps.iter().filter(|step| step.action != Action::NoOp) {
+        if is_target_stack(&step.stack) && changes_state(step) && step.action != Action::Create {
             return BTreeSet::new();
         }
         let own = plan.stacks.iter().find(|stack| stack.id == step.stack).map(|stack| &*stack.key.name);
@@ -62,8 +63,14 @@ pub(crate) fn conceal_reason(doc: &mut ReviewDoc) {
 }
 
 /// Replaces the texts that may be about other teams' stacks by a note that there is more.
-pub(crate) fn conceal_rest(doc: &mut ReviewDoc) {
+pub(crate) fn conceal_rest(principal: &Principal, doc: &mut ReviewDoc) {
     conceal_reason(doc);
+    // A comment may quote a value.
+    for decision in doc.approvals.iter_mut().chain(doc.decision.as_mut()) {
+        if decision.by.owner != principal.owner {
+            decision.comment = None;
+        }
+    }
     let mut notes = vec![
         "This review also has stacks that you may not see. Only your part of its plan is shown.".to_owned(),
     ];
@@ -95,7 +102,8 @@ pub(crate) fn part_of(answer: &Json, is_shown: &dyn Fn(&str) -> bool) -> Json {
     for change in &mut changes {
         // A chain of causes goes on into the upstream stacks.
         let file = &change["place"]["file"];
-        let cause = items(&change["cause"], &|link| link["place"]["file"] == *file);
+        let cause =
+            items(&change["cause"], &|link| link["kind"] != "upstream" && link["place"]["file"] == *file);
         change["cause"] = cause.into();
         if let Some(members) = change.as_object_mut() {
             members.shift_remove("cause_kinds");

@@ -291,6 +291,10 @@ async fn a_team_reads_only_its_part_of_a_review_and_learns_that_there_is_more() 
     );
     let refused = reviews.apply(&ann, &id, &RequestOptions::default()).await.unwrap_err();
     assert_eq!(refused.code, WireCode::Forbidden);
+    let bob = member(&world, "bob", "approver:b*").await;
+    let own = reviews.approve(&bob, &id, Some("6432 is fine".to_owned()), None).await.unwrap();
+    assert!(own.approvals[0].comment.is_some());
+    assert_eq!(reviews.get(&ann, &id).await.unwrap().approvals[0].comment, None);
     let stranger = member(&world, "cy", "approver:c*").await;
     assert!(reviews.get(&stranger, &id).await.unwrap_err().message.contains("not found"));
 }

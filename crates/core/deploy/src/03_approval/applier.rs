@@ -103,9 +103,11 @@ impl Approvals {
         if mandate.covers("*", &Srn::unknown(project, STACK_SRN_TYPE), Requirement::default()) {
             subject.allow(id, &[USE_TARGET], vec![resource(TARGET_SRN_TYPE, "*")]);
         }
-        // Such a target has other stacks too, whose approvers had no say.
-        for label in doc.targets_of_own_updates.iter().filter(|label| !label.contains(['*', '?'])) {
-            subject.allow(id, &[USE_TARGET], vec![resource(TARGET_SRN_TYPE, label)]);
+        // Such a target has other stacks too, whose approvers had no say. Any of the affected stacks may be its user.
+        if doc.affected.iter().all(is_covered) {
+            for label in doc.targets_of_own_updates.iter().filter(|label| !label.contains(['*', '?'])) {
+                subject.allow(id, &[USE_TARGET], vec![resource(TARGET_SRN_TYPE, label)]);
+            }
         }
         if let Some(formation) = &doc.formation {
             let actions: &[&str] = match formation.as_str() {

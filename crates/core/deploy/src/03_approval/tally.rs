@@ -111,16 +111,15 @@ impl ReviewRecord {
 
     /// The stacks for which a principal's approval counts.
     pub fn stacks_approved_by(&self, principal: &Principal, required: &Requirements) -> Vec<&String> {
-        let may_approve =
-            |name: &String| authorise::may(principal, &stack_request(APPROVE, &self.project, name));
-        let affected = &self.doc.affected;
-        if affected.iter().all(may_approve) {
-            return affected.iter().collect();
+        let mut stacks: Vec<&String> = self.doc.affected.iter().collect();
+        stacks.retain(|name| {
+            authorise::may(principal, &stack_request(APPROVE, &self.project, name))
+                && (self.doc.merged_stacks.is_empty() || self.shows_effects_to(principal, name))
+        });
+        if stacks.len() < self.doc.affected.len() && !self.doc.is_approved_by_stack(required) {
+            stacks.clear();
         }
-        if !self.doc.is_approved_by_stack(required) {
-            return Vec::new();
-        }
-        affected.iter().filter(|name| may_approve(name) && self.shows_effects_to(principal, name)).collect()
+        stacks
     }
 }
 

@@ -27,7 +27,7 @@ use formwork_access::actors::RECONCILER;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, RowRef, WireCode, same};
 use formwork_services::error::ControlError;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Finds the approvals that the plan needs, then accepts its review or emergency, or else refuses it.
 pub(super) async fn check(
@@ -66,7 +66,7 @@ pub(super) async fn check(
     // First case: the request applies a review.
     let needs_operation = prepared.needs_operation(assessor.conventions);
     if needs_operation && let Some(id) = &context.options.review_id {
-        let record = approved_review(context, id, &required, &guarded).await?;
+        let record = approved_review(context, id, &required, &guarded, &assessment.stacks.reached).await?;
         let new_requirements = changed_requirements(context, required, &stored_places);
         assessment.facts.review = Some(AppliedReview { record, new_requirements });
         return Ok(());
@@ -143,6 +143,7 @@ async fn approved_review(
     id: &str,
     required: &Requirements,
     guarded: &BTreeMap<String, Requirement>,
+    reached: &BTreeSet<String>,
 ) -> Result<ReviewRecord, ControlError> {
     let found = ReviewRecord::load(&*context.assessor.reader, id).await?;
     let mut record = found.ok_or_else(|| ControlError::not_found("Review", id))?;
@@ -153,8 +154,15 @@ async fn approved_review(
         let message = "The approval does not cover this plan, which has changed. Submit it again.";
         return Err(ControlError::new(WireCode::PlanOutdated, message));
     }
-    let uncovered: Vec<&String> =
-        guarded.keys().filter(|name| !record.doc.affected.contains(*name)).collect();
+    // Only now may it show that another part reaches a stack, whose approvers must then have seen the whole plan.
+    if !record.doc.separable.is_disjoint(reached) {
+        record.doc.separable.retain(|name| !reached.contains(name));
+        context.assessor.approvals.tally(&mut record, required).await?;
+    }
+    let uncovered: Vec<&String> = guarded
+        .keys()
+        .filter(|name| !record.doc.affected.contains(*name) || record.doc.lacking.contains_key(*name))
+        .collect();
     if !uncovered.is_empty() {
         // A submitter who may only plan cannot ask a new target where it leads.
         let message = format!(
