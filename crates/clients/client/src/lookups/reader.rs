@@ -205,6 +205,10 @@ impl LookupReader {
             return Err(LookupFailure::new("this", "the question is malformed", "use `@formae/lookup.pkl`"));
         };
         let subject = kind.subject(&question.name);
+        // Plans and stacks record the answers that a forma gets, in the clear.
+        if Lookup::names_values(&question.name) {
+            return Err(LookupFailure::new(&subject, "only charts read it", "use a reference (`.res`)"));
+        }
         let gate = self.lookups.gate.as_deref();
         let mut planned = None;
         if let Some(gate) = gate.filter(|_| self.log().repeated.is_none()) {
@@ -304,5 +308,19 @@ impl ResourceReader for LookupReader {
         // This is the one kind of error that a program cannot catch, and that ends the whole evaluation. A forma that
         // went on without the answer would declare too little, and its apply would delete the rest.
         Err(ReadError::Told { code: pkl_core::ErrorCode::LimitExceeded, message, hint })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_forma_cannot_look_up_the_secrets_that_a_chart_gets() {
+        let reader = LookupReader::new(&Lookups::standing_in());
+        for (name, is_rejected) in [("K8S::Target::Outline", false), ("K8S::Target::Values", true)] {
+            let question = serde_json::json!({ "kind": "data", "name": name });
+            assert_eq!(reader.values(&question.to_string()).is_err(), is_rejected);
+        }
     }
 }
