@@ -11,7 +11,7 @@ use formwork_core_model::{Diagnostic, ErrorCode, Expr, Severity};
 use formwork_forma_model::expansion::{Expanded, Expansion, SourceCall};
 use formwork_forma_model::observers::Completeness;
 use serde_json::json;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{MutexGuard, PoisonError};
 
@@ -33,6 +33,8 @@ struct Source<'a> {
     answers: RefCell<Vec<Answer>>,
     /// The template and the line of each `lookup` that has asked for one.
     places: RefCell<BTreeMap<Address, String>>,
+    /// Whether a rendering could have its lookups answered.
+    was_open: Cell<bool>,
 }
 
 /// Fills in the expansion of a source, or returns its errors.
@@ -44,8 +46,8 @@ pub(super) fn expand(
     expansion: &mut Expansion,
 ) -> Result<(), Vec<Diagnostic>> {
     let needs = renderer.needs(request)?;
-    let (of_cluster, answers, places) = Default::default();
-    let source = Source { all, call, renderer, request, needs, of_cluster, answers, places };
+    let (of_cluster, answers, places, was_open) = Default::default();
+    let source = Source { all, call, renderer, request, needs, of_cluster, answers, places, was_open };
     let rendering = source.rendering();
     *expansion = source.of_cluster.take();
     let rendering = match rendering {
@@ -98,8 +100,8 @@ impl Source<'_> {
         // One that has a situation was rendered, and fails only with the stand-ins of secret variables.
         let may_wait = self.request.command != "destroy" && !self.situations().contains_key(&self.key());
         let Some(needs) = needs.filter(|_| may_wait) else { return Err(errors) };
-        // Without a cluster, no `lookup` has been a question so far.
-        let is_blind = self.places.borrow().is_empty() && self.answers.borrow().is_empty();
+        // An upgrade may fail before its first `lookup`, although it has a cluster.
+        let is_blind = !self.was_open.get() && self.answers.borrow().is_empty();
         let mut situation = Situation { is_open: true, ..Situation::default() };
         while is_blind
             && situation.answers.len() < MAX_BLIND_LOOKUPS
@@ -156,6 +158,7 @@ impl Stages for Source<'_> {
         situation: &Situation,
     ) -> Result<Rendered, Vec<Diagnostic>> {
         self.answers.replace(situation.answers.clone());
+        self.was_open.set(self.was_open.get() || situation.is_open);
         let rendered =
             self.all.render(self.call.renderer, self.renderer, self.request, capabilities, situation)?;
         if let Some(address) = &rendered.outcome.unanswered {

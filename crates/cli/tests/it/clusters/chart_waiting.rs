@@ -31,4 +31,8 @@ fn a_chart_waits_for_the_secret_that_it_copies() {
         assert_eq!(secret(&shop, "copy", "word"), word);
         project.assert_plans_nothing();
     }
+
+    // An upgrade that fails before its first `lookup` has nothing to wait for.
+    shop.write_own(&[r#"{{- if .Release.IsUpgrade }}{{ fail "no upgrades" }}{{ end }}"#, TEMPLATE].concat());
+    assert_shows(&project.run("plan").exits(1), &["no upgrades"]);
 }
