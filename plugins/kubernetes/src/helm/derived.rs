@@ -84,6 +84,25 @@ impl Runs<'_> {
         Ok(Renderings { definitions, objects, stand_in, inputs, ..Renderings::default() })
     }
 
+    /// Whether the address of a `lookup` may be made from a real value, which the release would then record.
+    pub(super) fn names_real_value(&mut self, address: &Address) -> bool {
+        let texts = self.texts();
+        let is_secret = |name: &str| {
+            let is_shared = |value: &str| value.contains(name) || value.len() >= 4 && name.contains(value);
+            name != self.settings.namespace.as_str()
+                && !texts.iter().any(|text| text.contains(name))
+                && self.situation.revealed().any(|(_, value)| is_shared(&String::from_utf8_lossy(&value)))
+        };
+        if !is_secret(&address.name) && !is_secret(&address.namespace) {
+            return false;
+        }
+        // A URL often has the name of an object, which the chart then asks for without the value too.
+        let situation = Situation { ignores_fail: true, checks: Checks::Off, ..self.situation.clone() };
+        let Ok(Some(view)) = lookups::view(self.overlaid(), &situation) else { return true };
+        let failure = self.with_definitions(view.path()).err();
+        failure.and_then(|failure| lookups::unanswered(&failure.message)).as_ref() != Some(address)
+    }
+
     /// A message of Helm, which may quote a real value in any form, with only the words that the chart itself has.
     pub(super) fn without_real_values(&self, message: &str) -> String {
         let mut secrets = Redactor::new();
@@ -92,7 +111,8 @@ impl Runs<'_> {
         }
         let message = secrets.redact(message);
         // The place of the failure comes first.
-        let start = ["): ", ">: "].iter().filter_map(|end| message.find(*end)).min().unwrap_or(0);
+        let ends = ["): ", ">: ", ">:\n", ".yaml: "];
+        let start = ends.iter().filter_map(|end| Some(message.find(*end)? + end.len())).min().unwrap_or(0);
         let texts = self.texts();
         let mut shown = message[..start].to_owned();
         for word in message[start..].split_inclusive([' ', '\n']) {
@@ -186,12 +206,4 @@ pub(super) fn complete(entries: &mut Vec<Entry>, values: &[String], situation: &
         entry.copies = Some(Copies { sources, is_derived: true, issuers: issuers.clone(), ..watch.clone() });
     }
     entries.push(Entry::watching(Copies { digests, ..watch.clone() }));
-}
-
-/// Whether the address of a `lookup` may be made from a real value, which the release would then record.
-pub(super) fn names_real_value(address: &Address, situation: &Situation, texts: &[String]) -> bool {
-    let name = &address.name;
-    let is_shared = |value: &str| value.contains(name) || value.len() >= 4 && name.contains(value);
-    !texts.iter().any(|text| text.contains(name))
-        && situation.revealed().any(|(_, value)| is_shared(&String::from_utf8_lossy(&value)))
 }

@@ -138,7 +138,7 @@ impl Charts {
         };
         let has_real_values = !situation.real.is_empty();
         if let Some(address) = unanswered.as_ref().filter(|_| has_real_values)
-            && derived::names_real_value(address, situation, &runs.texts())
+            && runs.names_real_value(address)
         {
             let message = "a looked-up secret names an object that it looks up, so it cannot be kept secret";
             let hint = "list its key in the live object's annotation `formwork/lookup-shows`";

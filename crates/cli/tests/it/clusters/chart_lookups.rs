@@ -72,6 +72,12 @@ fn a_chart_inspects_anothers_value_and_the_result_is_secret() {
         assert!(!shown.to_lowercase().contains("cana"), "{shown}");
         assert_result_is_helms(&shop);
     }
+    // The value happens to contain the name of another object that the chart looks up.
+    set_their_value(&shop, "canary@shop-db");
+    let other =
+        r#"print (upper $value) (lookup "v1" "Secret" .Release.Namespace (print .Release.Name "-db"))"#;
+    shop.write_own(&using_their_value(other));
+    shop.project.run("plan").ok();
     set_their_value(&shop, "db:\n  host: canary");
     shop.write_own(&using_their_value("($value | fromYaml).db.host"));
     apply(&shop, "");
