@@ -187,7 +187,8 @@ impl Approvals {
         lacking.retain(|_, missing| *missing > 0);
         // One person may approve several stacks, so this is the least number that can be enough.
         let given = u32::try_from(doc.approvals.len()).unwrap_or(u32::MAX);
-        let least = lacking.values().max().map(|missing| given.saturating_add(*missing));
+        let most = lacking.values().copied().max().unwrap_or(0);
+        let least = is_by_stack.then_some(given.saturating_add(most));
         doc.approvals_required = Some(least.unwrap_or(requirement.approvers()));
         doc.lacking = lacking;
         if doc.missing_approvals() == 0 {
