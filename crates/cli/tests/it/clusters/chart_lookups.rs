@@ -85,6 +85,14 @@ fn a_chart_inspects_anothers_value_and_the_result_is_secret() {
     apply(&shop, "");
     assert_eq!(shop.project.get("configmap/web")["data"]["result"], "rotated");
 
+    // Only the real value leads to the use of an object that appears later.
+    let later = r#"and (not (empty (lookup "v1" "ConfigMap" .Release.Namespace "later"))) (contains "rotated" $value)"#;
+    shop.write_own(&using_their_value(&format!("print (len $value) ({later})")));
+    apply(&shop, "");
+    shop.project.kubectl("create configmap later");
+    apply(&shop, "");
+    assert_result_is_helms(&shop);
+
     shop.write_own(&using_their_value("fail (upper $value)"));
     assert!(!refusal(&shop, "").shown().contains("ROTATED"));
     shop.write_own(&using_their_value("1").replace("name: web", "name: a{{ len $value }}"));

@@ -113,7 +113,9 @@ pub(super) fn rendered(
         let is_same =
             |now: Rendering| now.rendered.outcome.digests.fingerprint == outcome.digests.fingerprint;
         if let Some(situation) = outside::changed(&observer, &repeated, history.standing)?
-            && !stages.in_situation(situation).is_ok_and(is_same)
+            // A repetition without the real values may take another branch, on which the object makes no difference.
+            && (is_derived && outside::has_appeared_or_gone(&situation, &repeated.situation)
+                || !stages.in_situation(situation).is_ok_and(is_same))
         {
             match next() {
                 // That comparison ends at any question, and only a new revision gets the answers.

@@ -41,6 +41,12 @@ pub(super) fn changed(
     Ok((!is_same(&situation, applied)).then_some(situation))
 }
 
+/// Whether a [`changed`] situation differs from the applied one in the existence of an object that the chart names.
+pub(super) fn has_appeared_or_gone(situation: &Situation, applied: &Situation) -> bool {
+    let mut pairs = situation.answers.iter().zip(&applied.answers);
+    pairs.any(|(now, old)| !old.address.name.is_empty() && now.found.len() != old.found.len())
+}
+
 /// Whether a situation has the same objects outside the release as the applied one.
 pub(super) fn is_same(situation: &Situation, applied: &Rendering) -> bool {
     let objects = |situation: &Situation| -> BTreeMap<Address, Json> {
