@@ -26,6 +26,9 @@ pub enum AllError {
         "`{file}` cannot be evaluated with the applied outputs, and its stacks are not certain; nothing was destroyed"
     )]
     UncertainStacks { file: String, stacks: Vec<String> },
+    /// The stacks of a forma cannot be named, and no other forma accounts for these.
+    #[error("`{file}` cannot be evaluated, and may have been applied under another name")]
+    UnclaimedStacks { file: String, stacks: Vec<String> },
     /// The formae contradict each other, or a request about all of them has failed.
     #[error(transparent)]
     Whole(Box<LoadError>),
@@ -53,14 +56,8 @@ impl AllError {
             Self::UnknownProperty { near, .. } => {
                 return near.as_ref().map(|near| format!("did you mean `{near}`?"));
             }
-            Self::UncertainStacks { stacks, .. } => {
-                let commands: Vec<String> =
-                    stacks.iter().map(|stack| format!("`formwork destroy --stack {stack}`")).collect();
-                return Some(format!(
-                    "undo its edit, or first destroy those that are its own: {}",
-                    commands.join(", ")
-                ));
-            }
+            Self::UncertainStacks { stacks, .. } => return Some(choice_of_stacks("edit", stacks)),
+            Self::UnclaimedStacks { stacks, .. } => return Some(choice_of_stacks("rename or edit", stacks)),
             Self::NoProject => "run the command in the project, or name one forma",
             Self::NoFormae { .. } => r#"add them there, as in `"formae": ["network.pkl", "apps/*.pkl"]`"#,
             Self::NotListed { .. } => "add it there, or name a file that is listed",
@@ -70,5 +67,26 @@ impl AllError {
             Self::Cycle { .. } => "remove one of these dependencies, or declare those stacks in one forma",
         };
         Some(hint.to_owned())
+    }
+}
+
+/// A hint with no command to paste, since the wrong one would destroy a stack that is still needed.
+fn choice_of_stacks(change: &str, stacks: &[String]) -> String {
+    format!(
+        "undo its {change}. Its stacks may be among `{}`, but these may belong to another environment or forma. To delete \
+         one that you have checked, run `formwork destroy --stack <name>`",
+        stacks.join("`, `")
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hint_for_uncertain_stacks_has_no_command_to_paste() {
+        let stacks = vec!["a-dev".to_owned(), "a-prod".to_owned()];
+        let hint = AllError::UncertainStacks { file: "a.pkl".to_owned(), stacks }.hint().unwrap();
+        assert!(hint.contains("`a-dev`, `a-prod`") && !hint.contains("--stack a-"), "{hint}");
     }
 }

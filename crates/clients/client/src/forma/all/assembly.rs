@@ -189,6 +189,27 @@ impl<'a> Assembly<'a> {
         }
     }
 
+    /// Rejects passing over an opaque forma as never applied while a stack that no forma declares may be its own.
+    pub(super) fn check_absent(&self) -> Result<(), AllError> {
+        for at in self.opaque().into_iter().filter(|at| matches!(self.outcome(*at), Some(Outcome::Absent))) {
+            let listed = &self.entries[at].listed;
+            let mut stacks = Vec::new();
+            for stack in self.applied.iter().flatten() {
+                if self.graph.owner(&Name::Stack(stack.stack.clone())).is_some() {
+                    continue;
+                }
+                let is_listed = self.entries.iter().any(|entry| entry.listed.has_applied(stack));
+                if listed.may_have_applied(stack, is_listed) {
+                    stacks.push(stack.stack.clone());
+                }
+            }
+            if !stacks.is_empty() {
+                return Err(AllError::UnclaimedStacks { file: listed.source.clone(), stacks });
+            }
+        }
+        Ok(())
+    }
+
     /// The result, and the lookups that a check has not performed.
     pub(super) fn finish(mut self) -> Result<(AllFormae, Vec<String>), AllError> {
         let is_complete = self.entries.iter().all(|entry| entry.is_evaluated);

@@ -76,6 +76,20 @@ impl ListedFile {
             && (stack.source_project.is_none() || stack.source_project == source.project)
             && stack.source_environment.as_deref().is_none_or(|name| Some(name) == environment)
     }
+
+    /// Whether a stack may have been applied from this file under another name: it may be of this project and environment,
+    /// and its recorded file is gone, or is one that `is_listed` and so has no claim of its own.
+    pub(super) fn may_have_applied(&self, stack: &StackOutputs, is_listed: bool) -> bool {
+        let Ok(Some(project)) = self.context.project() else { return false };
+        let is_owned = stack.source_project.as_deref() == Some(project.id());
+        let is_abandoned = stack.source_file.as_ref().map_or(is_owned, |file| {
+            let path = project.directory().join(file);
+            path.starts_with(project.directory()) && (is_listed || !path.exists())
+        });
+        is_abandoned
+            && (is_owned || stack.source_project.is_none())
+            && stack.source_environment.as_deref().is_none_or(|name| Some(name) == project.environment())
+    }
 }
 
 /// Passes on each notice once, although the formae share files and some are evaluated again.

@@ -137,6 +137,7 @@ pub fn load_all_as_applied<'a>(
     Box::pin(async move {
         let mut assembly = Assembly::new(context, input, lookups, Purpose::Destroy)?;
         until_plan(&mut assembly).await?;
+        assembly.check_absent()?;
         Ok(assembly.finish()?.0)
     })
 }
