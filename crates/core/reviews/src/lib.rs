@@ -216,14 +216,18 @@ impl Reviews {
             {
                 self.conceal_later_secrets(&record, plan).await?;
             }
+            let mut hidden = None;
             if let Some(plan) = &mut plan {
                 if !sees_whole(principal, &record) {
+                    hidden = teams::describe_hidden_findings(plan);
                     *plan = teams::part_of(plan, &|name| record.shows_stack_to(principal, name));
                 }
                 stack_users::conceal(plan, &knows_stack(principal, &record));
             }
             let outcome = self.outcome(&record.doc).await?;
-            Ok(Review { outcome, plan, ..view(principal, record, &required) })
+            let mut review = Review { outcome, plan, ..view(principal, record, &required) };
+            review.notes.extend(hidden);
+            Ok(review)
         })
     }
 

@@ -83,6 +83,20 @@ pub(crate) fn conceal_rest(principal: &Principal, doc: &mut ReviewDoc) {
     doc.notes = notes;
 }
 
+/// The note that a [part](part_of) lacks the plan's warnings and refusals, if there are any. Their texts may name any stack.
+pub(crate) fn describe_hidden_findings(answer: &Json) -> Option<String> {
+    let count = |member: &str| answer["plan"][member].as_array().map_or(0, Vec::len);
+    let kinds = match (count("warnings"), count("refusals")) {
+        (0, 0) => return None,
+        (_, 0) => "warnings",
+        (0, _) => "refusals",
+        _ => "warnings and refusals",
+    };
+    Some(format!(
+        "Its plan has {kinds} that are hidden from you, and that may be about your stacks. Ask its submitter for them."
+    ))
+}
+
 /// The part of a stored plan that is about the stacks which are `is_shown`.
 pub(crate) fn part_of(answer: &Json, is_shown: &dyn Fn(&str) -> bool) -> Json {
     let plan = &answer["plan"];
@@ -108,6 +122,7 @@ pub(crate) fn part_of(answer: &Json, is_shown: &dyn Fn(&str) -> bool) -> Json {
         if let Some(members) = change.as_object_mut() {
             members.shift_remove("cause_kinds");
         }
+        conceal_related(change, is_shown);
     }
     // Drift names no stack, so it is shown only if every change that it may belong to is.
     let is_own_drift = |drift: &Json| {
@@ -137,7 +152,46 @@ pub(crate) fn part_of(answer: &Json, is_shown: &dyn Fn(&str) -> bool) -> Json {
     json!({ "changes_required": true, "plan": part, "drift": items(&answer["drift"], &is_own_drift) })
 }
 
+/// Takes the names of other stacks' resources out of a change.
+fn conceal_related(change: &mut Json, is_shown: &dyn Fn(&str) -> bool) {
+    for name in change.get_mut("depends_on").and_then(Json::as_array_mut).into_iter().flatten() {
+        if name.as_str().and_then(|text| text.split_once('/')).is_some_and(|(stack, _)| !is_shown(stack)) {
+            *name = "(hidden)".into();
+        }
+    }
+    // These objects name no stack, although a chart or a root of another one may have made them. So they are only counted.
+    if let Some(Json::Array(objects)) =
+        change.as_object_mut().and_then(|all| all.shift_remove("also_deletes"))
+    {
+        let more = change["also_deletes_more"].as_u64().and_then(|count| usize::try_from(count).ok());
+        change["also_deletes_more"] = objects.len().saturating_add(more.unwrap_or(0)).into();
+    }
+}
+
 /// The items of a list that are `is_kept`.
 fn items(list: &Json, is_kept: &dyn Fn(&Json) -> bool) -> Vec<Json> {
     list.as_array().into_iter().flatten().filter(|item| is_kept(item)).cloned().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_names_nothing_that_may_be_in_a_hidden_stack() {
+        let change = json!({
+            "stack": "a", "depends_on": ["a/x", "b/y", "z"], "also_deletes": ["Secret `y`"], "also_deletes_more": 2
+        });
+        let part = part_of(&json!({ "plan": { "changes": [change] } }), &|name| name == "a");
+        let expected = json!({ "stack": "a", "depends_on": ["a/x", "(hidden)", "z"], "also_deletes_more": 3, "cause": [] });
+        assert_eq!(part["plan"]["changes"][0], expected);
+    }
+
+    #[test]
+    fn a_reader_learns_that_warnings_are_hidden() {
+        assert_eq!(describe_hidden_findings(&json!({ "plan": { "warnings": [] } })), None);
+        let note =
+            describe_hidden_findings(&json!({ "plan": { "warnings": [{ "message": "b0" }] } })).unwrap();
+        assert!(note.starts_with("Its plan has warnings that are hidden"), "{note}");
+    }
 }
