@@ -3,6 +3,7 @@
 
 use super::{DataLookups, failed};
 use crate::forma::stacks::StackDoc;
+use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::{ProjectId, TargetName};
 use formwork_deploy::authorise::{Clearance, Effect, Purpose};
 use formwork_forma_model::{Lookup, stack_id};
@@ -39,6 +40,11 @@ impl DataLookups {
         if !is_allowed && !self.owns_data_directory(clearance).await? {
             let why = "the object is in no stack at this target whose secrets you may reveal";
             return Err(failed(asked, why, "ask for `stack-secrets:ReadStackSecrets` on its stack"));
+        }
+        // An object of no stack is audited under the stack of lookups.
+        if effects.is_empty() {
+            let reference = format!("{}/{type_name}/{id}", asked.target.as_deref().unwrap_or_default());
+            effects.push(Effect::Secret { stack: LOOKUP_STACK.to_owned(), reference });
         }
         let effects = effects.into_iter().collect();
         let revealing =
