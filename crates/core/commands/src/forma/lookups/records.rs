@@ -1,6 +1,6 @@
 //! The lookups that a forma was evaluated with: their checks in a plan, and their record in a stack.
 
-use super::too_early;
+use super::{failed, too_early};
 use crate::forma::FormaStacks;
 use crate::forma::plan::stack_labels;
 use crate::forma::stacks::dependents::looking_up;
@@ -26,6 +26,11 @@ fn referred(lookup: &Lookup, project: &ProjectId) -> Expr {
 /// # Errors
 /// `FORBIDDEN`, `VALIDATION_FAILED`.
 pub(in crate::forma) async fn cover(clearance: &Clearance, forma: &Forma) -> Result<(), ControlError> {
+    // Plans and stacks record a forma's lookups in the clear.
+    let mut all = forma.lookups.iter().chain(forma.parts.iter().flat_map(|part| &part.lookups));
+    if let Some(lookup) = all.find(|lookup| Lookup::names_values(&lookup.name)) {
+        return Err(failed(lookup, "only charts read it", "use a reference (`.res`)"));
+    }
     if forma.lookups.is_empty() {
         return Ok(());
     }

@@ -240,6 +240,10 @@ async fn a_forma_cannot_change_what_it_has_looked_up() {
         let error = formae.plan(&scene.admin, &scene.evaluated("s", "two", &[lookup])).await.unwrap_err();
         assert!(told(&error).1.ends_with(ending), "{error:?}");
     }
+    let mut secrets = by_value.clone();
+    "K8S::Target::Values".clone_into(&mut secrets.name);
+    let error = formae.plan(&scene.admin, &scene.evaluated("s", "two", &[&secrets])).await.unwrap_err();
+    assert!(told(&error).1.ends_with("only charts read it"), "{error:?}");
     let mut only = scene.evaluated("s", "two", &[&by_value]);
     Arc::make_mut(&mut only.forma).selection.only.push("a".to_owned());
     formae.plan(&scene.admin, &only).await.unwrap();
