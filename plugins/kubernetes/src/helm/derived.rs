@@ -84,23 +84,23 @@ impl Runs<'_> {
         Ok(Renderings { definitions, objects, stand_in, inputs, ..Renderings::default() })
     }
 
-    /// Whether the address of a `lookup` may be made from a real value, which the release would then record.
+    /// Whether the address of a `lookup` may be made from a real value, which the release would then record. It is not
+    /// if the chart asks for it without the values too, or if the values only choose among addresses that the chart spells.
     pub(super) fn names_real_value(&mut self, address: &Address) -> bool {
-        let texts = self.texts();
-        let is_secret = |name: &str| {
-            let is_shared = |value: &str| value.contains(name) || value.len() >= 4 && name.contains(value);
-            name != self.settings.namespace.as_str()
-                && !texts.iter().any(|text| text.contains(name))
-                && self.situation.revealed().any(|(_, value)| is_shared(&String::from_utf8_lossy(&value)))
-        };
-        if !is_secret(&address.name) && !is_secret(&address.namespace) {
-            return false;
-        }
-        // A URL often has the name of an object, which the chart then asks for without the value too.
         let situation = Situation { ignores_fail: true, checks: Checks::Off, ..self.situation.clone() };
         let Ok(Some(view)) = lookups::view(self.overlaid(), &situation) else { return true };
         let failure = self.with_definitions(view.path()).err();
-        failure.and_then(|failure| lookups::unanswered(&failure.message)).as_ref() != Some(address)
+        let blind = failure.and_then(|failure| lookups::unanswered(&failure.message));
+        if blind.as_ref() == Some(address) {
+            return false;
+        }
+        let mut texts = self.texts();
+        texts.extend([self.settings.release.clone(), self.settings.namespace.clone()]);
+        for found in situation.found() {
+            let Address { namespace, name, .. } = Address::of(&found.object);
+            texts.extend([namespace, name]);
+        }
+        !is_spelled(address, &texts) || blind.is_some_and(|other| !is_spelled(&other, &texts))
     }
 
     /// A message of Helm, which may quote a real value in any form, with only the words that the chart itself has.
@@ -122,6 +122,15 @@ impl Runs<'_> {
         }
         shown
     }
+}
+
+/// Whether an address consists of whole words of these texts.
+fn is_spelled(address: &Address, texts: &[String]) -> bool {
+    let is_gap = |letter: char| !letter.is_alphanumeric();
+    let is_known =
+        |word: &str| word.is_empty() || texts.iter().any(|text| text.split(is_gap).any(|own| own == word));
+    let Address { api_version, kind, namespace, name } = address;
+    [api_version, kind, namespace, name].iter().all(|part| part.split(is_gap).all(is_known))
 }
 
 /// A guess for a real value. That for a YAML or JSON map has those of its keys which the chart mentions.
@@ -206,4 +215,18 @@ pub(super) fn complete(entries: &mut Vec<Entry>, values: &[String], situation: &
         entry.copies = Some(Copies { sources, is_derived: true, issuers: issuers.clone(), ..watch.clone() });
     }
     entries.push(Entry::watching(Copies { digests, ..watch.clone() }));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_spelled_only_by_whole_words() {
+        let texts = [r#"lookup "v1" "Secret" "" (print .Release.Name "-db")"#, "shop"].map(str::to_owned);
+        for (name, expected) in [("shop-db", true), ("", true), ("shop-canary", false), ("sho", false)] {
+            let object = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}});
+            assert_eq!(is_spelled(&Address::of(&object), &texts), expected, "{name}");
+        }
+    }
 }
