@@ -93,6 +93,26 @@ fn a_chart_inspects_anothers_value_and_the_result_is_secret() {
     apply(&shop, "");
     assert_result_is_helms(&shop);
 
+    // The same holds for its contents, and for a listing.
+    let listed = r#"(lookup "v1" "ConfigMap" .Release.Namespace "").items"#;
+    let template = using_their_value("print (len $value) $modes").replace(
+        "\n{apiVersion",
+        &[
+            r#"{{ $modes := "" }}{{ if contains "rotated" $value }}{{ range "#,
+            listed,
+            r#" }}{{ $modes = print $modes (dig "data" "mode" "" .) }}{{ end }}{{ end }}"#,
+            "\n{apiVersion",
+        ]
+        .concat(),
+    );
+    shop.write_own(&template);
+    apply(&shop, "");
+    shop.project.kubectl(r#"patch configmap later --patch={"data":{"mode":"fast"}}"#);
+    apply(&shop, "");
+    assert_result_is_helms(&shop);
+
+    shop.write_own(&using_their_value(r#"lookup "v1" "Secret" .Release.Namespace (upper $value) | len"#));
+    assert_shows(&refusal(&shop, ""), &["names an object that it looks up"]);
     shop.write_own(&using_their_value("fail (upper $value)"));
     assert!(!refusal(&shop, "").shown().contains("ROTATED"));
     shop.write_own(&using_their_value("1").replace("name: web", "name: a{{ len $value }}"));

@@ -112,14 +112,20 @@ pub(super) fn rendered(
     if needs.calls_lookup {
         let is_same =
             |now: Rendering| now.rendered.outcome.digests.fingerprint == outcome.digests.fingerprint;
+        let is_needless = |upgrade: &Rendering| {
+            is_derived
+                && !upgrade.situation.real.is_empty()
+                && stages
+                    .in_situation(outside::as_applied(&upgrade.situation, &repeated))
+                    .is_ok_and(|before| is_alike(&before, upgrade))
+        };
         if let Some(situation) = outside::changed(&observer, &repeated, history.standing)?
             // A repetition without the real values may take another branch, on which the object makes no difference.
-            && (is_derived && outside::has_appeared_or_gone(&situation, &repeated.situation)
-                || !stages.in_situation(situation).is_ok_and(is_same))
+            && (is_derived || !stages.in_situation(situation).is_ok_and(is_same))
         {
             match next() {
                 // That comparison ends at any question, and only a new revision gets the answers.
-                Ok(upgrade) if outside::is_same(&upgrade.situation, &repeated) => {}
+                Ok(upgrade) if outside::is_same(&upgrade.situation, &repeated) || is_needless(&upgrade) => {}
                 Ok(upgrade) => return Ok(upgrade),
                 Err(errors) => return Ok(outdated(stages.in_situation(repeated.situation.clone())?, errors)),
             }
@@ -159,6 +165,13 @@ fn next_revision(
     }
 }
 
+/// Whether two renderings have the same result. A fingerprint does not cover the fields that are made from real values.
+fn is_alike(one: &Rendering, other: &Rendering) -> bool {
+    let (own, others) = (&one.rendered.outcome.digests, &other.rendered.outcome.digests);
+    own.fingerprint == others.fingerprint
+        && (one.situation.real.is_empty() || own.patterns == others.patterns)
+}
+
 /// Leaves out of long listings the objects without which the chart renders the same, so that the record stays small.
 fn narrowed(mut rendering: Rendering, stages: &dyn Stages) -> Rendering {
     let (mut parts, mut at) = (2, 0);
@@ -170,9 +183,8 @@ fn narrowed(mut rendering: Rendering, stages: &dyn Stages) -> Rendering {
         let Some(listing) = longest.filter(|listing| is_large && listing.len() >= parts) else { break };
         let length = listing.len();
         listing.drain(at * length / parts..(at + 1) * length / parts);
-        let fingerprint = &rendering.rendered.outcome.digests.fingerprint;
         match stages.in_situation(situation) {
-            Ok(mut smaller) if smaller.rendered.outcome.digests.fingerprint == *fingerprint => {
+            Ok(mut smaller) if is_alike(&smaller, &rendering) => {
                 smaller.rendered.warnings = rendering.rendered.warnings;
                 (rendering, parts, at) = (smaller, (parts - 1).max(2), 0);
             }

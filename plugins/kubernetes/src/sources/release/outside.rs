@@ -41,10 +41,16 @@ pub(super) fn changed(
     Ok((!is_same(&situation, applied)).then_some(situation))
 }
 
-/// Whether a [`changed`] situation differs from the applied one in the existence of an object that the chart names.
-pub(super) fn has_appeared_or_gone(situation: &Situation, applied: &Situation) -> bool {
-    let mut pairs = situation.answers.iter().zip(&applied.answers);
-    pairs.any(|(now, old)| !old.address.name.is_empty() && now.found.len() != old.found.len())
+/// The situation of an upgrade, with the answers about other objects that the applied rendering had.
+pub(super) fn as_applied(upgrade: &Situation, applied: &Rendering) -> Situation {
+    let mut situation = Situation { is_open: true, ..upgrade.clone() };
+    for old in applied.situation.answers.iter().filter(|old| !is_own(&applied.rendered.outcome, &old.address))
+    {
+        if let Some(answer) = situation.answers.iter_mut().find(|answer| answer.address == old.address) {
+            answer.clone_from(old);
+        }
+    }
+    situation
 }
 
 /// Whether a situation has the same objects outside the release as the applied one.
