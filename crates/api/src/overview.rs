@@ -13,6 +13,9 @@ pub struct Overview {
     /// How many there are on all pages. Only for a request with `limit` or `offset`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub total: Option<u64>,
+    /// The size of the page. Only for such a request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limit: Option<u64>,
     /// For a request with `names`, in place of `stacks`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub names: Vec<StackName>,

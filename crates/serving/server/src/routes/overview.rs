@@ -129,6 +129,7 @@ async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query)
     let slice = query.slice()?;
     let limit = if is_paged { slice.limit } else { usize::MAX };
     let found = app.control.overview().stack_page(&principal, &filter, limit, slice.offset).await?;
+    overview.limit = is_paged.then_some(limit as u64);
     overview.total = is_paged.then_some(found.total as u64);
     overview.stacks = found.items.into_iter().map(stack).collect();
     json(StatusCode::OK, &overview)

@@ -3,11 +3,11 @@
 use crate::forma::secrets::secret_outputs::is_sealed;
 use crate::forma::stacks::StackDoc;
 use crate::forma::stacks::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
-use crate::formation::{FormationDoc, FormationStatus};
+use crate::formation_outputs::settled_outputs;
 use formwork_core_model::{Expr, Json, Operand, ProjectId, Ref, RefTarget, same};
 use formwork_forma_model::{Lookup, LookupKind, stack_id, wire};
 use formwork_services::error::ControlError;
-use formwork_store_core::{Reader, Record as _, UniqueKey};
+use formwork_store_core::{Reader, Record as _};
 use std::collections::BTreeMap;
 
 /// A formation stores this in place of a secret output.
@@ -195,12 +195,9 @@ impl PresentOutputs {
         project: &ProjectId,
         name: &str,
     ) -> Result<Self, ControlError> {
-        let key = UniqueKey { key: "name".to_owned(), value: name.to_owned() };
-        let doc = FormationDoc::find(reader, Some(project), &key).await?.map(|record| record.doc);
-        if doc.as_ref().is_some_and(|doc| doc.status != FormationStatus::Active) {
+        let Some(outputs) = settled_outputs(reader, project, name).await? else {
             return Ok(Self { values: BTreeMap::new(), rest: OutputValue::Unknown });
-        }
-        let outputs = doc.and_then(|doc| doc.outputs).unwrap_or_default();
+        };
         let outputs = outputs.as_object().into_iter().flatten();
         let values = outputs.map(|(name, value)| (name.clone(), OutputValue::of_formation(value))).collect();
         Ok(Self { values, rest: OutputValue::Absent })

@@ -242,7 +242,9 @@ async fn a_server_finishes_a_rotation_that_was_cancelled_before_its_data_source_
 
     let scheduled =
         formwork_control::Rotate { generator: "s/password".to_owned(), is_scheduled: true, ..rotation() };
-    scene.finish(scene.control.formae().rotate(&scene.admin, &scheduled).await.unwrap()).await;
+    // The outcome of the cancelled create stays unknown, which does not concern the password.
+    let finishing = scene.control.formae().rotate(&scene.admin, &scheduled).await.unwrap().operation.unwrap();
+    scene.control.operations().wait(&finishing).await.unwrap();
     assert_eq!(scene.object("role")["key"], drawn);
 }
 

@@ -149,7 +149,8 @@ async fn a_destroy_of_some_resources_does_not_take_a_kept_object_along() {
         let mut forma = declared.clone();
         forma["Selection"] = json!({ "Only": [name], "Destroy": true });
         let what = DestroySelector::Declared(bench.world.request(forma).forma);
-        DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() }
+        let options = RequestOptions { cascade: true, ..RequestOptions::default() };
+        DestroyForma { project_id: None, what, simulate: false, options }
     };
     let error = formae.destroy(&bench.world.admin, &only("web")).await.unwrap_err();
     assert!(error.diagnostics[0].message.contains("`old`, which an undo has kept"), "{error:?}");
