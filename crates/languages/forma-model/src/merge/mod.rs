@@ -157,7 +157,7 @@ impl Merger {
         let from = self.sources.add_files(Arc::clone(&forma.source_map));
         let stacks = forma.own_stacks();
         for (label, path) in &stacks {
-            self.claim_stack(&source, label, from.leaf(&from.node(path)));
+            self.claim_stack(&source, label, SourceNode { children: Children::None, ..from.node(path) });
         }
         self.add_description(&source, forma.description.take());
         self.add_lookups(&forma);
