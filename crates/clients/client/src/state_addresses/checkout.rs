@@ -33,13 +33,22 @@ impl Checkouts {
             None => (root.ancestors().nth(2).unwrap_or(root), 2),
         };
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let new = || Arc::new(Checkout { top: top.to_owned(), depth, projects: OnceLock::new() });
+        let new = || {
+            Arc::new(Checkout {
+                top: top.to_owned(),
+                root: root.to_owned(),
+                depth,
+                projects: OnceLock::new(),
+            })
+        };
         Arc::clone(known.entry(top.to_owned()).or_insert_with(new))
     }
 }
 
 pub(crate) struct Checkout {
     top: PathBuf,
+    /// The root that it was found from.
+    root: PathBuf,
     depth: usize,
     projects: OnceLock<Vec<Project>>,
 }
@@ -64,6 +73,9 @@ impl Checkout {
                     let is_searched = depth < self.depth && !name.starts_with('.') && name != "node_modules";
                     if name == LOCK {
                         found.extend(Project::read(&directory));
+                    } else if depth < self.depth && self.root.starts_with(entry.path()) {
+                        // The root's own parents count even if they are hidden.
+                        open.push_front((entry.path(), depth + 1));
                     } else if is_searched && entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                         open.push_back((entry.path(), depth + 1));
                     }
