@@ -216,7 +216,11 @@ class Project:
     def replace_file(self) -> bool:
         if not self.files:
             return False
-        self.dice.choice(self.files).name = f"n{self.next_number()}-"
+        file = self.dice.choice(self.files)
+        # A single apply cannot replace a file that it moves, while a later stack still refers to the old address.
+        if file.alias:
+            return False
+        file.name = f"n{self.next_number()}-"
         return True
 
     def delete_file(self) -> bool:
