@@ -172,7 +172,10 @@ async fn a_formation_is_in_the_overview_of_those_who_may_get_it() {
         (&json!(id), &json!(2), &json!(0))
     );
     assert_eq!(stack["last_operation"]["state"], "Success");
-    assert_eq!(world.get("/overview?limit=1&offset=1").await.body, json!({ "stacks": [], "total": 1 }));
+    assert_eq!(
+        world.get("/overview?limit=1&offset=1").await.body,
+        json!({ "stacks": [], "total": 1, "limit": 1 })
+    );
     let names = json!([{ "name": "s", "formation_id": id, "may_plan": true }]);
     assert_eq!(
         world.get("/overview?names=true").await.body,

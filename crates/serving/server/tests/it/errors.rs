@@ -109,8 +109,9 @@ async fn every_list_shortens_a_page_that_is_too_large() {
     let world = World::new().await;
     let lists = endpoints();
     let lists = lists.iter().filter(|endpoint| endpoint.query.contains(&"offset") && !has_id(endpoint));
-    // The released answers of `/resources` and its summary are plain lists, which have no place for a limit.
-    let plain = ["listStackResources", "summarizeStackResources"];
+    // The released answers of `/resources` and its summary are plain lists, which have no place for a limit. That of
+    // `/overview` has its items in `stacks`.
+    let plain = ["listStackResources", "summarizeStackResources", "getOverview"];
     for endpoint in lists.filter(|endpoint| !plain.contains(&endpoint.operation_id.as_str())) {
         let reply = world.get(&format!("{}?limit=101", endpoint.path)).await;
         assert_eq!((reply.status, &reply.body["limit"]), (200, &json!(100)), "{endpoint:?}");
