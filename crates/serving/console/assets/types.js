@@ -24,7 +24,8 @@
 
 /**
  * @typedef {{name: string, formation_id?: string, description?: string, resources: number, types?: string[], drifted?: number,
- *   environment?: string, behind?: {upstream?: string, values: string[]}[], expires_at?: string, requires_approval: boolean,
+ *   environment?: string, behind?: {upstream?: string, values: string[], uncertain?: boolean}[],
+ *   expires_at?: string, requires_approval: boolean,
  *   last_operation?: {id: string, command: string, state: string, started_at: string}}} Stack
  */
 /** @typedef {{name: string, formation_id?: string, may_plan: boolean}} StackName */
@@ -63,6 +64,7 @@
  * @typedef {{changes: Change[], settings?: Setting[], refusals?: ErrorDetail[], warnings?: (Place & {message: string})[],
  *   refresh?: Refresh, rule_checks?: {rules: number, changes: number}, lookups?: {name: string, values: Json}[],
  *   hooks?: {event: string, kind: string, name: string, logical_id: string, on_failure?: boolean}[],
+ *   parts?: {source: string, stacks: string[]}[],
  *   waiting?: {source: string, stacks: string[], chart?: string,
  *     waits_for: {stack: string, output?: string, resource?: string}[]}[],
  *   restores?: boolean, rolls_back?: boolean, unauthorized_actions?: {logical_id: string, action: string}[]}} Plan
