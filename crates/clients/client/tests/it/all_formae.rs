@@ -116,6 +116,7 @@ fn a_forma_waits_only_if_it_reads_an_unknown_output() {
             (format!("{DB}.host == 1"), "app.pkl db.host"),
             (format!(r#"{DB}.getPropertyOrNull("host") == 1"#), "app.pkl db.host"),
             (format!(r#"{DB}.getPropertyOrNull("port") == 1"#), "app.pkl"),
+            (format!(r#"{DB}.getPropertyOrNull("ho" + "st") == 1"#), "app.pkl db.host"),
             (format!("{DB}.toMap().length"), "app.pkl db.host"),
             (format!("{typed}.host"), "app.pkl db.host"),
             (format!("{typed}.port"), "app.pkl"),

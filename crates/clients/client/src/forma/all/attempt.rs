@@ -153,12 +153,19 @@ impl<'a> Evaluator<'a> {
     }
 }
 
-/// Whether a forma's text asks for an unknown output with `getPropertyOrNull` or `getOrNull`. A comparison of the result
-/// is false both without the output and with its marker.
+/// Whether a forma's text may get an unknown output with `getPropertyOrNull` or `getOrNull`, or as a property of the type
+/// `Any`. A comparison of the result is false both without the output and with its marker.
 fn asks_by_name(forma: &Forma, trace: &LookupTrace) -> bool {
-    let names = trace.unknown.iter().filter_map(|awaited| awaited.output.as_ref());
-    let mut calls = names.map(|name| format!("OrNull(\"{name}\")"));
-    calls.any(|call| forma.source_map.files.iter().any(|file| file.text.contains(&call)))
+    let names: Vec<&str> = trace.unknown.iter().filter_map(|awaited| awaited.output.as_deref()).collect();
+    let may_name = |argument: &str| {
+        let literal = argument.strip_prefix('"').and_then(|rest| rest.split_once("\")"));
+        literal.is_none_or(|(name, _)| name.contains(['\\', '"']) || names.contains(&name))
+    };
+    forma.source_map.files.iter().any(|file| {
+        let mut arguments =
+            ["getPropertyOrNull(", "getOrNull("].into_iter().flat_map(|call| file.text.split(call).skip(1));
+        arguments.any(may_name) || names.iter().any(|name| file.text.contains(&format!("{name}: Any")))
+    })
 }
 
 /// The text of an evaluation's errors; empty if it has none.
