@@ -68,7 +68,7 @@ fn an_output_that_is_not_applied_yet_stops_neither_a_check_nor_a_destroy_of_all(
     home.write("main.pkl", reading("invoices", "host"));
     let refused = home.run(&["destroy", "--all", "--yes"]);
     assert_eq!(refused.code, Some(1), "{}", refused.stderr);
-    assert!(refused.stderr.contains("destroy --stack billing"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("may be among `billing`"), "{}", refused.stderr);
 
     home.write("main.pkl", reading("billing", "host"));
     home.write("billing.conf", "5432");
