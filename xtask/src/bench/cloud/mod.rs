@@ -267,12 +267,8 @@ impl Bench<'_> {
         table
     }
 
-    /// With `--write`, updates the README's headline and table. `wide` is OpenTofu with high parallelism.
+    /// With `--write`, updates the README's table. `wide` is OpenTofu with high parallelism.
     fn fill_readme(&self, ours: &Series, theirs: &Series, wide: &Series) -> Result<(), TaskError> {
-        let plan = ratio(ours.of(Work::Plan), theirs.of(Work::Plan));
-        let create = ratio(ours.of(Work::Create), theirs.of(Work::Create));
-        let headline = format!("plans {plan:.1} and creates {create:.1}");
-        self.options.fill("README.md", "headline", &headline)?;
         let mut table = format!(
             "\n| {} | Formwork | OpenTofu | OpenTofu, `-parallelism={PARALLELISM}` |\n|---|---|---|---|\n",
             self.conditions(self.speed)

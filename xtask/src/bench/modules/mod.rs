@@ -9,7 +9,6 @@ use crate::TaskError;
 use crate::import_examples::link_providers;
 use crate::webapp::world::{expect, file_error};
 use formwork_rig::{Moto, Project, Terraform};
-use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -70,11 +69,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         memory_row("the same, with shared pages counted once (PSS)", ours.proportional, theirs.proportional),
         format!("| provider starts | {} | {} | |\n", ours.provider_starts, theirs.provider_starts),
     ];
-    options.publish("module", &report.concat())?;
-    let mut summary = format!("{:.1} s and {} MB", our_time.as_secs_f64(), ours.resident);
-    let _ =
-        write!(summary, ", against OpenTofu's {:.1} s and {} MB", their_time.as_secs_f64(), theirs.resident);
-    options.fill("README.md", "module", &summary)
+    options.publish("module", &report.concat())
 }
 
 /// Installs the modules in the Formwork project, and applies the Pkl file that calls them.
