@@ -118,7 +118,7 @@ impl Bench<'_> {
             their_work.extend(LIFE_CYCLE);
         }
         if self.has("refresh") {
-            their_work.extend([Work::Change, Work::ChangeAlone]);
+            their_work.push(Work::ChangeAlone);
         }
         let ours = Series::measure(|| Site::of_formwork(self.binary, self.count), &our_work, self.speed)?;
         let theirs = Series::measure(|| Site::of_tofu(None, self.count), &their_work, self.speed)?;
@@ -131,7 +131,7 @@ impl Bench<'_> {
         if self.has("parallelism") {
             let wide =
                 Series::measure(|| Site::of_tofu(Some(PARALLELISM), self.count), &LIFE_CYCLE, self.speed)?;
-            self.options.publish("parallelism", &self.comparison(&ours, &wide, self.speed))?;
+            self.options.publish("parallelism", &parallelism_table(&ours, &wide))?;
             // The README's table needs the figures of all three parts.
             if self.has("defaults") && self.has("refresh") {
                 self.fill_readme(&ours, &theirs, &wide)?;
@@ -140,17 +140,17 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// Measures how much Formwork's create varies.
+    /// Prints how much Formwork's create varies.
     fn steady(&self) -> Result<(), TaskError> {
         let runs = repeated(|| Site::of_formwork(self.binary, self.count)?.run(Work::Create, self.speed))?;
-        let report = format!(
+        println!(
             "In {RUNS} runs the create took from {} to {}, a factor of {:.2}, with a median of {}.\n",
             time(runs[0]),
             time(runs[RUNS - 1]),
             ratio(runs[0], runs[RUNS - 1]),
             time(runs[RUNS / 2])
         );
-        self.options.publish("steady", &report)
+        Ok(())
     }
 
     /// Measures both tools' creates of the chains.
@@ -242,29 +242,21 @@ impl Bench<'_> {
         table
     }
 
-    /// A table for an apply of one change, with and without reading the other resources.
+    /// A table for an apply of one change that does not read the other resources.
     fn refresh_table(&self, our_series: &Series, their_series: &Series) -> String {
         let ours = our_series.of(Work::ChangeAlone);
-        let mut table = format!(
-            "| {}, one change | time | requests | Formwork is so many times as fast |\n|---|---|---|---|\n\
-             | `formwork apply --refresh changed` | {} | {} | |\n",
+        let theirs = their_series.of(Work::ChangeAlone);
+        format!(
+            "| {}, one change | time | times as long | requests |\n|---|---|---|---|\n\
+             | `formwork apply --refresh changed` | {} | 1.0 | {} |\n\
+             | `tofu apply -refresh=false` | {} | {:.1} | {} |\n",
             self.conditions(self.speed),
             time(ours),
-            ours.traffic.requests
-        );
-        for (command, work) in
-            [("tofu apply", Work::Change), ("tofu apply -refresh=false", Work::ChangeAlone)]
-        {
-            let theirs = their_series.of(work);
-            let requests = theirs.traffic.requests;
-            let _ = writeln!(
-                table,
-                "| `{command}` | {} | {requests} | {:.1} |",
-                time(theirs),
-                ratio(ours, theirs)
-            );
-        }
-        table
+            ours.traffic.requests,
+            time(theirs),
+            ratio(ours, theirs),
+            theirs.traffic.requests
+        )
     }
 
     /// With `--write`, updates the README's table. `wide` is OpenTofu with high parallelism.
@@ -289,6 +281,18 @@ impl Bench<'_> {
         );
         self.options.fill("README.md", "cloud", &table)
     }
+}
+
+/// A table of OpenTofu's times with high parallelism. Formwork's own are in the table of the defaults.
+fn parallelism_table(ours: &Series, wide: &Series) -> String {
+    let mut table =
+        format!("| | `tofu -parallelism={PARALLELISM}` | Formwork, times as fast |\n|---|---|---|\n");
+    for work in LIFE_CYCLE {
+        let theirs = wide.of(work);
+        let _ =
+            writeln!(table, "| {} | {} | {:.2} |", work.title(), time(theirs), ratio(ours.of(work), theirs));
+    }
+    table
 }
 
 impl Series {
