@@ -2,12 +2,9 @@
 //! server might echo on their own.
 
 use crate::Record;
-use formwork_core_model::setting_names::has_credential_word;
+use formwork_core_model::setting_names::{has_credential_word, is_plain_header_at};
 use formwork_model::{Json, Path, Secret};
 use formwork_secret::{MIN_SECRET_BYTES, Redactor, for_each_text, may_be_word};
-
-/// Headers that are stored encrypted like all others, but whose values are ordinary words in an answer.
-const PLAIN_HEADERS: &str = "accept accept-charset accept-encoding accept-language cache-control content-language content-type prefer user-agent";
 
 /// Adds a header's value to the secrets, and also what follows its scheme (`Bearer`) and its other parts.
 pub(crate) fn add_credential(secrets: &mut Redactor, value: &str) {
@@ -97,18 +94,14 @@ fn is_ordinary(text: &str) -> bool {
     may_be_word(text) && text.chars().skip(1).all(char::is_lowercase)
 }
 
-/// Whether a header, such as `accept`, is known to hold no secret.
-pub(crate) fn is_plain_header(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    PLAIN_HEADERS.split(' ').any(|plain| plain == name) || name.ends_with("-version")
-}
-
 /// The values that a record stores encrypted, given its decrypted properties.
 pub(crate) fn sealed_values(record: &Record, opened: &Json) -> Redactor {
     let mut secrets = Redactor::new();
     for path in serde_json::from_value::<Vec<Path>>(record.doc["sealed"].clone()).unwrap_or_default() {
-        let is_plain = path.pointer().rsplit_once("/headers/").is_some_and(|(_, name)| is_plain_header(name));
-        if !is_plain && let Some(value) = path.get(opened) {
+        // Such a header is stored encrypted like all others, but its value is an ordinary word in an answer.
+        if !is_plain_header_at(&path)
+            && let Some(value) = path.get(opened)
+        {
             for_each_text(value, &mut |text| add_credential(&mut secrets, text));
         }
     }

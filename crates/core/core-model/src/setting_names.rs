@@ -3,6 +3,7 @@
 //! A question whose answer hides or refuses something is broad. One whose answer permits something is narrow. A *frozen* answer is
 //! part of stored digests or of generated schemas, and must not change. That goes for `formwork_rules::is_place_key` too.
 
+use formwork_model::{Path, Segment};
 use serde::{Deserialize, Serialize};
 
 /// The names of credentials, for every purpose.
@@ -48,6 +49,12 @@ const HARMLESS_SETTINGS: &[&str] = &[
 /// The parts of a login that are not secret. `url` is not one: it may hold a password.
 const PUBLIC_IN_LOGINS: &[&str] =
     &["database", "dbname", "engine", "host", "hostname", "port", "region", "user", "username"];
+/// The HTTP headers that only describe a request or the wanted response.
+#[rustfmt::skip]
+const PLAIN_HEADERS: &[&str] = &[
+    "accept", "accept-charset", "accept-encoding", "accept-language", "cache-control", "content-encoding", "content-language",
+    "content-type", "prefer", "user-agent",
+];
 /// Frozen: the words that may precede the name of an [`AddressPart`], as in `base_url` and `CONSUL_HTTP_ADDR`.
 const QUALIFIERS: &[&str] = &["api", "base", "config", "http", "server", "update"];
 /// Frozen: the words in the names of blocks whose hosts are not the target's own.
@@ -159,6 +166,17 @@ pub fn is_only_credential(name: &str) -> bool {
 /// Whether any value of a target's setting leaves its credentials going where they went, as with default tags.
 pub fn is_harmless_in_targets(name: &str) -> bool {
     HARMLESS_SETTINGS.contains(&folded(name).as_str())
+}
+
+/// Whether an HTTP header is known to hold no secret, as `Accept` and `X-GitHub-Api-Version` are. Any other may hold one.
+pub fn is_plain_header(name: &str) -> bool {
+    let lower = name.to_ascii_lowercase();
+    PLAIN_HEADERS.contains(&lower.as_str()) || lower.ends_with("-version") && !has_credential_word(name)
+}
+
+/// Whether a path leads to the value of a [plain header](is_plain_header).
+pub fn is_plain_header_at(path: &Path) -> bool {
+    matches!(path.segments(), [.., Segment::Key(bag), Segment::Key(name)] if &**bag == "headers" && is_plain_header(name))
 }
 
 /// A part of an address.
@@ -332,6 +350,15 @@ mod tests {
             may_be_address,
             "dsn vault_addr https_proxy namespace",
             "proxy_password root_passphrase database_user",
+        );
+    }
+
+    #[test]
+    fn only_headers_that_describe_a_request_are_plain() {
+        check(
+            is_plain_header,
+            "Content-Type accept X-GitHub-Api-Version",
+            "Authorization Cookie X-Signature X-Tenant X-Token-Version",
         );
     }
 

@@ -3,6 +3,7 @@
 use crate::Document;
 use crate::constraint::Constraints;
 use crate::expression::Form;
+use formwork_core_model::setting_names::is_plain_header_at;
 use formwork_core_model::{Catalog, DeletionPolicy, Expr, Json, Label, Path, SourceMap, TypeName, mask};
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -89,8 +90,8 @@ impl Template {
     }
 
     /// The template as shown to readers of the formation. Each secret write-only property becomes
-    /// `{"no_echo": true}`, and so does a literal at a path that the type marks as a credential. Expressions stay
-    /// readable.
+    /// `{"no_echo": true}`, and so does a literal at a path that the type marks as a credential. Expressions and plain
+    /// headers, such as `Content-Type`, stay readable.
     pub fn credentials_masked(&self, catalog: &dyn Catalog) -> Json {
         let mut masked = self.document.value.clone();
         for (label, declaration) in &self.resources {
@@ -107,7 +108,8 @@ impl Template {
             }
             // The type's rules may name further secrets, at any depth.
             let mut bag = Json::Object(std::mem::take(properties));
-            for place in rules.sensitive(&Expr::Plain(bag.clone())) {
+            let places = rules.sensitive(&Expr::Plain(bag.clone()));
+            for place in places.iter().filter(|place| !is_plain_header_at(place)) {
                 if let Some(value) = place.get_mut(&mut bag).filter(|value| !is_reference_expression(value)) {
                     *value = mask();
                 }

@@ -21,10 +21,11 @@ pub(crate) use offer::{Offer, check_arguments};
 pub use crate::tool_context as context;
 
 use crate::guardrails::{self, Gate};
-use crate::redaction::{add_credential, is_plain_header, sealed_values};
+use crate::redaction::{add_credential, sealed_values};
 use crate::route::{Call, Reply, Route};
 use crate::{Caller, Code, Error, Record, Result, Runtime, egress, logic};
 use definition::Definition;
+use formwork_core_model::setting_names::is_plain_header;
 use formwork_http::Method;
 use formwork_model::{Json, ProjectId, Secret, WireCode};
 use formwork_secret::Redactor;

@@ -273,12 +273,9 @@ async fn a_template_comes_back_with_every_key_as_it_was_written() {
     for shown in [&made.body, &updated, &shown, &listed["data"][0]] {
         let written = |template: &Json| template.to_string();
         let mut expected = template.clone();
-        // What stands in a header is a credential unless it is a token.
-        for header in ["X-Trace-ID", "content-type", "ETag"] {
-            let place = &shown["template"]["resources"]["weather_tool-2"]["properties"]["execute"]["headers"];
-            expected["resources"]["weather_tool-2"]["properties"]["execute"]["headers"][header] =
-                place[header].clone();
-        }
+        // A literal in a header may be a credential, unless the header is a plain one such as `content-type`.
+        expected["resources"]["weather_tool-2"]["properties"]["execute"]["headers"]["X-Trace-ID"] =
+            json!({ "no_echo": true });
         assert_eq!(written(&shown["template"]), written(&expected), "keys in their order");
         assert_eq!(
             shown["outputs"]
