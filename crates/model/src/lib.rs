@@ -25,6 +25,8 @@
 mod abilities;
 mod amendment;
 mod codes;
+#[doc(hidden)]
+pub mod comparison;
 mod depth;
 mod diagnostic_parts;
 mod event;

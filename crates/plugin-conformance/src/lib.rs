@@ -9,12 +9,14 @@ mod calls;
 #[expect(deprecated, reason = "it defines the deprecated items")]
 mod cloud;
 pub mod conformance;
+mod hints;
 pub mod lifecycle;
 #[cfg(feature = "fake-cloud")]
 #[expect(deprecated, reason = "it defines the deprecated items")]
 mod plugin;
 
 pub use calls::{Calls, Ended};
+pub use hints::{OwnPart, TypeHints};
 #[cfg(feature = "fake-cloud")]
 #[expect(deprecated, reason = "it stays available to those who use it")]
 pub use {

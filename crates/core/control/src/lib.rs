@@ -134,6 +134,7 @@ pub use formwork_identity::{
     Role, Standing, TokenRecord, UserKind, UserView, Via,
 };
 pub use formwork_oidc::{PublicUrl, RelyingParty};
+pub use formwork_planner::without_foreign;
 pub use formwork_platform::{Made, UpdateMode};
 pub use formwork_plugin::HostPaths;
 pub use formwork_services::services::rule_engine;

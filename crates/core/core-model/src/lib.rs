@@ -92,6 +92,7 @@ pub use type_rules::{Catalog, CheckContext, TypeRules};
 pub use unknown_type::UnknownType;
 
 // The types that the core shares with plugins and with clients of the API.
+pub use formwork_model::comparison;
 pub use formwork_model::{
     ActorId, Amend, Amendment, CHANGED_SECRETS, Children, ClientToken, Concurrency, ConfigKey, ConfigShape,
     DeletionPolicy, DiagnosticCode, Digest, Discovery, DriftedProperty, EdgeKind, ErrorCode, Event,

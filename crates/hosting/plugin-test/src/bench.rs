@@ -3,6 +3,8 @@
 //! A *formation* is one deployment of a scenario.
 
 use crate::calls;
+use crate::contracts::referred;
+use crate::resolved::{Objects, hints_of};
 use crate::served::Served;
 use async_trait::async_trait;
 use formwork_control::{
@@ -15,9 +17,10 @@ use formwork_core_model::{
     PluginHints, Row, StackId, TARGET_TYPE, TypeName,
 };
 use formwork_engine::EngineOptions;
-use formwork_formation::{Limits, fill_references};
+use formwork_formation::Limits;
 use formwork_iam::{Layer, Subject};
 use formwork_plugin::ResourcePlugin;
+use formwork_plugin_conformance::TypeHints;
 use formwork_plugin_conformance::lifecycle::{Change, Deployed, Deployer, Drift};
 use formwork_store_core::{MemOptions, MemStore, SystemClock};
 use std::collections::BTreeMap;
@@ -264,6 +267,19 @@ impl Deployer for Bench {
         hint.is_some_and(|hint| hint.write_only || hint.opaque)
     }
 
+    fn hints(&self, type_name: &TypeName) -> Option<TypeHints> {
+        self.control.types().catalog().get(type_name).map(|rules| hints_of(&*rules))
+    }
+
+    /// The properties that the engine last sent for each object.
+    async fn resolved(&self) -> Result<BTreeMap<String, Json>, String> {
+        let rows = self.rows().await?;
+        Ok(rows
+            .iter()
+            .filter_map(|row| Some((row.label.to_string(), row.current.as_ref()?.sent.masked())))
+            .collect())
+    }
+
     /// Whether discovery covers a type.
     fn is_discovered(&self, type_name: &TypeName) -> bool {
         self.control.types().catalog().get(type_name).is_some_and(|rules| rules.discovery().is_some())
@@ -274,14 +290,19 @@ impl Deployer for Bench {
         let rows = self.rows().await?;
         let declaration = template.get("resources").and_then(|all| all.get(label)).unwrap_or(&Json::Null);
         let type_name = TypeName::from(declaration.get("type").and_then(Json::as_str).unwrap_or_default());
-        // References in the declaration become the native ids of the deployed objects.
-        let id_of = |name: &str| {
-            let row = rows.iter().find(|row| row.label.as_str() == name)?;
-            Some(Json::from(row.current.as_ref()?.native_id.as_str()))
-        };
-        let declared = declaration.get("properties").unwrap_or(&Json::Null);
-        let properties = fill_references(declared, &mut |name| id_of(name));
-        let properties = properties.map_err(|name| format!("`{name}` has no object"))?;
+        let referred = referred(template, label);
+        let mut objects = Objects::default();
+        for row in rows.iter().filter(|row| referred.contains(row.label.as_str())) {
+            let Some(object) = row.current.as_ref().filter(|_| row.type_name.as_str() != TARGET_TYPE) else {
+                continue;
+            };
+            let plugin = self.served.plugin(&object.type_name)?;
+            let target_config = target_config(template, row.label.as_str());
+            let calls = calls::to(&*plugin, &object.type_name, &target_config);
+            let known = [object.sent.masked(), object.echo.masked()];
+            objects.add(row.label.as_str(), calls, &object.native_id, known).await;
+        }
+        let properties = objects.fill(declaration.get("properties").unwrap_or(&Json::Null))?;
         let plugin = self.served.plugin(&type_name)?;
         let target_config = target_config(template, label);
         let made = calls::create(calls::to(&*plugin, &type_name, &target_config), &properties).await;

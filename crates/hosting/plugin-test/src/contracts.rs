@@ -2,16 +2,16 @@
 //! after the resources that it refers to have been created.
 
 use crate::calls;
+use crate::resolved::{Objects, hints_of};
 use crate::scenarios::ScenarioError;
 use crate::served::Served;
-use formwork_core_model::{
-    Catalog, FieldHint, Json, LookupRule, NativeId, PropertySchema, TARGET_TYPE, TypeName, UpdateMethod,
-};
+use formwork_core_model::{Catalog, FieldHint, Json, LookupRule, NativeId, TARGET_TYPE, TypeName};
 use formwork_formation::fill_references;
-use formwork_plugin_conformance::conformance::{Case, Contract, Listener, Report, Verdict, run_one};
+use formwork_plugin_conformance::TypeHints;
+use formwork_plugin_conformance::conformance::{Case, Contract, Listener, Report, Verdict, run_with_hints};
 use formwork_plugin_conformance::lifecycle::{Scenario, resources};
 use serde::Deserialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// A resource's `metadata.contracts`, which says how its type is tested.
@@ -160,13 +160,13 @@ impl Attempt {
     /// Creates the resource's dependencies, tests the contracts on it, and deletes the dependencies again.
     pub(crate) async fn run(&self, served: &Served, tools: &TrialTools<'_>, report: &mut Report) {
         let type_name = TypeName::from(self.type_name());
-        let mut fixture = Fixture { attempt: self, served, made: Vec::new() };
+        let mut fixture = Fixture { attempt: self, served, made: Vec::new(), objects: Objects::default() };
         let case = match fixture.prepare().await {
             Ok(()) => self.case(&type_name, tools, &fixture),
             Err(why) => Err(why),
         };
         match case.and_then(|case| Ok((case, served.plugin(&type_name)?))) {
-            Ok((case, plugin)) => run_one(&*plugin, &case, report).await,
+            Ok(((case, hints), plugin)) => run_with_hints(&*plugin, &case, &hints, report).await,
             Err(why) => {
                 // A failed setup is reported as a failure of the first contract.
                 let instead = format!("`{}` of `{}` cannot be tested: {why}", self.label, self.scenario);
@@ -182,17 +182,13 @@ impl Attempt {
         type_name: &TypeName,
         tools: &TrialTools<'_>,
         fixture: &Fixture<'_>,
-    ) -> Result<Case, String> {
+    ) -> Result<(Case, TypeHints), String> {
         let rules = tools.catalog.get(type_name).ok_or_else(|| format!("unknown type `{type_name}`"))?;
         let create = fixture.filled(&self.create)?;
         let named = |is: &dyn Fn(&FieldHint) -> bool| -> Vec<String> {
             let properties = rules.schema().properties.iter();
             properties.filter(|(_, property)| is(&property.hint)).map(|(name, _)| name.to_string()).collect()
         };
-        let is_set = |property: &PropertySchema| {
-            matches!(property.hint.update_method, UpdateMethod::Set | UpdateMethod::EntitySet(_))
-        };
-        let sets = rules.schema().properties.iter().filter(|(_, property)| is_set(property));
         // Listing a child type needs the values that identify its parent, which the resource's properties hold.
         let parent = rules.discovery().and_then(|found| found.parent.as_ref());
         let parameter = |parameter: &std::sync::Arc<str>| {
@@ -203,7 +199,7 @@ impl Attempt {
             .flat_map(|parent| &parent.list_parameters)
             .filter_map(|mapping| parameter(&mapping.parameter))
             .collect();
-        Ok(Case {
+        let case = Case {
             target_config: fixture.target_config(&self.label)?,
             update: self.update.as_ref().map(|update| fixture.filled(update)).transpose()?,
             siblings: self
@@ -213,7 +209,6 @@ impl Attempt {
                 .collect::<Result<_, _>>()?,
             write_only: named(&|hint| hint.write_only),
             opaque: named(&|hint| hint.opaque && !hint.write_only),
-            unordered: sets.map(|(name, _)| name.to_string()).collect(),
             secret_config: self.secret_config.clone(),
             listener: tools.listener.cloned(),
             text: self.settings.text.clone(),
@@ -221,7 +216,8 @@ impl Attempt {
             tokens: rules.capabilities().lookup == LookupRule::Token,
             patience: tools.patience,
             ..Case::new(type_name.clone(), create)
-        })
+        };
+        Ok((case, hints_of(&*rules)))
     }
 }
 
@@ -243,7 +239,7 @@ fn gather(template: &Json, label: &str, seen: &mut BTreeSet<String>, dependencie
 }
 
 /// The labels that a resource names: in its properties, as its target, and in `depends_on`.
-fn referred(template: &Json, label: &str) -> BTreeSet<String> {
+pub(crate) fn referred(template: &Json, label: &str) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     let Some(declaration) = template.get("resources").and_then(|all| all.get(label)) else { return names };
     let first = declaration.get("depends_on").and_then(Json::as_array).into_iter().flatten();
@@ -251,7 +247,9 @@ fn referred(template: &Json, label: &str) -> BTreeSet<String> {
     names.extend(named.map(str::to_owned));
     // Each reference resolves to null, because an unresolved one would end the walk early.
     let _ = fill_references(&properties_of(declaration), &mut |name| {
-        names.insert(name.to_owned());
+        // Unless it is a label, it is `Label.attribute`.
+        let attribute = name.split_once('.').filter(|_| template["resources"].get(name).is_none());
+        names.insert(attribute.map_or(name, |(label, _)| label).to_owned());
         Some(Json::Null)
     });
     names
@@ -263,6 +261,7 @@ struct Fixture<'a> {
     served: &'a Served,
     /// Label and id, in the order in which they were made.
     made: Vec<(String, NativeId)>,
+    objects: Objects,
 }
 
 impl Fixture<'_> {
@@ -280,17 +279,16 @@ impl Fixture<'_> {
             let made = calls::create(calls::to(&*plugin, &type_name, &target_config), &properties).await;
             // An object that a failed create left behind is deleted as well.
             self.made.extend(made.left.map(|native_id| (label.clone(), native_id)));
-            made.failed.map_err(|why| format!("`{label}`: {why}"))?;
+            let native_id = made.failed.map_err(|why| format!("`{label}`: {why}"))?;
+            let calls = calls::to(&*plugin, &type_name, &target_config);
+            self.objects.add(&label, calls, &native_id, [properties, made.shown]).await;
         }
         Ok(())
     }
 
-    /// Replaces the references in a value with the native ids of the objects created so far.
+    /// Replaces the references in a value with the ids and attributes of the objects created so far.
     fn filled(&self, value: &Json) -> Result<Json, String> {
-        let found: BTreeMap<&str, &NativeId> =
-            self.made.iter().map(|(label, id)| (label.as_str(), id)).collect();
-        let filled = fill_references(value, &mut |name| Some(Json::from(found.get(name)?.as_str())));
-        filled.map_err(|name| format!("`{name}` does not exist"))
+        self.objects.fill(value)
     }
 
     /// The configuration of a resource's target, with references resolved; empty if it has none.

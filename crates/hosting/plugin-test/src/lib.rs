@@ -12,6 +12,7 @@
 mod bench;
 mod calls;
 mod contracts;
+mod resolved;
 mod scenarios;
 mod served;
 #[cfg(test)]

@@ -195,6 +195,7 @@ fn scenario() -> Scenario {
             "Cloud": { "type": "target", "properties": { "namespace": "Fake", "config": { "password": "x" } } },
             "One": thing(json!("one"), size),
             "Two": thing(json!({ "ref": "One" }), 1),
+            "Three": thing(json!([{ "ref_attr": "One.name" }, "three"]), 1),
         } })
     };
     Scenario {
@@ -225,6 +226,22 @@ async fn a_good_plugin_keeps_every_phase() {
     assert!(report.is_conformant(), "{report}");
     assert_eq!(report.findings.len(), Phase::ALL.len());
     assert!(!report.to_string().contains("skipped"), "{report}");
+}
+
+#[tokio::test]
+async fn the_contracts_get_the_value_of_an_attribute() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let cloud = FakeCloud::open(directory.path());
+    cloud.define(CloudKind::new(THING));
+    let plugin = FakeCloudProcess::at("Fake", directory.path());
+    let (type_name, config) = (TypeName::from(THING), json!({}));
+    let calls = || crate::calls::to(&plugin, &type_name, &config);
+    let id = crate::calls::create(calls(), &json!({ "name": "one" })).await.failed.expect("it is created");
+    let mut objects = crate::resolved::Objects::default();
+    objects.add("One", calls(), &id, [Json::Null, Json::Null]).await;
+    let declared = json!([{ "ref": "One" }, { "ref_attr": "One.name" }]);
+    assert_eq!(objects.fill(&declared), Ok(json!([id.as_str(), "one"])));
+    assert_eq!(objects.fill(&json!({ "ref_attr": "One.age" })), Err("`One.age` does not exist".to_owned()));
 }
 
 #[tokio::test]

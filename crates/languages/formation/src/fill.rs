@@ -3,17 +3,17 @@
 use crate::expression::{Form, Token, tokens};
 use formwork_core_model::{Json, as_text};
 
-/// Replaces each `ref`, and each name in a `sub`, by the value that `of` returns for it. A `literal` is unwrapped;
-/// `param` and `ref_attr` are unchanged.
+/// Replaces each `ref`, `ref_attr` and name in a `sub` by the value that `of` returns for it, which gets `Label` or
+/// `Label.attribute`. A `literal` is unwrapped; a `param` is unchanged.
 ///
 /// # Errors
 /// The first name for which `of` returns `None`.
 pub fn fill_references(value: &Json, of: &mut dyn FnMut(&str) -> Option<Json>) -> Result<Json, String> {
     match Form::of(value) {
-        Form::Ref(name) => of(name).ok_or_else(|| name.to_owned()),
+        Form::Ref(name) | Form::RefAttr(name) => of(name).ok_or_else(|| name.to_owned()),
         Form::Sub(text) => substituted(text, of).map(Json::String),
         Form::Literal(inner) => Ok(inner.clone()),
-        Form::Plain | Form::Param(_) | Form::RefAttr(_) => Ok(value.clone()),
+        Form::Plain | Form::Param(_) => Ok(value.clone()),
         Form::Data => match value {
             Json::Array(items) => items.iter().map(|item| fill_references(item, of)).collect(),
             Json::Object(members) => {

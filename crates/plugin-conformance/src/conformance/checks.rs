@@ -6,7 +6,8 @@ use super::caller::Caller;
 use super::report::because;
 use super::{Case, Contract, Report, Verdict};
 use crate::calls::Ended;
-use formwork_model::{ClientToken, Json, NativeId, OperationErrorCode, same};
+use crate::hints::TypeHints;
+use formwork_model::{ClientToken, Json, NativeId, OperationErrorCode};
 use formwork_plugin::{OperationStatus, ProgressResult, ResourcePlugin};
 use formwork_secret::random_bytes;
 use std::collections::BTreeSet;
@@ -18,6 +19,7 @@ const MOST_PAGES: usize = 1000;
 pub(super) struct CaseRun<'a> {
     pub(super) caller: Caller<'a>,
     pub(super) case: &'a Case,
+    hints: &'a TypeHints,
     report: &'a mut Report,
     /// The contracts that already have a verdict.
     noted: BTreeSet<Contract>,
@@ -26,8 +28,20 @@ pub(super) struct CaseRun<'a> {
 }
 
 impl<'a> CaseRun<'a> {
-    pub(super) fn new(plugin: &'a dyn ResourcePlugin, case: &'a Case, report: &'a mut Report) -> Self {
-        Self { caller: Caller::new(plugin, case), case, report, noted: BTreeSet::new(), made: Vec::new() }
+    pub(super) fn new(
+        plugin: &'a dyn ResourcePlugin,
+        case: &'a Case,
+        hints: &'a TypeHints,
+        report: &'a mut Report,
+    ) -> Self {
+        Self {
+            caller: Caller::new(plugin, case),
+            case,
+            hints,
+            report,
+            noted: BTreeSet::new(),
+            made: Vec::new(),
+        }
     }
 
     /// Runs all checks. Even after a failure, the created objects are deleted and every contract gets a verdict.
@@ -280,17 +294,10 @@ impl<'a> CaseRun<'a> {
 
     /// Describes the first declared property that the plugin's response lacks or has with another value.
     pub(super) fn difference(&self, declared: &Json, shown: &Json) -> Option<String> {
-        let Some(declared) = declared.as_object() else {
+        if !declared.is_object() {
             return Some("the case is not an object".to_owned());
-        };
-        declared.iter().filter(|(name, _)| !self.case.is_hidden(name)).find_map(|(name, value)| {
-            match shown.get(name) {
-                None => Some(format!("`{name}` is missing")),
-                Some(other) if self.case.unordered.contains(name) && same_elements(value, other) => None,
-                Some(other) if !same(value, other) => Some(format!("`{name}` is {other}, not {value}")),
-                Some(_) => None,
-            }
-        })
+        }
+        self.hints.difference(declared, shown, &|name| self.case.is_hidden(name))
     }
 
     /// Records that a contract passed.
@@ -311,31 +318,5 @@ impl<'a> CaseRun<'a> {
     fn note(&mut self, contract: Contract, verdict: Verdict) {
         self.noted.insert(contract);
         self.report.note(self.case.type_name.clone(), contract, verdict);
-    }
-}
-
-/// Whether two arrays have the same elements, in any order.
-fn same_elements(one: &Json, other: &Json) -> bool {
-    let (Some(one), Some(other)) = (one.as_array(), other.as_array()) else { return false };
-    let mut left: Vec<&Json> = other.iter().collect();
-    // Each match is removed, so that duplicates must occur equally often.
-    let taken = |wanted: &Json| {
-        let place = left.iter().position(|element| same(wanted, element));
-        place.map(|place| left.swap_remove(place)).is_some()
-    };
-    one.len() == other.len() && one.iter().all(taken)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::same_elements;
-    use serde_json::json;
-
-    #[test]
-    fn elements_are_the_same_in_any_order_and_as_often() {
-        assert!(same_elements(&json!(["a", 1, 1.0]), &json!([1, "a", 1])));
-        assert!(!same_elements(&json!(["a", "a", "b"]), &json!(["a", "b", "b"])));
-        assert!(!same_elements(&json!(["a"]), &json!(["a", "a"])));
-        assert!(!same_elements(&json!("a"), &json!("a")));
     }
 }

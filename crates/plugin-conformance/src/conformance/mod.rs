@@ -14,6 +14,7 @@ mod secrecy;
 pub use listener::{Ear, Listener};
 pub use report::{Contract, Finding, Report, Verdict};
 
+use crate::hints::TypeHints;
 use checks::CaseRun;
 use formwork_model::{Json, TypeName};
 use formwork_plugin::ResourcePlugin;
@@ -183,16 +184,17 @@ pub async fn run(plugin: &dyn ResourcePlugin, cases: &[Case]) -> Report {
 
 /// Tests one case. Each finding is added to `report` at once, so that it survives if the future is dropped.
 pub async fn run_one(plugin: &dyn ResourcePlugin, case: &Case, report: &mut Report) {
-    run_one_boxed(plugin, case, report).await;
+    run_with_hints(plugin, case, &TypeHints::of_sets(&case.type_name, &case.unordered), report).await;
 }
 
-/// The body of [`run_one`], boxed so that it is compiled here and not again in each crate that awaits it.
-fn run_one_boxed<'a>(
+/// Like [`run_one`], but compares by all hints of the type, in place of [`Case::unordered`].
+pub fn run_with_hints<'a>(
     plugin: &'a dyn ResourcePlugin,
     case: &'a Case,
+    hints: &'a TypeHints,
     report: &'a mut Report,
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
-        CaseRun::new(plugin, case, report).run().await;
+        CaseRun::new(plugin, case, hints, report).run().await;
     })
 }

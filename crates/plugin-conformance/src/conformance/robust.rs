@@ -90,13 +90,23 @@ impl CaseRun<'_> {
         };
         let differs = |read: &Result<ReadResult, String>| match read {
             Err(instead) => Some(instead.clone()),
-            Ok(read) if *read == first => None,
+            Ok(read) if self.are_alike(read, &first) => None,
             Ok(_) => Some("two reads of one object differ".to_owned()),
         };
         match reads.iter().find_map(differs) {
             None => self.kept(Contract::ReadsSideBySide),
             Some(instead) => self.broken(Contract::ReadsSideBySide, instead),
         }
+    }
+
+    /// Whether two reads differ in nothing that a plan would notice, such as the order of a set.
+    fn are_alike(&self, one: &ReadResult, other: &ReadResult) -> bool {
+        let (Some(left), Some(right)) = (&one.resource_properties, &other.resource_properties) else {
+            return one == other;
+        };
+        one.native_id == other.native_id
+            && one.error_code == other.error_code
+            && self.difference(left, right).or_else(|| self.difference(right, left)).is_none()
     }
 
     /// Checks that the plugin still answers after a caller left in the middle of a call.

@@ -1,6 +1,6 @@
-//! Reads the resources of a template, and compares their literal properties with live objects.
+//! Reads the resources of a template.
 
-use formwork_model::{Json, TARGET_TYPE, same};
+use formwork_model::{Json, TARGET_TYPE};
 
 /// The label and declaration of each resource of a template, except its targets.
 pub fn resources(template: &Json) -> impl Iterator<Item = (&str, &Json)> {
@@ -22,10 +22,14 @@ pub(super) fn without(template: &Json, label: &str) -> Json {
 
 /// Whether another resource, or an output, of a template may refer to a resource.
 pub(super) fn is_mentioned(template: &Json, label: &str) -> bool {
-    // Any string that equals the label, or contains `${label`, counts. This may find too many.
+    // Any string that is the label or one of its attributes, or contains `${label`, counts. This may find too many.
     fn names(value: &Json, label: &str) -> bool {
         match value {
-            Json::String(text) => text == label || text.contains(&format!("${{{label}")),
+            Json::String(text) => {
+                text == label
+                    || text.starts_with(&format!("{label}."))
+                    || text.contains(&format!("${{{label}"))
+            }
             Json::Array(items) => items.iter().any(|item| names(item, label)),
             Json::Object(members) => members.values().any(|member| names(member, label)),
             _ => false,
@@ -35,17 +39,11 @@ pub(super) fn is_mentioned(template: &Json, label: &str) -> bool {
     ["resources", "outputs"].iter().any(|part| rest.get(part).is_some_and(|part| names(part, label)))
 }
 
-/// Describes the first declared property that differs at the object. Expressions and hidden properties are skipped.
-pub(super) fn difference(declaration: &Json, shown: &Json, hidden: &dyn Fn(&str) -> bool) -> Option<String> {
+/// The properties of a declaration that hold no expression.
+pub(super) fn literal_properties(declaration: &Json) -> Json {
     let properties = declaration.get("properties").and_then(Json::as_object).into_iter().flatten();
-    properties.filter(|(name, value)| !hidden(name) && is_plain(value)).find_map(|(name, value)| match shown
-        .get(name)
-    {
-        None if value.is_null() || is_empty(value) => None,
-        None => Some(format!("`{name}` is missing")),
-        Some(other) if same(value, other) => None,
-        Some(other) => Some(format!("`{name}` is {other}, not {value}")),
-    })
+    let literal = properties.filter(|(_, value)| is_plain(value));
+    Json::Object(literal.map(|(name, value)| (name.clone(), value.clone())).collect())
 }
 
 /// Whether a value holds no expression.
@@ -53,19 +51,12 @@ fn is_plain(value: &Json) -> bool {
     match value {
         Json::Array(items) => items.iter().all(is_plain),
         Json::Object(members) => {
-            let expression = |name: &String| matches!(name.as_str(), "ref" | "sub" | "param" | "literal");
+            let expression =
+                |name: &String| matches!(name.as_str(), "ref" | "ref_attr" | "sub" | "param" | "literal");
             let is_expression = members.len() == 1 && members.keys().all(expression);
             !is_expression && members.values().all(is_plain)
         }
         _ => true,
-    }
-}
-
-fn is_empty(value: &Json) -> bool {
-    match value {
-        Json::Array(items) => items.is_empty(),
-        Json::Object(members) => members.is_empty(),
-        _ => false,
     }
 }
 
@@ -75,31 +66,24 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn what_is_declared_outright_is_compared_and_nothing_else() {
+    fn expressions_are_not_literal() {
         let declaration = json!({ "properties": {
-            "name": "a", "size": 1, "of": { "ref": "Other" }, "secret": "s", "none": null, "tags": [],
+            "name": "a", "of": { "ref": "Other" }, "names": [{ "ref_attr": "Other.name" }],
         } });
-        let hidden = |name: &str| name == "secret";
-        let shown = |size: Json| json!({ "name": "a", "size": size, "of": "x", "extra": true });
-        assert_eq!(difference(&declaration, &shown(json!(1.0)), &hidden), None);
-        assert_eq!(
-            difference(&declaration, &shown(json!(2)), &hidden).as_deref(),
-            Some("`size` is 2, not 1")
-        );
-        assert_eq!(
-            difference(&declaration, &json!({ "size": 1 }), &hidden).as_deref(),
-            Some("`name` is missing")
-        );
+        assert_eq!(literal_properties(&declaration), json!({ "name": "a" }));
     }
 
     #[test]
     fn who_is_mentioned_is_needed() {
         let template = json!({ "resources": {
             "A": {}, "B": { "properties": { "of": { "ref": "A" } } },
-            "C": { "properties": { "text": { "sub": "see ${B.name}" } } },
+            "C": { "properties": { "text": { "sub": "see ${B}" }, "of": { "ref_attr": "D.name" } } }, "D": {},
         } });
-        assert_eq!(["A", "B", "C"].map(|label| is_mentioned(&template, label)), [true, true, false]);
-        assert_eq!(without(&template, "C")["resources"].as_object().map(serde_json::Map::len), Some(2));
+        assert_eq!(
+            ["A", "B", "C", "D"].map(|label| is_mentioned(&template, label)),
+            [true, true, false, true]
+        );
+        assert_eq!(without(&template, "C")["resources"].as_object().map(serde_json::Map::len), Some(3));
     }
 
     #[test]

@@ -11,6 +11,7 @@ mod report;
 pub use declared::resources;
 pub use report::{Phase, PhaseFinding, ScenarioReport};
 
+use crate::hints::TypeHints;
 use async_trait::async_trait;
 use formwork_model::{Json, NativeId, TypeName};
 use futures_util::future::BoxFuture;
@@ -82,6 +83,17 @@ pub trait Deployer: Send + Sync {
 
     /// Whether a property is left out of the plugin's responses.
     fn is_hidden(&self, type_name: &TypeName, property: &str) -> bool;
+
+    /// The hints by which a type's properties are compared. By default there are none.
+    fn hints(&self, _type_name: &TypeName) -> Option<TypeHints> {
+        None
+    }
+
+    /// The properties of each deployed resource with their expressions resolved and their secrets masked, by label. Of a
+    /// resource that is left out, only the literal properties are compared.
+    async fn resolved(&self) -> Result<BTreeMap<String, Json>, String> {
+        Ok(BTreeMap::new())
+    }
 
     /// Whether a type is discovered.
     fn is_discovered(&self, type_name: &TypeName) -> bool;

@@ -1,9 +1,10 @@
 //! Runs the phases of a scenario, a template with which a plugin is tested. Each phase starts from the deployment that
 //! the previous one leaves.
 
-use super::declared::{difference, is_mentioned, resources, without};
+use super::declared::{is_mentioned, literal_properties, resources, without};
 use super::{Change, Deployed, Deployer, Drift, Phase, PhaseFinding, Scenario, ScenarioReport};
 use crate::conformance::Verdict;
+use crate::hints::TypeHints;
 use formwork_model::{Json, NativeId, TypeName};
 use std::collections::BTreeMap;
 
@@ -79,10 +80,16 @@ impl<'a> ScenarioRun<'a> {
     /// Checks that each declared resource has an object with the declared properties.
     async fn verify(&self, template: &Json) -> Result<(), String> {
         let deployed = self.deployer.resources().await?;
+        let mut resolved = self.deployer.resolved().await?;
         for (label, declaration) in resources(template) {
             let Some(one) = deployed.get(label) else { return Err(format!("`{label}` has no object")) };
             let hidden = |name: &str| self.deployer.is_hidden(&one.type_name, name);
-            if let Some(difference) = difference(declaration, &one.properties, &hidden) {
+            let declared = resolved.remove(label).unwrap_or_else(|| literal_properties(declaration));
+            let hints = self
+                .deployer
+                .hints(&one.type_name)
+                .unwrap_or_else(|| TypeHints::of_sets(&one.type_name, &[]));
+            if let Some(difference) = hints.difference(&declared, &one.properties, &hidden) {
                 return Err(format!("of `{label}` {difference}"));
             }
         }

@@ -4,8 +4,6 @@
 mod absorb;
 mod additive;
 mod changed_secrets;
-mod compare;
-mod compare_hinted;
 mod content;
 mod create_only;
 mod declared;
@@ -26,7 +24,6 @@ mod shared;
 mod side_effects;
 mod unread;
 mod unready;
-mod view;
 
 pub use absorb::unabsorbed;
 pub use changed_secrets::{changed_inner_secrets, changed_secrets};
@@ -55,6 +52,7 @@ pub(crate) use rule::{
 pub(crate) use unread::{has_unread, taken_as_given};
 pub(crate) use view::View;
 
+use formwork_core_model::comparison::{compare, compare_hinted, view};
 use formwork_core_model::{Object, Ownership, PatchOp, Path, Planned, Ref, Schema, Stored, TypeCapabilities};
 
 /// The inputs of [`diff`].

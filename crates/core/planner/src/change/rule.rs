@@ -7,6 +7,7 @@
 use super::additive::{MergeRules, lift, merge, property_of};
 use super::changed_secrets::changed_secrets;
 use super::compare::{Sameness, Secrets, compare_property};
+pub(crate) use super::compare_hinted::is_private;
 use super::compare_hinted::{CompareOptions, DeclaredKeys, Hints, Operands, compare_hinted, declared_keys};
 use super::create_only::{CreateOnlyChange, find_create_only_changes, is_fixed, same_private_parts};
 use super::ignored::co_owned::{own_parts, without_foreign};
@@ -61,11 +62,6 @@ impl<'a> ExistingObject<'a> {
 pub(crate) fn hint<'a>(schema: &'a Schema, name: &str) -> &'a FieldHint {
     static PLAIN: LazyLock<FieldHint> = LazyLock::new(FieldHint::default);
     schema.property(name).map_or_else(|| &*PLAIN, |property| &property.hint)
-}
-
-/// Whether a property is write-only or opaque, so that a read may leave it out.
-pub(crate) fn is_private(hint: &FieldHint) -> bool {
-    hint.write_only || hint.opaque
 }
 
 /// Whether a property is sent with every deploy, because it is write-only and cannot be compared.

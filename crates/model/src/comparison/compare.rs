@@ -1,12 +1,12 @@
 //! Compares two values (declared, sent or observed) as same, different or not yet known.
 
 use super::view::{ComparableLeaf, View};
-use formwork_core_model::{Json, Path, Segment, UpdateMethod, canonical, same};
+use crate::{Json, Path, Segment, UpdateMethod, canonical, same};
 use std::collections::BTreeMap;
 
 /// The result of a comparison. A difference anywhere outweighs an unknown value elsewhere.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Sameness {
+pub enum Sameness {
     /// They are the same.
     Same,
     /// It depends on a value that is not known yet.
@@ -17,7 +17,7 @@ pub(crate) enum Sameness {
 
 /// How to treat a secret on one side when the other side has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Secrets {
+pub enum Secrets {
     /// As a difference.
     Strict,
     /// As equal: observations may omit secrets, so their absence is not drift.
@@ -25,7 +25,7 @@ pub(crate) enum Secrets {
 }
 
 /// Compares two values of one property.
-pub(crate) fn compare_property<A: ComparableLeaf, B: ComparableLeaf>(
+pub fn compare_property<A: ComparableLeaf, B: ComparableLeaf>(
     method: &UpdateMethod,
     left: View<'_, A>,
     right: View<'_, B>,
@@ -42,7 +42,7 @@ pub(crate) fn compare_property<A: ComparableLeaf, B: ComparableLeaf>(
 }
 
 /// Compares structurally, like [`same`] but for values with leaves.
-pub(crate) fn compare<A: ComparableLeaf, B: ComparableLeaf>(
+pub fn compare<A: ComparableLeaf, B: ComparableLeaf>(
     left: View<'_, A>,
     right: View<'_, B>,
     secrets: Secrets,
@@ -139,7 +139,7 @@ fn compare_entities<A: ComparableLeaf, B: ComparableLeaf>(
 }
 
 /// The entities of a set by key; `None` if a key is missing or duplicated.
-pub(crate) fn by_index<'a, L: ComparableLeaf>(
+pub fn by_index<'a, L: ComparableLeaf>(
     index: &Path,
     set: View<'a, L>,
 ) -> Option<BTreeMap<String, View<'a, L>>> {
@@ -150,7 +150,7 @@ pub(crate) fn by_index<'a, L: ComparableLeaf>(
 }
 
 /// The key that identifies an entity within its set, in canonical form.
-pub(crate) fn entity_key<L: ComparableLeaf>(index: &Path, entity: View<'_, L>) -> Option<String> {
+pub fn entity_key<L: ComparableLeaf>(index: &Path, entity: View<'_, L>) -> Option<String> {
     let key = index.segments().iter().try_fold(entity, |view, segment| match segment {
         Segment::Key(name) => view.member(name),
         Segment::Index(at) => view.items().nth(*at),
@@ -158,12 +158,12 @@ pub(crate) fn entity_key<L: ComparableLeaf>(index: &Path, entity: View<'_, L>) -
     key.comparable().filter(|key| !matches!(key, Json::Null)).map(|key| canonical(&key))
 }
 
-pub(crate) fn same_if(same: bool) -> Sameness {
+pub fn same_if(same: bool) -> Sameness {
     if same { Sameness::Same } else { Sameness::Different }
 }
 
 /// Combines results: `Different` outweighs `Unknown`, which outweighs `Same`. Stops at the first difference.
-pub(crate) fn worst(answers: impl Iterator<Item = Sameness>) -> Sameness {
+pub fn worst(answers: impl Iterator<Item = Sameness>) -> Sameness {
     let mut worst = Sameness::Same;
     for answer in answers {
         worst = worst.max(answer);

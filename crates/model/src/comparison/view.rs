@@ -1,18 +1,18 @@
 //! A borrowed view of a planned or a stored value, so that comparisons need no clones. A *leaf* is a part of such a
 //! value that is not plain JSON: a secret, a reference or an unknown.
 
-use formwork_core_model::{Digest, Json, Leaf, PlannedLeaf, StoredLeaf, Tree};
+use crate::{Digest, Json, Leaf, PlannedLeaf, StoredLeaf, Tree};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
 /// A leaf type that can be compared.
-pub(crate) trait ComparableLeaf: Leaf {
+pub trait ComparableLeaf: Leaf {
     /// The form in which this leaf is compared.
     fn as_view(&self) -> LeafView<'_>;
 }
 
 /// The form in which a leaf is compared.
-pub(crate) enum LeafView<'a> {
+pub enum LeafView<'a> {
     Json(&'a Json),
     Digest(Digest),
     Unknown,
@@ -41,7 +41,7 @@ impl ComparableLeaf for StoredLeaf {
 }
 
 /// A borrowed value.
-pub(crate) enum View<'a, L> {
+pub enum View<'a, L> {
     /// Data.
     Json(&'a Json),
     /// A secret, known by its digest.
@@ -64,7 +64,7 @@ impl<L> Copy for View<'_, L> {}
 
 impl<'a, L: ComparableLeaf> View<'a, L> {
     /// The view of a tree.
-    pub(crate) fn of(tree: &'a Tree<L>) -> Self {
+    pub fn of(tree: &'a Tree<L>) -> Self {
         match tree {
             Tree::Plain(value) => Self::Json(value),
             Tree::Array(items) => Self::Array(items),
@@ -78,7 +78,7 @@ impl<'a, L: ComparableLeaf> View<'a, L> {
     }
 
     /// The member of this name.
-    pub(crate) fn member(self, name: &str) -> Option<Self> {
+    pub fn member(self, name: &str) -> Option<Self> {
         match self {
             Self::Json(Json::Object(members)) => members.get(name).map(Self::Json),
             Self::Object(members) => members.get(name).map(Self::of),
@@ -88,7 +88,7 @@ impl<'a, L: ComparableLeaf> View<'a, L> {
 
     /// The member of this name, trying index `place` first. Two versions of an object usually order their
     /// members alike, and an index is cheaper than a hash lookup.
-    pub(crate) fn member_near(self, name: &str, place: usize) -> Option<Self> {
+    pub fn member_near(self, name: &str, place: usize) -> Option<Self> {
         if let Self::Object(members) = self
             && let Some((found, value)) = members.get_index(place)
             && **found == *name
@@ -99,7 +99,7 @@ impl<'a, L: ComparableLeaf> View<'a, L> {
     }
 
     /// The members of an object, in order; empty for any other value.
-    pub(crate) fn members(self) -> Members<'a, L> {
+    pub fn members(self) -> Members<'a, L> {
         match self {
             Self::Json(Json::Object(members)) => Members::Json(members.iter()),
             Self::Object(members) => Members::Tree(members.iter()),
@@ -108,7 +108,7 @@ impl<'a, L: ComparableLeaf> View<'a, L> {
     }
 
     /// How many members an object has.
-    pub(crate) fn member_count(self) -> Option<usize> {
+    pub fn member_count(self) -> Option<usize> {
         match self {
             Self::Json(Json::Object(members)) => Some(members.len()),
             Self::Object(members) => Some(members.len()),
@@ -117,7 +117,7 @@ impl<'a, L: ComparableLeaf> View<'a, L> {
     }
 
     /// How many elements an array has.
-    pub(crate) fn item_count(self) -> Option<usize> {
+    pub fn item_count(self) -> Option<usize> {
         match self {
             Self::Json(Json::Array(items)) => Some(items.len()),
             Self::Array(items) => Some(items.len()),
@@ -126,7 +126,7 @@ impl<'a, L: ComparableLeaf> View<'a, L> {
     }
 
     /// The elements of an array, in order; empty for any other value.
-    pub(crate) fn items(self) -> impl Iterator<Item = Self> {
+    pub fn items(self) -> impl Iterator<Item = Self> {
         (0..self.item_count().unwrap_or_default()).filter_map(move |index| match self {
             Self::Json(Json::Array(items)) => items.get(index).map(Self::Json),
             Self::Array(items) => items.get(index).map(Self::of),
@@ -135,7 +135,7 @@ impl<'a, L: ComparableLeaf> View<'a, L> {
     }
 
     /// Whether the value contains a secret.
-    pub(crate) fn has_secret(self) -> bool {
+    pub fn has_secret(self) -> bool {
         match self {
             Self::Digest(_) => true,
             Self::Json(_) | Self::Unknown => false,
@@ -145,7 +145,7 @@ impl<'a, L: ComparableLeaf> View<'a, L> {
     }
 
     /// Whether the value contains only secrets.
-    pub(crate) fn is_hidden(self) -> bool {
+    pub fn is_hidden(self) -> bool {
         match self {
             Self::Digest(_) => true,
             Self::Json(_) | Self::Unknown => false,
@@ -156,7 +156,7 @@ impl<'a, L: ComparableLeaf> View<'a, L> {
 
     /// Clones the value as JSON, for grouping the elements of a set. Each secret becomes a marker object that
     /// cannot be mistaken for data. Returns `None` if any part is unknown.
-    pub(crate) fn comparable(self) -> Option<Json> {
+    pub fn comparable(self) -> Option<Json> {
         match self {
             Self::Json(value) => Some(value.clone()),
             Self::Digest(digest) => {
@@ -174,7 +174,7 @@ impl<'a, L: ComparableLeaf> View<'a, L> {
 }
 
 /// The members of a borrowed object.
-pub(crate) enum Members<'a, L> {
+pub enum Members<'a, L> {
     Json(serde_json::map::Iter<'a>),
     Tree(indexmap::map::Iter<'a, Arc<str>, Tree<L>>),
     None,

@@ -3,40 +3,45 @@
 //!
 //! A *hint* is a schema's statement on how a value is compared and updated, such as that it is a set, or create-only.
 
-use super::compare::{Sameness, Secrets, by_index, compare, same_if, worst};
-use super::rule::is_private;
+use super::compare::{Sameness, Secrets, by_index, compare, compare_property, same_if, worst};
 use super::view::{ComparableLeaf, View};
-use formwork_core_model::{
-    FieldHint, Json, NestedHints, NestedKey, PropertySchema, Stored, UpdateMethod, canonical,
+use crate::{
+    FieldHint, Json, NestedHints, NestedKey, PropertySchema, Stored, StoredLeaf, UpdateMethod, canonical,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The hints for a value and for its nested keys. An array's elements share the array's hints.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Hints<'s> {
-    pub(crate) hint: &'s FieldHint,
-    pub(crate) within: &'s NestedHints,
+pub struct Hints<'s> {
+    pub hint: &'s FieldHint,
+    pub within: &'s NestedHints,
 }
 
 impl<'s> Hints<'s> {
     /// The hints of a property, if it has nested hints.
-    pub(crate) fn of(property: &'s PropertySchema) -> Option<Self> {
+    pub fn of(property: &'s PropertySchema) -> Option<Self> {
         Some(Self { hint: &property.hint, within: property.within.as_deref()? })
     }
 
     /// The hints of a member.
-    pub(crate) fn key(self, name: &str) -> Self {
+    #[must_use]
+    pub fn key(self, name: &str) -> Self {
         let NestedKey { hint, within } = self.within.key(name);
         Self { hint, within }
     }
 }
 
+/// Whether a provider never returns a value, so that it cannot be compared with an observed one.
+pub fn is_private(hint: &FieldHint) -> bool {
+    hint.write_only || hint.opaque
+}
+
 /// The set of nested keys that a value declares, each identified by the address of its hint.
-pub(crate) type DeclaredKeys = FxHashSet<*const FieldHint>;
+pub type DeclaredKeys = FxHashSet<*const FieldHint>;
 
 /// The two values that are compared, which determine the keys that count.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Operands<'d> {
+pub enum Operands<'d> {
     /// The declared and the last sent value. Every key counts.
     Sent,
     /// The declared and the observed value. Keys that are never read back are ignored.
@@ -48,14 +53,14 @@ pub(crate) enum Operands<'d> {
 
 /// Options for one comparison.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CompareOptions<'d> {
-    pub(crate) operands: Operands<'d>,
+pub struct CompareOptions<'d> {
+    pub operands: Operands<'d>,
     /// Whether create-only keys are skipped.
-    pub(crate) skip_create_only: bool,
+    pub skip_create_only: bool,
 }
 
 impl<'d> CompareOptions<'d> {
-    pub(crate) fn new(operands: Operands<'d>) -> Self {
+    pub fn new(operands: Operands<'d>) -> Self {
         Self { operands, skip_create_only: false }
     }
 
@@ -68,7 +73,7 @@ impl<'d> CompareOptions<'d> {
     }
 
     /// Whether the comparison ignores a key.
-    pub(crate) fn skips(self, key: Hints<'_>) -> bool {
+    pub fn skips(self, key: Hints<'_>) -> bool {
         let hint = key.hint;
         let hidden = match self.operands {
             Operands::Sent => false,
@@ -82,7 +87,7 @@ impl<'d> CompareOptions<'d> {
 }
 
 /// Compares two values of one property or nested key.
-pub(crate) fn compare_hinted<A: ComparableLeaf, B: ComparableLeaf>(
+pub fn compare_hinted<A: ComparableLeaf, B: ComparableLeaf>(
     hints: Hints<'_>,
     left: View<'_, A>,
     right: View<'_, B>,
@@ -217,15 +222,25 @@ pub fn is_seen_as(hint: &FieldHint, within: &NestedHints, desired: &Stored, seen
         == Sameness::Same
 }
 
+/// [`is_seen_as`] for a whole property without secrets, whether or not it has nested hints.
+pub fn is_property_seen_as(property: &PropertySchema, desired: &Json, seen: &Json) -> bool {
+    let (desired, seen) = (View::<StoredLeaf>::Json(desired), View::<StoredLeaf>::Json(seen));
+    let answer = match Hints::of(property) {
+        Some(hints) => compare_hinted(hints, desired, seen, CompareOptions::new(Operands::Seen)),
+        None => compare_property(&property.hint.update_method, desired, seen, Secrets::Strict),
+    };
+    answer == Sameness::Same
+}
+
 /// The most elements without an exact match that are paired up. Beyond this limit they are compared by
 /// position.
-pub(crate) const MAX_PAIRED: usize = 200;
+pub const MAX_PAIRED: usize = 200;
 
 /// Array elements with their indices.
-pub(crate) type IndexedItems<'v, L> = Vec<(usize, View<'v, L>)>;
+pub type IndexedItems<'v, L> = Vec<(usize, View<'v, L>)>;
 
 /// The elements of each multiset that have no exact match in the other, in order.
-pub(crate) fn unequal<'l, 'r, A: ComparableLeaf, B: ComparableLeaf>(
+pub fn unequal<'l, 'r, A: ComparableLeaf, B: ComparableLeaf>(
     left: View<'l, A>,
     right: View<'r, B>,
 ) -> (IndexedItems<'l, A>, IndexedItems<'r, B>) {
@@ -255,7 +270,7 @@ pub(crate) fn unequal<'l, 'r, A: ComparableLeaf, B: ComparableLeaf>(
 
 /// Finds a maximum bipartite matching between two multisets of `count` elements. Returns the partner of each
 /// element of the first.
-pub(crate) fn pair_up(count: usize, fits: impl Fn(usize, usize) -> bool) -> Vec<Option<usize>> {
+pub fn pair_up(count: usize, fits: impl Fn(usize, usize) -> bool) -> Vec<Option<usize>> {
     let mut taken: Vec<Option<usize>> = vec![None; count];
     for at in 0..count {
         let mut tried = vec![false; count];
@@ -296,11 +311,7 @@ fn find_partner(
 }
 
 /// Collects the nested keys that a value declares.
-pub(crate) fn declared_keys<L: ComparableLeaf>(
-    hints: Hints<'_>,
-    value: View<'_, L>,
-    into: &mut DeclaredKeys,
-) {
+pub fn declared_keys<L: ComparableLeaf>(hints: Hints<'_>, value: View<'_, L>, into: &mut DeclaredKeys) {
     value.items().for_each(|item| declared_keys(hints, item, into));
     for (name, member) in value.members() {
         let key = hints.key(name);

@@ -1,0 +1,7 @@
+//! The comparison of values under a schema's hints, which plans and the conformance suite share.
+//!
+//! It is public only for those two, and is no part of the stable API.
+
+pub mod compare;
+pub mod compare_hinted;
+pub mod view;
