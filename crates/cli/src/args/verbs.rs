@@ -12,7 +12,7 @@ pub(crate) const DEFAULT_FORMA: &str = "main.pkl";
 /// Files with values for a forma's properties or a template's parameters.
 #[derive(Debug, Args)]
 pub(crate) struct VarFiles {
-    /// Read values from a .pkl, .json, .yaml, .tfvars or .env file (repeatable; later files and `-p` win)
+    /// Read values from a .pkl, .json, .yaml, .tfvars or .env file, or a pipe; `-` is standard input (repeatable; later files and `-p` win)
     #[arg(long = "var-file", id = "var_file", value_name = "FILE")]
     pub(crate) paths: Vec<PathBuf>,
 }

@@ -92,6 +92,11 @@ pub(crate) fn parameters_from_flags(
         None => EnvFile::default(),
         Some(path) => {
             let text = read_text(path, MAX_ENV_FILE)?;
+            if let Some(command) = formwork_client::sops::decrypt_command(path, &text) {
+                let problem =
+                    format!("it is encrypted with SOPS. In its place, pass `--env-file <({command})`");
+                return Err(FileError::invalid(path, problem).into());
+            }
             EnvFile::parse(&text).map_err(|reason| CommandError::EnvFile { path: path.clone(), reason })?
         }
     };

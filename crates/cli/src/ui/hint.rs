@@ -103,7 +103,13 @@ fn respelled(flags: &str, line: &[String]) -> String {
 
 /// The flags that repeat `--var-file` and `-p`, each after a space.
 pub(crate) fn variables(files: &VarFiles, properties: &[Assignment]) -> String {
-    let files = files.paths.iter().map(|path| file_flag("--var-file", path));
+    let files = files.paths.iter().map(|path| {
+        if formwork_client::forma::is_transient(path) {
+            format!(" --var-file {OMITTED}")
+        } else {
+            file_flag("--var-file", path)
+        }
+    });
     // Without `=`, a word may be a secret that was meant as a value.
     let properties = properties.iter().map(|property| match property.value {
         Some(_) => format!(" -p {}={OMITTED}", shell_word(&property.name)),

@@ -80,6 +80,8 @@ pub struct Context {
     pub(crate) downloaded: Arc<Mutex<BTreeMap<String, Arc<PluginSchema>>>>,
     /// The logins that a CI job's token was exchanged for.
     pub(crate) job_logins: crate::job_logins::JobLogins,
+    /// The variables that came through pipes.
+    pub(crate) pipes: crate::variable_text::Pipes,
     /// The source of the answers to lookups.
     pub(crate) lookups: crate::lookups::Lookups,
 }
@@ -109,6 +111,7 @@ impl Context {
             observer,
             downloaded: Arc::default(),
             job_logins: crate::job_logins::JobLogins::default(),
+            pipes: crate::variable_text::Pipes::default(),
             lookups: crate::lookups::Lookups::default(),
         }
     }

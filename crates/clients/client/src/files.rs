@@ -80,6 +80,14 @@ pub fn json_problem(error: &JsonError) -> String {
     }
 }
 
+/// Whether a path can be read only once: `-` for standard input, a pipe or a device.
+pub fn is_pipe(path: &Path) -> bool {
+    // A shell may put a temporary file behind a descriptor.
+    let is_descriptor =
+        path == Path::new("-") || path == Path::new("/dev/stdin") || path.starts_with("/dev/fd");
+    is_descriptor || path.metadata().is_ok_and(|found| !found.is_file() && !found.is_dir())
+}
+
 /// A file's extension, in lower case.
 pub fn extension(file: &Path) -> Option<String> {
     Some(file.extension()?.to_str()?.to_ascii_lowercase())

@@ -4,7 +4,8 @@
 //! in [`error`], and everything else that a user should know reaches the context's [`Observer`](context::Observer).
 //!
 //! **Architecture invariant:** this crate never prints, prompts, handles a signal or ends the process, and it parses no
-//! command line. Its caller may use standard input and output for a protocol.
+//! command line. Its caller may use standard input and output for a protocol: only a variable file named `-` is read from
+//! there, and never under a confinement.
 //!
 //! # Terms
 //!
@@ -42,6 +43,8 @@ mod project_file;
 pub mod roots;
 pub mod session;
 pub mod settings;
+pub mod sops;
 pub mod source_report;
 pub mod state_addresses;
 pub mod types;
+pub mod variable_text;

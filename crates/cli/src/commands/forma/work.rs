@@ -737,8 +737,14 @@ impl PlanWorkflow<'_> {
             return Ok(true);
         }
         if !is_attended() {
+            let is_used = formwork_client::variable_text::has_used_stdin(&crate::context::context());
+            let reason = if is_used {
+                "standard input has the variables. Use `--var-file <(COMMAND)` to be asked"
+            } else {
+                "not a terminal"
+            };
             return Err(CommandError::Argument(format!(
-                "cannot ask for confirmation: not a terminal. Pass `--yes` to run `{}`, or `--dry-run` to see the plan",
+                "cannot ask for confirmation: {reason}. Pass `--yes` to run `{}`, or `--dry-run` to see the plan",
                 self.verb
             )));
         }

@@ -98,8 +98,7 @@ pub(crate) fn supply_for_plan(plan: &str, arguments: &FormaApply) -> Result<(), 
 /// The values that a variable file in any format has for these variables, and whether it has others.
 fn of_file(path: &Path, names: &[String]) -> Result<(EphemeralValues, bool), CommandError> {
     let Some(all) = formwork_client::forma::values_for_root(&context(), path)? else {
-        let text = formwork_diagnostics::text::read(path)
-            .map_err(|source| CommandError::Read { path: path.to_owned(), source })?;
+        let text = formwork_client::variable_text::read(&context(), path)?;
         let (values, rest) = split_file(path, Secret::new(text), names)?;
         return Ok((values, rest.is_some()));
     };

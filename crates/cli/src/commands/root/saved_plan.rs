@@ -11,7 +11,6 @@ use formwork_api::Review;
 use formwork_client::project::modules;
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{Plan, read_stored};
-use formwork_diagnostics::text;
 use formwork_model::MODULE_TYPE;
 use formwork_module_install::{Bundle, Store};
 use formwork_plugin_terraform::module::checkouts;
@@ -183,7 +182,8 @@ async fn packaged(project: &Path, source: &str, checksum: &str) -> Result<Option
 fn environment_files(root: &Root, var_files: &[PathBuf]) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for path in var_files {
-        let values: Value = serde_json::from_str(&text::read(path).unwrap_or_default()).unwrap_or_default();
+        let text = formwork_client::variable_text::read(&context(), path).unwrap_or_default();
+        let values: Value = serde_json::from_str(&text).unwrap_or_default();
         let named = values["rootVarFiles"].as_array().into_iter().flatten().filter_map(Value::as_str);
         files.extend(named.map(|name| root.directory.join(name)).filter(|file| file.is_file()));
     }

@@ -1,15 +1,18 @@
 //! Collects the values of a root's variables. Terraform gets them as text, and parses them itself.
 
 use super::{Root, ephemeral, invalid};
+use crate::context::context;
 use crate::error::CommandError;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_client::error::{LoadError, UsageError};
+use formwork_client::files::is_pipe;
+use formwork_client::forma::is_transient;
 use formwork_client::pkl::Confinement;
 use formwork_client::roots::{RootDescription, RootRequest, SensitiveVariable};
 use formwork_client::settings::Assignment;
+use formwork_client::variable_text;
 use formwork_core_model::group::EphemeralValues;
-use formwork_diagnostics::text;
 use formwork_hcl::{Configuration, Inputs, Type, Variable, split_variable_file};
 use formwork_hcl_import::assigned_values;
 use formwork_secret::Secret;
@@ -72,7 +75,9 @@ impl Variables {
             values.retain(|name, _| this.declared.iter().any(|variable| variable.name == *name));
             if !values.is_empty() {
                 let text = Secret::new(Value::Object(values).to_string());
-                this.add_file(&file.path.with_extension("json"), true, text)?;
+                // The name is stored, and that of a pipe differs from run to run.
+                let path = if is_transient(&file.path) { Path::new("pipe") } else { file.path.as_path() };
+                this.add_file(&path.with_extension("json"), true, text)?;
             }
         }
         for flag in request.flags {
@@ -110,14 +115,19 @@ impl Variables {
         confinement: Option<&Confinement>,
     ) -> Result<Secret<String>, CommandError> {
         let unreadable = |source| CommandError::Read { path: path.to_owned(), source };
-        let real = path.canonicalize().map_err(unreadable)?;
-        if let Some(allowed) = confinement.and_then(|confinement| confinement.root.as_ref())
-            && !(real.is_file() && allowed.canonicalize().is_ok_and(|allowed| real.starts_with(allowed)))
-        {
-            return Err(unreadable(std::io::Error::other("it is outside the project")));
+        // A pipe has no real path.
+        if !is_pipe(path) {
+            let real = path.canonicalize().map_err(unreadable)?;
+            if let Some(allowed) = confinement.and_then(|confinement| confinement.root.as_ref())
+                && !allowed.canonicalize().is_ok_and(|allowed| real.starts_with(allowed))
+            {
+                return Err(unreadable(std::io::Error::other("it is outside the project")));
+            }
+            self.paths.push(real);
+        } else if confinement.is_some() {
+            return Err(unreadable(std::io::Error::other("it is not a regular file")));
         }
-        self.paths.push(real);
-        text::read(path).map(Secret::new).map_err(unreadable)
+        Ok(Secret::new(variable_text::read(&context(), path)?))
     }
 
     /// Adds a file without the values of ephemeral variables. One that has no others is left out.
@@ -252,9 +262,5 @@ pub(crate) fn automatic_files(directory: &Path) -> Vec<PathBuf> {
     let mut names: Vec<String> =
         entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
     names.sort_by_key(|name| (name.contains(".auto."), name.clone()));
-    let is_read = |name: &&String| {
-        let name = name.strip_suffix(".json").unwrap_or(name);
-        name == "terraform.tfvars" || name.ends_with(".auto.tfvars")
-    };
-    names.iter().filter(is_read).map(|name| directory.join(name)).collect()
+    names.iter().filter(|name| variable_text::is_automatic(name)).map(|name| directory.join(name)).collect()
 }

@@ -94,6 +94,45 @@ fn each_mistake_gives_one_error_that_says_where() {
     crate::golden!("variable_mistakes", shown);
 }
 
+const KEY: &str = "class Settings { @formae.Sensitive key: String = \"default\" }";
+const KEY_FILE: &str = "new fs.File { label = \"key\"; path = \"key\"; secretContent = properties.key }";
+
+#[test]
+fn a_pipe_has_any_format_and_its_secret_is_not_stored_in_the_clear() {
+    let home = project(KEY, KEY_FILE);
+    home.run_fed(&["apply", "--yes", "--var-file", "-"], b"key: canary-piped\n").ok();
+    assert_eq!(fs::read_to_string(home.path().join("out/key")).expect("it exists"), "canary-piped");
+    for (path, text) in [
+        ("-", r#"{"key": "canary-piped"}"#),
+        ("/dev/stdin", "KEY=canary-piped"),
+        ("-", r#"key = "canary-piped""#),
+        ("-", r#"key = "canary-" + "piped""#),
+    ] {
+        home.run_fed(&["plan", "--detailed-exitcode", "--var-file", path], text.as_bytes()).ok();
+    }
+    assert_eq!(canary::in_files(&["canary-piped"], &home.data()), [""; 0]);
+}
+
+#[test]
+fn an_encrypted_file_an_empty_pipe_and_a_missing_confirmation_are_refused() {
+    let home = project(KEY, KEY_FILE);
+    let ciphertext = "ENC[AES256_GCM,data:YQ==,iv:YQ==,tag:YQ==,type:str]";
+    home.write("secrets.yaml", format!("key: {ciphertext}\nsops:\n    mac: {ciphertext}\n"));
+    home.write("copied.env", format!("KEY={ciphertext}\n"));
+    for (flags, piped, expected) in [
+        ("secrets.yaml --yes", "", "pass `--var-file <(sops -d secrets.yaml)`"),
+        ("copied.env --yes", "", "`KEY` is encrypted with SOPS"),
+        ("- --yes", "", "the command that writes it may have failed"),
+        ("- --yes", "key = \"canary", "line 1"),
+        ("-", "key: canary", "standard input has the variables"),
+    ] {
+        let line = format!("apply --var-file {flags}");
+        let ran = home.run_fed(&line.split(' ').collect::<Vec<_>>(), piped.as_bytes());
+        assert!(ran.stderr.contains(expected) && !ran.shown().contains("canary"), "{line}: {}", ran.shown());
+        assert!(!home.path().join("out/key").exists(), "{line}");
+    }
+}
+
 /// INV-9.
 #[test]
 fn a_secret_variable_reaches_its_provider_and_is_shown_only_on_request() {

@@ -56,6 +56,28 @@ impl FormaHost {
             path.metadata().map_err(read)?;
         }
         let module = ModuleSource::file(&path).map_err(read)?;
+        Self::of_module(context, path, module, given, command, mode)
+    }
+
+    /// Creates the evaluator for a text without properties, as if it were in `file`, which need not exist.
+    ///
+    /// # Errors
+    /// The project can't be read.
+    pub(super) fn of_text(context: &Context, file: &Path, text: &str) -> Result<Self, EvalError> {
+        let read = |source| EvalError::Read { name: file.display().to_string(), source };
+        let path = std::path::absolute(file).map_err(read)?;
+        let module = ModuleSource::Text { uri: file_uri(&path).map_err(read)?, text: text.to_owned() };
+        Self::of_module(context, path, module, &[], "eval", "none")
+    }
+
+    fn of_module(
+        context: &Context,
+        path: PathBuf,
+        module: ModuleSource,
+        given: &[Assignment],
+        command: &str,
+        mode: &str,
+    ) -> Result<Self, EvalError> {
         let assignment =
             |name: &str, value: &str| Assignment { name: name.to_owned(), value: Some(value.to_owned()) };
         let mut property = given.to_vec();

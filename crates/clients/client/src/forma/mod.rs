@@ -16,6 +16,7 @@ mod unchecked;
 mod var_errors;
 mod var_files;
 mod var_formats;
+mod var_syntax;
 
 pub use absorb::{Absorber, conceal_parameters, conceal_secrets, evaluate_edited};
 pub use host::FormaHost;
@@ -28,3 +29,4 @@ pub use stand_ins::{StandInCheck, check_with_stand_ins};
 pub use unchecked::{Checked, check};
 pub use var_files::Variables;
 pub use var_formats::values_for_root;
+pub use var_syntax::is_transient;

@@ -363,7 +363,12 @@ impl VariableSearch<'_> {
                 let files = var_files.iter().map(|path| path.to_string_lossy().replace(old.as_str(), new));
                 let files: Vec<PathBuf> = files.map(PathBuf::from).collect();
                 let mut values = given.clone();
+                // A guess must not open a pipe.
                 if files != var_files
+                    && files
+                        .iter()
+                        .zip(&var_files)
+                        .all(|(new, old)| new == old || !crate::files::is_pipe(new))
                     && let Ok(read) = Variables::new(names.clone()).with_files(self.host.context(), &files)
                     && let Ok(read) = read.assignments(&declared, &[])
                 {

@@ -4,10 +4,11 @@
 //! `{"$number": 1.1, "$text": "1.10"}`, so that a string property gets it as it was written.
 
 use super::host::FormaHost;
+use super::var_syntax::{Format, is_transient};
 use crate::context::{Context, Notice};
 use crate::env_file::EnvFile;
 use crate::error::{EvalError, FileError, LoadError, UsageError};
-use crate::files;
+use crate::{files, sops, variable_text};
 use formwork_api::json::REQUEST_DEPTH;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, DiagnosticDetail, Path as ValuePath, Segment, SourceFile, SourceMap,
@@ -69,30 +70,46 @@ impl Lines {
     }
 }
 
-/// Reads a file, or its draft, in the format that its name gives.
+/// Reads a file, or its draft, in the format that its name gives. That of a pipe without such a name is told by its text.
 pub(super) fn read(context: &Context, path: &Path, draft: Option<&SourceFile>) -> Result<VarFile, LoadError> {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let is_env = name == ".env" || name.starts_with(".env.");
-    let extension = files::extension(path).unwrap_or_default();
-    if !is_env && !["pkl", "json", "yaml", "yml", "tfvars", "env"].contains(&extension.as_str()) {
-        return Err(UsageError::VarFileFormat { path: path.to_owned() }.into());
+    let named = Format::of_name(path);
+    let is_transient = is_transient(path);
+    let unknown_format = || UsageError::VarFileFormat { path: path.to_owned() }.into();
+    let is_unknown = named.is_none() && !is_transient;
+    if is_unknown && !path.is_file() {
+        return Err(unknown_format());
     }
-    // A confined evaluation serves an editor or an assistant. Reading a link to the standard input would consume their
-    // protocol messages.
-    if context.confinement.is_some() && path.exists() && !path.is_file() {
-        return Err(FileError::invalid(path, "it is not a regular file".to_owned()).into());
+    // This comes first for a file such as `secrets.enc`, whose error should say how to decrypt it.
+    let text =
+        draft.map_or_else(|| variable_text::read(context, path), |draft| Ok(draft.text.to_string()))?;
+    if is_unknown {
+        return Err(unknown_format());
     }
-    let text = draft.map_or_else(|| files::text(path), |draft| Ok(draft.text.to_string()))?;
-    let parsed = match extension.as_str() {
-        "pkl" => from_pkl(context, path, &text, draft)?,
-        "json" => from_json(&text),
-        "yaml" | "yml" => from_yaml(&text),
-        "tfvars" => from_tfvars(&text),
-        _ => from_env(context, &text),
+    let format = named.unwrap_or_else(|| Format::of_text(&text));
+    let parsed = match format {
+        Format::Pkl => from_pkl(context, path, &text, draft)?,
+        Format::Json => from_json(&text),
+        Format::Yaml => from_yaml(&text),
+        Format::Tfvars => match from_tfvars(&text) {
+            // Pkl has `name = value` too.
+            Err(problem) if named.is_none() => from_pkl(context, path, &text, draft)?.or(Err(problem)),
+            parsed => parsed,
+        },
+        Format::Env => from_env(context, &text),
     };
-    let file = parsed.map_err(|problem| FileError::invalid(path, with_hint(problem, &text, &extension)))?;
+    let file = parsed.map_err(|problem| FileError::invalid(path, with_hint(problem, &text, format)))?;
+    if let Some((name, _)) = file.members.iter().find(|(_, value)| sops::has_stray_ciphertext(value)) {
+        let problem = format!(
+            "`{name}` is encrypted with SOPS, but the file lacks the metadata that decrypts it. Pass the file that \
+             it is from, with `--var-file <(sops -d FILE)`"
+        );
+        return Err(FileError::invalid(path, problem).into());
+    }
     // `{}` says that no variables are meant.
     if file.members.is_empty() && !text.lines().any(|line| line.trim_start().starts_with('{')) {
+        if is_transient {
+            return Err(variable_text::no_variables(path).into());
+        }
         context.notify(Notice::EmptyVariables(path));
     }
     Ok(file)
@@ -111,7 +128,7 @@ pub fn values_for_root(context: &Context, path: &Path) -> Result<Option<Map<Stri
             _ => {}
         }
     }
-    if files::extension(path).is_some_and(|extension| extension == "tfvars") {
+    if Format::of_name(path) == Some(Format::Tfvars) {
         return Ok(None);
     }
     // A Pkl file that reads a root would read itself again.
@@ -121,8 +138,8 @@ pub fn values_for_root(context: &Context, path: &Path) -> Result<Option<Map<Stri
 }
 
 /// Appends a hint about pasted text, such as a code fence, to a parse error that does not already name that mistake.
-fn with_hint(problem: String, text: &str, extension: &str) -> String {
-    let is_named = extension == "json" && files::json_error_names_pasted_text(text, REQUEST_DEPTH);
+fn with_hint(problem: String, text: &str, format: Format) -> String {
+    let is_named = format == Format::Json && files::json_error_names_pasted_text(text, REQUEST_DEPTH);
     match pasted_text_hint(text) {
         // The other readers may have added the same hint.
         Some(hint) if !is_named && !problem.contains(&hint) => format!("{problem}; {hint}"),
@@ -268,7 +285,14 @@ fn from_pkl(
     text: &str,
     draft: Option<&SourceFile>,
 ) -> Result<Result<VarFile, String>, LoadError> {
-    let host = FormaHost::new(context, path, &[], "eval", "none")?;
+    // The text of a pipe has no directory, so its imports are relative to the working directory.
+    let is_transient = is_transient(path);
+    let path = if is_transient { Path::new("-") } else { path };
+    let host = if is_transient {
+        FormaHost::of_text(context, path, text)?
+    } else {
+        FormaHost::new(context, path, &[], "eval", "none")?
+    };
     host.set_drafts(draft);
     match host.values(path) {
         Ok(members) => Ok(Ok(VarFile { members, is_text: false, lines: Lines::Text(text.into()) })),

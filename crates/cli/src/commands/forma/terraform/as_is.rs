@@ -129,7 +129,9 @@ forma {{
     async fn adopt(&self, session: &Session, bundle: &Bundle) -> Result<Exit, CommandError> {
         let arguments = self.arguments;
         let lookups = lookups::through(session, arguments.project_id.as_ref(), arguments.take_over);
-        let paths = if self.environment.is_some() { Vec::new() } else { arguments.var_file.clone() };
+        // An environment names the files, but cannot name a pipe.
+        let mut paths = arguments.var_file.clone();
+        paths.retain(|path| self.environment.is_none() || formwork_client::files::is_pipe(path));
         let Evaluated { mut forma, drawn } =
             load_forma(&self.main, &VarFiles { paths }, &arguments.property, "apply", "reconcile", &lookups)?;
         let call = self.declared(&forma)?;

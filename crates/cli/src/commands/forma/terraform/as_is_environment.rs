@@ -36,10 +36,12 @@ pub(super) fn open(
     }
     let mut file = ProjectFile::of(&arguments.out)?;
     let stack = Value::from(arguments.stack.as_str());
+    let files: Vec<_> =
+        arguments.var_file.iter().filter(|path| !formwork_client::files::is_pipe(path)).collect();
     if file.environments().is_empty() {
         let first = stack_in(&code);
         let is_same = first.as_ref().is_none_or(|first| *first == stack) && workspace == DEFAULT_WORKSPACE;
-        if is_same && arguments.var_file.is_empty() && named.is_none() {
+        if is_same && files.is_empty() && named.is_none() {
             file.write()?;
             return select(arguments, None).map(|()| None);
         }
@@ -75,8 +77,8 @@ pub(super) fn open(
     }
     values.insert(STACK.to_owned(), stack);
     values.insert(WORKSPACE.to_owned(), workspace.into());
-    if !arguments.var_file.is_empty() {
-        let paths = arguments.var_file.iter().map(|path| relative_source(&root.directory, path));
+    if !files.is_empty() {
+        let paths = files.iter().map(|path| relative_source(&root.directory, path));
         values.insert(VAR_FILES.to_owned(), paths.collect::<Result<Value, _>>().map_err(ModuleError::from)?);
     }
     file.write_values(&name, values)?;

@@ -37,7 +37,8 @@ pub(super) fn new_name(arguments: &ImportTerraform, workspace: &str, file: &Proj
     if file.has_separate_states() {
         return None;
     }
-    let stem = arguments.var_file.last().and_then(|path| path.file_name()?.to_str()?.split('.').next());
+    let last = arguments.var_file.iter().rfind(|path| !formwork_client::files::is_pipe(path));
+    let stem = last.and_then(|path| path.file_name()?.to_str()?.split('.').next());
     let wish = match stem {
         Some(stem) if workspace == DEFAULT_WORKSPACE && stem != "terraform" => stem,
         _ => workspace,

@@ -95,8 +95,7 @@ impl Root {
         }
         let mut files = Vec::new();
         for path in automatic_files(&input.directory).into_iter().chain(arguments.var_file.iter().cloned()) {
-            let content =
-                text::read(&path).map_err(|source| CommandError::Read { path: path.clone(), source })?;
+            let content = formwork_client::variable_text::read(&crate::context::context(), &path)?;
             files.push((path.display().to_string(), content));
         }
         let environment = |name: &str| std::env::var(format!("TF_VAR_{name}")).ok();

@@ -1,9 +1,10 @@
 //! Edits the text of one variable file, in any of its formats.
 
 use crate::context::Context;
-use crate::files;
 use crate::forma::var_files::declared_name;
 use crate::forma::var_formats::{self, Lines, VarFile};
+use crate::forma::var_syntax::is_transient;
+use crate::{files, variable_text};
 use formwork_absorb::{Edit, Obstacle, line_end};
 use formwork_core_model::{Amend, Amendment, Json, Path, Segment, SourceFile, as_text};
 use formwork_forma::data_as_pkl;
@@ -17,12 +18,12 @@ pub(super) struct VariableFile {
 }
 
 impl VariableFile {
-    /// `None` if it cannot be read again, as a pipe cannot.
+    /// `None` if it cannot be edited, as a pipe cannot.
     pub(super) fn read(context: &Context, path: &std::path::Path) -> Option<Self> {
-        if !path.is_file() {
+        if is_transient(path) {
             return None;
         }
-        let source = SourceFile::new(path.to_str()?, files::text(path).ok()?);
+        let source = SourceFile::new(path.to_str()?, variable_text::read(context, path).ok()?);
         let content = var_formats::read(context, path, Some(&source)).ok()?;
         Some(Self { source, extension: files::extension(path).unwrap_or_default(), content })
     }
