@@ -37,6 +37,20 @@ const SDK: &[(&str, &str)] = embedded! { "../../../../sdk/go/":
 const TEMPLATE: &[(&str, &str)] =
     embedded! { "../../../../sdk/go/template/": "go.mod" "go.sum" "main.go" "plugin.go" "plugin_test.go" };
 
+/// The files that only a plugin outside of this repository has.
+const OWN: [(&str, &str); 3] = [
+    (".github/workflows/ci.yml", concat!(include_str!("go-ci.yml.txt"), include_str!("pack.yml.txt"))),
+    (".gitignore", "/bin\n/dist\n"),
+    (
+        "README.md",
+        concat!(
+            include_str!("README.md.txt"),
+            include_str!("go-develop.md.txt"),
+            include_str!("publish.md.txt")
+        ),
+    ),
+];
+
 /// The prefix of the module paths that the SDK declares.
 const MODULE_PREFIX: &str = "github.com/platform-engineering-labs/formae/pkg";
 
@@ -56,9 +70,8 @@ pub fn go_sdk_modules(directory: &Path) -> [(String, PathBuf); 2] {
 pub fn go_files(name: &Name, source: &Source) -> Vec<File> {
     // Everything of the tutorial's plugin but its Rust code.
     let shared = TUTORIAL.iter().filter(|(path, _)| !path.starts_with("src/") && !path.starts_with("tests/"));
-    let own = [(".github/workflows/ci.yml", include_str!("go-ci.yml.txt")), (".gitignore", "/bin\n")];
     let named = |(path, text): &(&str, &str)| File { path: name.apply_to(path), text: name.apply_to(text) };
-    let mut files: Vec<File> = shared.chain(TEMPLATE).chain(&own).map(named).collect();
+    let mut files: Vec<File> = shared.chain(TEMPLATE).chain(&OWN).map(named).collect();
     // Go treats the target of a `replace` directive as a directory only if it begins with `./`, `../` or `/`.
     let sdk = match source {
         Source::Bundled => Path::new(".").join(VENDORED),

@@ -33,10 +33,18 @@ const TUTORIAL: [(&str, &str); 11] = tutorial! {
 };
 
 /// The files that only a plugin outside of this repository has.
-const OWN: [(&str, &str); 3] = [
+const OWN: [(&str, &str); 4] = [
     ("Cargo.toml", include_str!("Cargo.toml.txt")),
-    (".github/workflows/ci.yml", include_str!("ci.yml.txt")),
-    (".gitignore", "/target\n"),
+    (".github/workflows/ci.yml", concat!(include_str!("ci.yml.txt"), include_str!("pack.yml.txt"))),
+    (".gitignore", "/dist\n/target\n"),
+    (
+        "README.md",
+        concat!(
+            include_str!("README.md.txt"),
+            include_str!("develop.md.txt"),
+            include_str!("publish.md.txt")
+        ),
+    ),
 ];
 
 /// Where a new plugin has its copy of the SDK.
@@ -254,6 +262,7 @@ impl Name {
             .replace("formwork_plugin_notes", &format!("formwork_plugin_{}", self.snake()))
             .replace("NotesPlugin", &format!("{}Plugin", self.pascal()))
             .replace("NOTES", &self.namespace)
+            .replace("@NAME@", &self.name)
             .replace("module notes\n", &format!("module {}\n", self.snake()))
             .replace("pkl/notes.pkl", &format!("pkl/{}.pkl", self.snake()))
             .replace("/notes\"", &format!("/{}\"", self.name))
@@ -329,6 +338,21 @@ mod tests {
             for left in ["NOTES", "NotesPlugin", "plugin-notes", "plugin_notes", "\"notes\"", "@SOURCE@"] {
                 assert!(!file.text.contains(left), "{} has {left}", file.path);
             }
+        }
+    }
+
+    #[test]
+    fn a_plugin_in_either_language_has_a_readme_and_a_workflow_that_tests_and_packs_it() {
+        let name = Name::parse("my-cloud").expect("it is a name");
+        for files in [files(&name, &Source::Bundled), go_files(&name, &Source::Bundled)] {
+            assert!(text(&files, "README.md").contains("/my-cloud_0.1.0_SHA256SUMS"));
+            let workflow = text(&files, ".github/workflows/ci.yml");
+            assert!(
+                workflow.contains("formwork plugin test . --program bin/linux_amd64/my-cloud"),
+                "{workflow}"
+            );
+            assert!(workflow.contains("formwork plugin pack . --program bin/*/my-cloud"), "{workflow}");
+            assert!(files.iter().all(|file| !file.text.contains("@NAME@")));
         }
     }
 
