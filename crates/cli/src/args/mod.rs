@@ -117,13 +117,13 @@ pub(crate) use pkl::{
     PklProjects, PklReports, PklResolve, PklRun, PklTest, TestReporter, TraceMode,
 };
 pub(crate) use plugin::{
-    Plugin, PluginGoSdk, PluginInfo, PluginInit, PluginInstall, PluginLanguage, PluginList, PluginTest,
-    PluginUninstall, PluginVerify, Schema, SchemaDiff,
+    Plugin, PluginGoSdk, PluginInfo, PluginInit, PluginInstall, PluginLanguage, PluginList, PluginPack,
+    PluginTest, PluginUninstall, PluginVerify, Schema, SchemaDiff,
 };
 pub(crate) use project::{Init, Project};
 pub(crate) use provider::Provider;
 #[cfg(feature = "terraform")]
-pub(crate) use provider::{ProviderAdd, ProviderRemove, ProviderSources, ProviderUpgrade};
+pub(crate) use provider::{ProviderAdd, ProviderInstall, ProviderRemove, ProviderSources, ProviderUpgrade};
 pub(crate) use records::{
     CancelOperation, CreateProject, CreateToken, FormationEvents, OperationId, Page, ProjectId, TokenId,
     UpdateProject,

@@ -12,7 +12,7 @@ pub(crate) enum Plugin {
     List(PluginList),
     /// Show a plugin's resource types, location and problems
     Info(PluginInfo),
-    /// Install a plugin from a source directory or an archive
+    /// Install a plugin from a URL, an archive or a directory, or all that `formwork.lock` names
     Install(PluginInstall),
     /// Remove an installed plugin, or one version of it
     Uninstall(PluginUninstall),
@@ -24,6 +24,8 @@ pub(crate) enum Plugin {
     VerifySchema(PluginVerify),
     /// Run the conformance tests and the plugin's scenarios
     Test(PluginTest),
+    /// Write the archives and checksums that publish a plugin
+    Pack(PluginPack),
 }
 
 /// The subcommands of `schema`.
@@ -73,15 +75,38 @@ pub(crate) struct PluginList {
 
 #[derive(Debug, Args)]
 pub(crate) struct PluginInstall {
-    /// The directory with `formae-plugin.pkl` and `schema/pkl`, or a `.tar.gz`, `.tar` or `.zip` archive of it
-    #[arg(value_name = "PATH")]
-    pub(crate) path: PathBuf,
+    /// An HTTPS URL of a published plugin, the directory with `formae-plugin.pkl`, or a `.tar.gz`, `.tar` or `.zip` of
+    /// it [default: the plugins, providers and modules in `formwork.lock`]
+    #[arg(value_name = "URL|PATH")]
+    pub(crate) path: Option<PathBuf>,
     /// The built program [default: NAME or bin/NAME beside the manifest, or Cargo's latest build]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", requires = "path")]
     pub(crate) program: Option<PathBuf>,
+    /// Replace the source and the checksums that `formwork.lock` has for the plugin
+    #[arg(long, requires = "path")]
+    pub(crate) relock: bool,
     /// Install without evaluating the schema and starting the program first
     #[arg(long)]
     pub(crate) no_verify: bool,
+    /// Print JSON
+    #[arg(long, requires = "path")]
+    pub(crate) json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct PluginPack {
+    /// The directory with `formae-plugin.pkl` and `schema/pkl`
+    #[arg(value_name = "PATH", default_value = ".")]
+    pub(crate) path: PathBuf,
+    /// The built programs, one for each platform [default: NAME or bin/NAME beside the manifest, or Cargo's latest build]
+    #[arg(long = "program", value_name = "FILE", num_args = 1..)]
+    pub(crate) programs: Vec<PathBuf>,
+    /// The program's platform [default: from its header; for a script, this machine's]
+    #[arg(long, value_name = "OS_ARCH", value_parser = formwork_plugin_host::PLATFORMS)]
+    pub(crate) platform: Option<String>,
+    /// The directory to write to
+    #[arg(long, value_name = "DIR", default_value = "dist")]
+    pub(crate) output_dir: PathBuf,
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,

@@ -27,6 +27,7 @@ mod graph;
 mod history;
 mod import;
 mod incomplete_rollback;
+mod install_locked;
 mod kubernetes;
 mod language;
 #[cfg(feature = "agents")]
@@ -68,7 +69,7 @@ mod users;
 
 pub(crate) use environment::explain as explain_project;
 
-use crate::args::{Agent, Command, Commands, Invocation, Schema, Static, Status};
+use crate::args::{Agent, Command, Commands, Invocation, Plugin, Schema, Static, Status};
 use crate::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -135,6 +136,9 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
             Command::Static(Static::Console(arguments)) => console::run(&global, &arguments).await,
             #[cfg(feature = "agents")]
             Command::Static(Static::Listen(arguments)) => listen::run(arguments).await,
+            Command::Static(Static::Plugin(Plugin::Install(arguments))) if arguments.path.is_none() => {
+                Box::pin(install_locked::run(&global, arguments.no_verify)).await
+            }
             Command::Static(Static::Plugin(command)) => plugin::run(command).await,
             #[cfg(feature = "terraform")]
             Command::Static(Static::Provider(command)) => provider::run(&global, command).await,

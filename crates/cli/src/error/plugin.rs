@@ -1,6 +1,7 @@
 //! Errors of the `plugin` commands.
 
 use formwork_diagnostics::clean;
+use formwork_http::{DownloadFailure, TlsFailure};
 use formwork_plugin_host::{Fault, SchemaDiffError, SetupError, StageError, VerifyError};
 use formwork_plugin_scaffold::NameError;
 use formwork_plugin_test::{BenchError, ScenarioError};
@@ -27,6 +28,44 @@ pub(crate) enum PluginError {
     /// A plugin failed the check before its installation.
     #[error("the plugin `{name}` was not installed: {}", list_faults(faults))]
     NotInstalled { name: String, faults: Vec<Fault> },
+    /// An address is malformed or not HTTPS. It is not shown, since it may hold a secret.
+    #[error("a plugin's URL must be a valid one that begins with `https://`")]
+    NotHttps,
+    /// A file cannot be downloaded. `url` has no login or query.
+    #[error("cannot download `{url}`")]
+    Download { url: String, source: DownloadFailure },
+    /// A release has no archive for this machine.
+    #[error("the release at `{place}` has no archive for {platform}{}", only_for(others))]
+    NoArchive { place: String, platform: String, others: Vec<String> },
+    /// The lock has no archive for this machine.
+    #[error(
+        "`formwork.lock` has no archive of the plugin `{}` for {platform}{}",
+        clean(name),
+        only_for(others)
+    )]
+    PlatformNotLocked { name: String, platform: String, others: Vec<String> },
+    /// An archive does not have the checksum that is published beside it.
+    #[error("`{url}` does not have the checksum in `{sums}`; nothing was installed")]
+    NotAsPublished { url: String, sums: String },
+    /// An archive does not have the locked checksum.
+    #[error(
+        "`{}` is not the locked archive; nothing was installed\n  locked  sha256 {}\n  found   sha256 {found}",
+        clean(place),
+        clean(locked)
+    )]
+    Changed { place: String, locked: String, found: String },
+    /// An archive holds another plugin or version than its name or the lock says.
+    #[error("`{url}` holds {found} instead of {}; nothing was installed", clean(expected))]
+    OtherPlugin { url: String, expected: String, found: String },
+    /// A project would lock a version that higher installed ones hide.
+    #[error(
+        "the project cannot use version {version} of the plugin `{name}`: this machine also has {}, and uses the highest",
+        higher.join(", ")
+    )]
+    Shadowed { name: String, version: String, higher: Vec<String> },
+    /// A plugin's files have errors, so it is not packed.
+    #[error("the plugin was not packed: its manifest or its schema has errors")]
+    NotPacked { path: PathBuf },
     /// The directory for the Go SDK holds other files.
     #[error("`{}` exists and does not hold this version of the Go SDK", .0.display())]
     SdkOccupied(PathBuf),
@@ -105,6 +144,35 @@ impl PluginError {
                     "to turn it off, put `{{\"{name}\": {{\"enabled\": false}}}}` in `~/.config/formwork/plugins.json`"
                 ));
             }
+            Self::Shadowed { name, higher, .. } => {
+                let commands: Vec<String> = higher
+                    .iter()
+                    .map(|version| format!("`formwork plugin uninstall {name}@{version}`"))
+                    .collect();
+                return Some(format!("run {}, and then this command again", commands.join(" and ")));
+            }
+            Self::NotPacked { path } => {
+                return Some(format!("to see them, run `formwork plugin verify-schema {}`", path.display()));
+            }
+            Self::Download { source, .. } => download_hint(source),
+            Self::NotHttps => "to use another protocol, download the archive yourself, and pass its path",
+            Self::NoArchive { .. } => {
+                "ask its author for one, or build it and run `formwork plugin install DIR`"
+            }
+            Self::PlatformNotLocked { .. } => {
+                "to add one to the lock, run `formwork plugin install URL` with this platform's archive"
+            }
+            Self::NotAsPublished { .. } | Self::OtherPlugin { .. } => {
+                "ask the plugin's author to check the published files"
+            }
+            Self::Changed { .. } => {
+                "ask the plugin's author why it has changed. If you trust it, run `formwork plugin install --relock` \
+                 with its URL or path"
+            }
+            Self::Setup(SetupError::UnknownPlatform { .. }) => {
+                "if it runs on one, name that with `--platform`"
+            }
+            Self::Setup(SetupError::SamePlatform { .. }) => "pass one program for each platform",
             Self::SystemPlugin { .. } => {
                 "set `FORMWORK_PLUGIN_DIR` to that directory to remove it, or `\"enabled\": false` in `plugins.json`"
             }
@@ -136,6 +204,26 @@ impl PluginError {
         };
         Some(hint.to_owned())
     }
+}
+
+fn download_hint(failure: &DownloadFailure) -> &'static str {
+    match failure {
+        DownloadFailure::Request(formwork_http::Error::Connect { source, .. })
+            if matches!(TlsFailure::of(source), Some(TlsFailure::Untrusted(_))) =>
+        {
+            "set `SSL_CERT_FILE` to the PEM file of the authority that signed the server's certificate"
+        }
+        DownloadFailure::Status(status) if status.is_client_error() => {
+            "check the URL. If the server needs a login, run `formwork plugin install` with a URL that has one, or \
+             with the path of the downloaded archive"
+        }
+        _ => "try again, or download the archive yourself and run `formwork plugin install FILE`",
+    }
+}
+
+/// The end of a message that names the platforms for which there are archives.
+fn only_for(platforms: &[String]) -> String {
+    if platforms.is_empty() { String::new() } else { format!(", only for {}", clean(&platforms.join(", "))) }
 }
 
 fn list_faults(faults: &[Fault]) -> String {

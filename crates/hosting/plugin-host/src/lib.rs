@@ -60,7 +60,10 @@ pub use built_in::{AddedTree, BuiltInPlugin, BuiltInPlugins, GeneratedSchema, Ty
 pub use error::{Fault, InstallError, LaunchError};
 pub use formwork_plugin::ResourcePlugin;
 pub use indexed::{GeneratedPlugin, IndexedProgram, IndexedServer, PluginIndex, indexed_plugins};
-pub use install::{PreparedPlugin, SetupError, installed_versions, uninstall};
+pub use install::{
+    PLATFORMS, Packed, PackedArchive, PluginOrigin, PreparedPlugin, PublishedArchive, PublishedArchives,
+    Release, SetupError, installed_versions, pack, this_platform, uninstall, version_directory,
+};
 pub use layout::schema_directory;
 pub use manifest::{Manifest, PluginKind};
 pub use options::{ChosenVersions, Hearing, HostLimits, HostOptions, Overhear, PluginOptions};

@@ -7,7 +7,7 @@ use crate::built_in::Generated;
 use crate::indexed::{IndexedTypes, PluginIndex};
 use crate::installed::{self, Installed};
 use crate::layout::{schema_directory, versions};
-use crate::{ChosenVersions, HostOptions, Manifest, PackageSource, Plugins, pkl};
+use crate::{ChosenVersions, HostOptions, Manifest, PackageSource, PluginOrigin, Plugins, pkl};
 use formwork_forma::Schemas;
 use formwork_forma::extract::write::PackageShapes;
 use formwork_forma::extract::{ClassShape, ResourceDescriptor};
@@ -31,6 +31,8 @@ pub struct InstalledSchema {
     pub scratch: Vec<TempDir>,
     /// The plugin's index, if it has one.
     pub index: Option<PluginIndex>,
+    /// Where the plugin's files come from.
+    pub origin: PluginOrigin,
 }
 
 impl InstalledSchema {
@@ -48,6 +50,7 @@ impl InstalledSchema {
     pub fn named(options: &HostOptions, names: &[&str]) -> Vec<Self> {
         let of = |installed: Installed, scratch| Self {
             index: PluginIndex::read(&installed.directory).ok().flatten(),
+            origin: PluginOrigin::of(&installed.directory, &installed.name),
             directory: installed.schema(),
             name: installed.name,
             version: installed.version,

@@ -1,18 +1,25 @@
 //! `plugin install` and `plugin uninstall`: add a plugin to the user's plugin directory, or remove one from it.
 
+use super::download::{self, Address, Download};
+use super::pin;
 use crate::args::{PluginInstall, PluginUninstall};
 use crate::built_in;
 use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
 use crate::interrupt::StopRequest;
-use crate::ui::{json, say};
+use crate::ui::{json, say, text};
+use formwork_client::project::lock::{Lock, LockedPlugin};
 use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment};
 use formwork_diagnostics::clean;
-use formwork_plugin_host::{Overhear, PreparedPlugin, installed_versions};
+use formwork_plugin_host::{
+    Overhear, PluginOrigin, PreparedPlugin, PublishedArchives, Release, installed_versions, version_directory,
+};
+use pkl_project::Version;
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
 
 /// The data directory, the user's plugin directory, and the system's plugin directories.
 fn directories() -> Result<(DataDir, PathBuf, Vec<PathBuf>), CommandError> {
@@ -30,38 +37,187 @@ pub(crate) fn user_directory() -> Result<(DataDir, PathBuf), CommandError> {
     directories().map(|(data_dir, user, _)| (data_dir, user))
 }
 
-/// Copies a plugin to a staging directory, checks that it loads (unless `--no-verify`), and moves it into place.
-pub(super) async fn install(arguments: &PluginInstall) -> Result<Exit, CommandError> {
-    // An interruption must not leave the copy behind.
-    let mut stop = StopRequest::listen();
+/// The directory into which plugins are installed, with the data directory prepared if it is in there.
+fn writable_directory() -> Result<(DataDir, PathBuf), CommandError> {
     let (data_dir, directory) = user_directory()?;
     if directory.starts_with(data_dir.path()) {
         data_dir.prepare()?;
     }
-    let prepared = PreparedPlugin::copy(&arguments.path, arguments.program.as_deref(), &directory)
-        .map_err(PluginError::from)?;
-    if !arguments.no_verify {
-        tokio::select! {
-            verified = verify(&data_dir, &prepared) => verified?,
-            () = stop.wait() => return Ok(Exit::Interrupted),
-        }
+    Ok((data_dir, directory))
+}
+
+/// Runs an installation until a signal asks it to stop. It is then dropped, which removes its copy.
+async fn until_stopped(work: impl Future<Output = Result<(), CommandError>>) -> Result<Exit, CommandError> {
+    let mut stop = StopRequest::listen();
+    tokio::select! {
+        done = Box::pin(work) => done.map(|()| Exit::Done),
+        () = stop.wait() => Ok(Exit::Interrupted),
     }
+}
+
+/// Installs the plugin that the arguments name. In a project, one from a URL is also added to it and locked.
+pub(super) async fn install(arguments: &PluginInstall) -> Result<Exit, CommandError> {
+    let missing = || CommandError::Argument("name a plugin's URL or path".to_owned());
+    let path = arguments.path.as_deref().ok_or_else(missing)?;
+    until_stopped(install_named(path, arguments)).await
+}
+
+async fn install_named(path: &Path, arguments: &PluginInstall) -> Result<(), CommandError> {
+    let address = Address::of_argument(path)?;
+    if address.is_some() && arguments.program.is_some() {
+        let message = "`--program` cannot be used with a URL: the archive must hold the program";
+        return Err(CommandError::Argument(message.to_owned()));
+    }
+    let writes_lock = address.is_some() || arguments.relock;
+    let project = match pin::current_project() {
+        // A lock that is only compared with must not keep a plugin's author from installing.
+        Err(_) if !writes_lock => None,
+        project => project?,
+    };
+    let (data_dir, directory) = writable_directory()?;
+    let (prepared, published) = match &address {
+        Some(address) => unpack(download::named(address).await?, &directory)?,
+        None => {
+            let copied = PreparedPlugin::copy(path, arguments.program.as_deref(), &directory);
+            (copied.map_err(PluginError::from)?, PublishedArchives::new())
+        }
+    };
     let name = prepared.name.clone();
     let version = prepared.version.clone();
-    let installed = prepared.install().map_err(PluginError::from)?.display().to_string();
+    let entry = project.as_ref().and_then(|(_, lock)| lock.entry(&name));
+    let entry = entry.filter(|entry| entry.version == version && !arguments.relock);
+    let locked = entry.map(|entry| entry.archives.clone()).unwrap_or_default();
+    // All checks come before the program is started.
+    if address.is_none() {
+        pin::check_file(path, prepared.sha256.as_deref(), &locked)?;
+    }
+    let archives = pin::merged(locked, published.clone())?;
+    if writes_lock && project.is_some() {
+        require_highest(&directory, &name, &version)?;
+    }
+    let replaced = PluginOrigin::of(&version_directory(&directory, &name, &version), &name).published();
+    let installed = put_in_place(&data_dir, prepared, published, arguments.no_verify).await?;
+    let is_same_release = PluginOrigin::of(&installed, &name).satisfies(&replaced);
+    let installed = installed.display().to_string();
+    let mut message = format!("installed {name} {version} in {}\n", clean(&installed));
+    match &project {
+        Some((root, _)) if writes_lock => {
+            let entry = LockedPlugin { archives, ..LockedPlugin::of_version(version.clone()) };
+            message += &pin::record(root, &name, entry).await?;
+        }
+        None if address.is_some() => {
+            let _ =
+                writeln!(message, "\nTo use it in a project, run `formwork init --include {name}` there.");
+        }
+        _ => {}
+    }
     if arguments.json {
         json::print(&json!({ "name": name, "version": version, "directory": installed }))?;
     } else {
-        json::print_text(&format!("installed {name} {version} in {}\n", clean(&installed)))?;
+        json::print_text(&text::lines(&message))?;
     }
-    if let Some(used) = installed_versions(&directory, &name).pop().filter(|highest| *highest != version) {
+    if address.is_some_and(|address| address.has_private_parts()) {
+        say(format_args!(
+            "note: the URL's login and query are not recorded. If the server needs them, others must pass a URL too"
+        ));
+    }
+    if !is_same_release && !arguments.relock {
+        say(format_args!(
+            "warning: this replaced the downloaded {name} {version} with other files, which a project that has \
+             locked it refuses; `formwork plugin install` in the project restores it"
+        ));
+    }
+    if let Some(used) = higher_version(&directory, &name, &version) {
         say(format_args!(
             "warning: the higher version {used} is still the one in use; \
              `formwork plugin uninstall {name}@{used}` removes it"
         ));
     }
     note_server_needs_restart(&data_dir);
-    Ok(Exit::Done)
+    Ok(())
+}
+
+/// Installs each plugin whose archives are in the lock, unless this machine has it. The lock is not changed.
+///
+/// # Errors
+/// An archive cannot be downloaded, is not the locked one, or holds a plugin that does not work.
+pub(crate) async fn install_locked(lock: &Lock, no_verify: bool) -> Result<Exit, CommandError> {
+    until_stopped(async {
+        for (name, entry) in lock.entries().filter(|(_, entry)| !entry.archives.is_empty()) {
+            if is_installed(name, entry)? {
+                continue;
+            }
+            let (data_dir, directory) = writable_directory()?;
+            require_highest(&directory, name, &entry.version)?;
+            let release = Release { name: name.to_owned(), version: entry.version.clone() };
+            let (prepared, published) =
+                unpack(download::locked(release, &entry.archives).await?, &directory)?;
+            let installed = put_in_place(&data_dir, prepared, published, no_verify).await?;
+            let installed = clean(&installed.display().to_string());
+            json::print_text(&format!("installed {name} {} in {installed}\n", entry.version))?;
+            note_server_needs_restart(&data_dir);
+        }
+        Ok(())
+    })
+    .await
+}
+
+/// Whether the version in use, which is the highest in the first directory that has one, is the locked one.
+fn is_installed(name: &str, entry: &LockedPlugin) -> Result<bool, CommandError> {
+    let (_, user, system) = directories()?;
+    for directory in std::iter::once(user).chain(system) {
+        if let Some(version) = installed_versions(&directory, name).pop() {
+            let origin = PluginOrigin::of(&version_directory(&directory, name, &version), name);
+            return Ok(version == entry.version && origin.satisfies(&entry.archives));
+        }
+    }
+    Ok(false)
+}
+
+/// The highest installed version, if it is not this installed one.
+fn higher_version(directory: &Path, name: &str, version: &str) -> Option<String> {
+    installed_versions(directory, name).pop().filter(|highest| highest != version)
+}
+
+/// Fails if installed versions are higher than this one, since a project that locks it could then not use it.
+fn require_highest(directory: &Path, name: &str, version: &str) -> Result<(), PluginError> {
+    let is_higher = |other: &String| {
+        let both = Version::parse(other).zip(Version::parse(version));
+        both.is_some_and(|(other, wanted)| other.precedence(&wanted).is_gt())
+    };
+    let higher: Vec<String> = installed_versions(directory, name).into_iter().filter(is_higher).collect();
+    if higher.is_empty() {
+        return Ok(());
+    }
+    Err(PluginError::Shadowed { name: name.to_owned(), version: version.to_owned(), higher })
+}
+
+/// Unpacks a download into a staging directory, and checks that it is the expected plugin.
+fn unpack(download: Download, directory: &Path) -> Result<(PreparedPlugin, PublishedArchives), PluginError> {
+    let prepared = PreparedPlugin::of_download(&download.bytes, &download.url, directory)?;
+    let found = Release { name: prepared.name.clone(), version: prepared.version.clone() };
+    match download.release {
+        Some(expected) if expected != found => Err(PluginError::OtherPlugin {
+            url: download.url,
+            expected: format!("{} {}", expected.name, expected.version),
+            found: format!("{} {}", found.name, found.version),
+        }),
+        _ => Ok((prepared, download.published)),
+    }
+}
+
+/// Checks that the copy loads (unless `no_verify`), moves it into place, and returns its directory.
+async fn put_in_place(
+    data_dir: &DataDir,
+    prepared: PreparedPlugin,
+    published: PublishedArchives,
+    no_verify: bool,
+) -> Result<PathBuf, CommandError> {
+    prepared.record_origin(published).map_err(PluginError::from)?;
+    if !no_verify {
+        verify(data_dir, &prepared).await?;
+    }
+    Ok(prepared.install().map_err(PluginError::from)?)
 }
 
 /// Loads the copy as a command would: evaluates its schema and starts its program.

@@ -11,12 +11,18 @@ use formwork_plugin_host::{Mistake, Verified, VerifyError, verify};
 use serde_json::json;
 use std::fmt::Write as _;
 use std::io;
+use std::path::Path;
+
+/// Checks the manifest and the schema in a plugin's directory.
+pub(super) async fn check(directory: &Path) -> Result<Verified, PluginError> {
+    let path = directory.to_owned();
+    let verified = tokio::task::spawn_blocking(move || verify(&path, &packages::for_schemas())).await;
+    let stopped = |error| VerifyError::Read { path: directory.to_owned(), source: io::Error::other(error) };
+    verified.map_err(stopped).and_then(|verified| verified).map_err(PluginError::Verify)
+}
 
 pub(super) async fn run(arguments: PluginVerify) -> Result<Exit, CommandError> {
-    let path = arguments.path.clone();
-    let verified = tokio::task::spawn_blocking(move || verify(&path, &packages::for_schemas())).await;
-    let stopped = |error| VerifyError::Read { path: arguments.path.clone(), source: io::Error::other(error) };
-    let verified = verified.map_err(stopped).and_then(|verified| verified).map_err(PluginError::Verify)?;
+    let verified = check(&arguments.path).await?;
     if arguments.json {
         json::print(&document(&verified))?;
     } else {

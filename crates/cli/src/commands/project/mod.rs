@@ -10,7 +10,7 @@ mod starter;
 mod state;
 
 #[cfg(feature = "terraform")]
-pub(crate) use providers::{pin, refresh, remove_dependency, unpin};
+pub(crate) use providers::{refresh, remove_dependency, unpin};
 
 use super::pkl;
 use crate::args::{Init, Project};
@@ -125,6 +125,17 @@ pub(super) async fn provide(
         &project_id::new_file(&create_directory(directory)?),
     )?;
     define(directory, &included, pinned)
+}
+
+/// Makes the project in `root` depend on these installed plugins, with these entries in its lock file. Returns the edits
+/// that are left to the user.
+///
+/// # Errors
+/// Another plugin of the project is not installed, or a file cannot be written.
+pub(crate) async fn pin(root: &Path, entries: &[(String, LockedPlugin)]) -> Result<String, CommandError> {
+    let names: Vec<String> = entries.iter().map(|(name, _)| name.clone()).collect();
+    let included = with_plugins(|installed| included::named(installed, &names)).await?;
+    Ok(update(root, &included, false, entries)?.advice)
 }
 
 /// Like [`make`], with published packages, by name. It is not resolved, since that requires the network.

@@ -1,28 +1,16 @@
-//! Adds providers' plugins to a project, and removes them.
+//! Removes the plugins of providers from a project.
 
-use super::{included, update, with_plugins};
+use super::update;
 use crate::error::CommandError;
 use formwork_client::error::SchemaError;
 use formwork_client::project::definition;
-use formwork_client::project::lock::LockedPlugin;
 use pkl_project::PROJECT_FILE;
 use std::path::Path;
-
-/// Makes the project in `root` depend on these installed plugins, with these entries in its lock file. Returns the edits
-/// that are left to the user.
-///
-/// # Errors
-/// Another plugin of the project is not installed, or a file cannot be written.
-pub(crate) async fn pin(root: &Path, entries: &[(String, LockedPlugin)]) -> Result<String, CommandError> {
-    let names: Vec<String> = entries.iter().map(|(name, _)| name.clone()).collect();
-    let included = with_plugins(|installed| included::named(installed, &names)).await?;
-    Ok(update(root, &included, false, entries)?.advice)
-}
 
 /// Removes a plugin from the project in `root`, and returns the message for the user.
 ///
 /// # Errors
-/// The same as [`pin`].
+/// The same as [`pin`](super::pin).
 pub(crate) fn unpin(root: &Path, name: &str) -> Result<String, CommandError> {
     let path = root.join(PROJECT_FILE);
     let before = formwork_diagnostics::text::read(&path).map_err(SchemaError::reading(&path))?;
@@ -59,7 +47,7 @@ pub(crate) fn remove_dependency(root: &Path, name: &str) -> Result<bool, Command
 /// Restores the schemas of the project in `root`, and updates its lock files.
 ///
 /// # Errors
-/// The same as [`pin`].
+/// The same as [`pin`](super::pin).
 pub(crate) fn refresh(root: &Path) -> Result<(), CommandError> {
     update(root, &[], false, &[]).map(drop)
 }

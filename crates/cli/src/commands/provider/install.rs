@@ -108,7 +108,7 @@ impl ProviderRequest {
 
     /// The entry of `formwork.lock`, or else that of Terraform's lock file, unless the user names another host.
     fn pin(&self) -> Result<Option<Pin>, InstallError> {
-        if let Some(LockedPlugin { version, provider: Some(provider) }) = &self.locked {
+        if let Some(LockedPlugin { version, provider: Some(provider), .. }) = &self.locked {
             let address: Address = provider.source.parse()?;
             let pin = Pin {
                 file: self.directory.join(LOCK_FILE),
@@ -336,7 +336,7 @@ fn entry(
             locked.hashes.extend(pin.hashes);
         }
     }
-    LockedPlugin { version: provider.version.to_string(), provider: Some(locked) }
+    LockedPlugin { provider: Some(locked), ..LockedPlugin::of_version(provider.version.to_string()) }
 }
 
 /// Chooses the name of the provider's plugin. Fails if it is invalid or taken.

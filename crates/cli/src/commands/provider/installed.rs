@@ -42,7 +42,8 @@ impl InstalledProvider {
 
     /// Its entry for a lock file.
     pub(crate) fn entry(&self) -> LockedPlugin {
-        LockedPlugin { version: self.version.to_string(), provider: Some(self.provenance.provider.clone()) }
+        let provider = Some(self.provenance.provider.clone());
+        LockedPlugin { provider, ..LockedPlugin::of_version(self.version.to_string()) }
     }
 
     /// The reason why it cannot be used, if any.

@@ -10,6 +10,7 @@ mod host;
 mod install;
 mod matrix;
 pub(crate) mod processes;
+mod published;
 pub(crate) mod real;
 mod talkative;
 #[cfg(target_os = "linux")]

@@ -11,6 +11,13 @@ pub enum SchemaError {
     /// The installed version of a plugin is not the locked one.
     #[error("`{}` requires version {locked} of the plugin `{name}`, but {installed} is installed", lock.display())]
     VersionMismatch { lock: PathBuf, name: String, locked: String, installed: String },
+    /// The installed plugin is not from an archive that the lock names.
+    #[error("`{}` requires version {locked} of the plugin `{name}`, {}", lock.display(), match installed {
+        None => "which is not installed".to_owned(),
+        Some(installed) if installed == locked => "but the installed files are not those of its archive".to_owned(),
+        Some(installed) => format!("but {installed} is installed"),
+    })]
+    ArchiveMismatch { lock: PathBuf, name: String, locked: String, installed: Option<String> },
     /// The locked package of a provider is not the installed one.
     #[error("`{}` requires {provider} {locked}, {}", lock.display(), match installed {
         None => "which is not installed".to_owned(),
@@ -78,7 +85,14 @@ impl SchemaError {
         match self {
             Self::VersionMismatch { .. } => Some(
                 "run `formwork init --upgrade` in the project to accept the installed version, or install the \
-                 required one with `formwork plugin install`",
+                 required one with `formwork plugin install URL` or `PATH`",
+            ),
+            Self::ArchiveMismatch { installed: None, .. } => {
+                Some("run `formwork plugin install` in the project")
+            }
+            Self::ArchiveMismatch { .. } => Some(
+                "run `formwork plugin install` in the project to install the locked archive, or `formwork init \
+                 --upgrade` to accept the installed plugin",
             ),
             Self::ProviderMismatch { installed: None, .. } => Some(
                 "run `formwork provider install` in the project, and on each of its servers; without a \
@@ -88,9 +102,9 @@ impl SchemaError {
                 "run `formwork provider install` in the project to install the locked package, or `formwork init \
                  --upgrade` to accept the installed one",
             ),
-            Self::NotInstalled { .. } => {
-                Some("install it with `formwork plugin install`, or remove its line from `PklProject`")
-            }
+            Self::NotInstalled { .. } => Some(
+                "install it with `formwork plugin install URL` or `PATH`, or remove its line from `PklProject`",
+            ),
             Self::ModuleNotInstalled { .. } => Some("run `formwork module install` in the project"),
             Self::ModulesNotLocked => Some(
                 "restore `formwork.lock` from version control, or remove that dependency and run `formwork module add` \

@@ -1,6 +1,6 @@
 //! The Helm charts in a project's lock.
 
-use super::lock::LockedPlugin;
+use super::lock::{ARCHIVES_MARKER, LockedPlugin};
 use serde::de::{IgnoredAny, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ pub struct LockedChart {
     pub digest: String,
 }
 
-/// Reads the plugins of a lock, without [`MARKER`].
+/// Reads the plugins of a lock, without [`MARKER`] and [`ARCHIVES_MARKER`].
 pub(super) fn plugins<'de, D: Deserializer<'de>>(
     from: D,
 ) -> Result<BTreeMap<String, LockedPlugin>, D::Error> {
@@ -49,7 +49,7 @@ pub(super) fn plugins<'de, D: Deserializer<'de>>(
         fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Self::Value, A::Error> {
             let mut plugins = BTreeMap::new();
             while let Some(name) = entries.next_key::<String>()? {
-                if name == MARKER {
+                if name == MARKER || name == ARCHIVES_MARKER {
                     entries.next_value::<IgnoredAny>()?;
                 } else {
                     plugins.insert(name, entries.next_value()?);

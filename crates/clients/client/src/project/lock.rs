@@ -1,15 +1,21 @@
-//! `formwork.lock`: the plugins of a project, their versions, and the checksums of its providers, modules and charts.
+//! `formwork.lock`: the plugins of a project, their versions, and the checksums of its plugins, providers, modules and
+//! charts.
 
 use super::charts::{self, LockedChart};
 use super::modules::{self, LockedModule};
 use crate::error::SchemaError;
-use formwork_plugin_host::InstalledSchema;
+use formwork_plugin_host::{InstalledSchema, PublishedArchives};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 
 pub use crate::locked_providers::{FILE, LockedProvider, Provenance, ProviderOrigin};
+
+/// The name of a dummy entry among the plugins of a lock that has their archives. Formwork up to 0.4.0 fails to parse it,
+/// and quotes its text. Without it, that Formwork would ignore the checksums, and drop them.
+pub(super) const ARCHIVES_MARKER: &str = "(archives)";
+const ARCHIVES_MARKER_TEXT: &str = "This lock has checksums of plugins, and needs Formwork 0.5.0 or later";
 
 /// The content of `formwork.lock`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,10 +38,24 @@ pub struct LockedPlugin {
     /// Set if the plugin is that of a Terraform or OpenTofu provider.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider: Option<LockedProvider>,
+    /// Its archives by platform, if it was installed from a URL.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub archives: PublishedArchives,
 }
 
 impl LockedPlugin {
-    /// Whether an installed plugin is the locked one.
+    /// An entry with only a version.
+    pub fn of_version(version: String) -> Self {
+        Self { version, provider: None, archives: PublishedArchives::new() }
+    }
+
+    /// Whether a schema is that of the locked plugin.
+    pub fn admits_schema(&self, schema: &InstalledSchema) -> bool {
+        let provenance = schema.index.as_ref().and_then(Provenance::of);
+        self.admits(&schema.version, provenance.as_ref()) && schema.origin.satisfies(&self.archives)
+    }
+
+    /// Whether an installed plugin has the locked version, and a provider's the locked package.
     pub fn admits(&self, version: &str, provenance: Option<&Provenance>) -> bool {
         let has_package =
             |locked: &LockedProvider| provenance.is_some_and(|installed| installed.is_in(&locked.hashes));
@@ -49,12 +69,15 @@ impl Lock {
     pub fn of<'a>(schemas: impl Iterator<Item = &'a InstalledSchema>, old: &Self) -> Self {
         let entry = |schema: &InstalledSchema| {
             let provenance = schema.index.as_ref().and_then(Provenance::of);
-            let kept =
-                old.entry(&schema.name).filter(|locked| locked.admits(&schema.version, provenance.as_ref()));
+            let kept = old.entry(&schema.name).filter(|locked| locked.admits_schema(schema));
+            let archives = match kept {
+                Some(locked) if !locked.archives.is_empty() => locked.archives.clone(),
+                _ => schema.origin.published(),
+            };
             let provider = kept
                 .and_then(|locked| locked.provider.clone())
                 .or(provenance.map(|installed| installed.provider));
-            (schema.name.clone(), LockedPlugin { version: schema.version.clone(), provider })
+            (schema.name.clone(), LockedPlugin { version: schema.version.clone(), provider, archives })
         };
         let plugins = schemas.filter(|schema| !old.is_module_package(&schema.name));
         Self { plugins: plugins.map(entry).collect(), ..old.without_plugins() }
@@ -146,6 +169,9 @@ impl Lock {
         if !self.charts.is_empty() {
             content["plugins"][charts::MARKER] = charts::MARKER_TEXT.into();
         }
+        if self.plugins.values().any(|plugin| !plugin.archives.is_empty()) {
+            content["plugins"][ARCHIVES_MARKER] = ARCHIVES_MARKER_TEXT.into();
+        }
         let text = format!("{content:#}\n");
         formwork_files::rewrite(&path, text.as_bytes()).map_err(SchemaError::writing(&path))
     }
@@ -165,16 +191,62 @@ impl Lock {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use formwork_plugin_host::{PluginOrigin, PublishedArchive};
     use std::fs;
+
+    fn archives(platform: &str, sha256: &str) -> PublishedArchives {
+        let archive = PublishedArchive { url: "https://example.com/a".to_owned(), sha256: sha256.to_owned() };
+        [(platform.to_owned(), archive)].into()
+    }
+
+    /// The lock that follows `old` if version 1.0.0 of the plugin `a` has this origin.
+    fn lock_of(origin: PluginOrigin, old: &Lock) -> Lock {
+        let schema = InstalledSchema {
+            name: "a".to_owned(),
+            version: "1.0.0".to_owned(),
+            directory: "a".into(),
+            scratch: Vec::new(),
+            index: None,
+            origin,
+        };
+        Lock::of(std::iter::once(&schema), old)
+    }
+
+    fn downloaded(platform: &str) -> PluginOrigin {
+        PluginOrigin::Archive { sha256: "01".to_owned(), published: archives(platform, "01") }
+    }
+
+    #[test]
+    fn archives_are_kept_until_another_build_is_accepted() {
+        let pinned = lock_of(downloaded("linux_amd64"), &Lock::default());
+        assert_eq!(pinned.plugins["a"].archives, archives("linux_amd64", "01"));
+        assert_eq!(lock_of(downloaded("darwin_arm64"), &pinned), pinned);
+        assert_eq!(lock_of(PluginOrigin::Server, &pinned), pinned);
+        assert!(lock_of(PluginOrigin::Unverified, &pinned).plugins["a"].archives.is_empty());
+    }
+
+    #[test]
+    fn only_a_lock_with_archives_stops_a_reader_that_would_ignore_them() {
+        let root = tempfile::tempdir().expect("a directory");
+        let read_by_older = |lock: Lock| {
+            lock.write(root.path()).expect("written");
+            assert_eq!(Lock::read(root.path()).expect("read"), Some(lock));
+            let text = fs::read_to_string(root.path().join(FILE)).expect("read");
+            serde_json::from_str::<BTreeMap<String, BTreeMap<String, LockedPlugin>>>(&text)
+        };
+        assert!(read_by_older(lock_of(PluginOrigin::Unverified, &Lock::default())).is_ok());
+        let refused = read_by_older(lock_of(downloaded("linux_amd64"), &Lock::default()));
+        assert!(refused.expect_err("it is unreadable").to_string().contains(ARCHIVES_MARKER_TEXT));
+    }
 
     #[test]
     fn a_lock_is_read_back_as_editors_save_it() {
         let root = tempfile::tempdir().expect("a directory");
         assert_eq!(Lock::read(root.path()).expect("read"), None);
-        let lock =
-            Lock::default().with(&[("postgres", "0.2.0"), ("local", "0.1.0")].map(|(name, version)| {
-                (name.to_owned(), LockedPlugin { version: version.to_owned(), provider: None })
-            }));
+        let lock = Lock::default().with(
+            &[("postgres", "0.2.0"), ("local", "0.1.0")]
+                .map(|(name, version)| (name.to_owned(), LockedPlugin::of_version(version.to_owned()))),
+        );
         lock.write(root.path()).expect("written");
         let text = fs::read_to_string(root.path().join(FILE)).expect("read");
         assert!(text.find("local") < text.find("postgres"), "{text}");

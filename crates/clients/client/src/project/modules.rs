@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::error::{SchemaError, SessionError};
 use formwork_config::{DataDir, Environment};
 use formwork_hcl::{Links, Package, leave_out_private, lexical};
-use formwork_plugin_host::InstalledSchema;
+use formwork_plugin_host::{InstalledSchema, PluginOrigin};
 use pkl_project::PROJECT_FILE;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -198,5 +198,12 @@ pub(super) fn package(lock: &Lock) -> Result<InstalledSchema, SchemaError> {
     }
     let name = PACKAGE.to_owned();
     let version = VERSION.to_owned();
-    Ok(InstalledSchema { name, version, directory, scratch: vec![scratch], index: None })
+    Ok(InstalledSchema {
+        name,
+        version,
+        directory,
+        scratch: vec![scratch],
+        index: None,
+        origin: PluginOrigin::Unverified,
+    })
 }

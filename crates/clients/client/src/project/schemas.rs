@@ -6,7 +6,7 @@
 //! files.
 
 use super::added_versions::{self, Trees};
-use super::lock::{self, Lock, Provenance};
+use super::lock::{self, Lock};
 use super::{definition, modules, served};
 use crate::addresses::{self, FORMAE};
 use crate::context::Context;
@@ -74,10 +74,8 @@ pub fn available(
     lock: &Lock,
     restoring: Option<&Path>,
 ) -> Result<Vec<InstalledSchema>, SchemaError> {
-    let is_admitted = |schema: &InstalledSchema| {
-        let provenance = schema.index.as_ref().and_then(Provenance::of);
-        lock.entry(&schema.name).is_none_or(|entry| entry.admits(&schema.version, provenance.as_ref()))
-    };
+    let is_admitted =
+        |schema: &InstalledSchema| lock.entry(&schema.name).is_none_or(|entry| entry.admits_schema(schema));
     let mut schemas = installed(context, names, lock)?;
     for name in names.iter().filter(|name| *name != FORMAE) {
         if lock.is_module_package(name) {
@@ -138,7 +136,7 @@ fn installed(
 /// The installed schemas of these names, apart from `@formae`.
 ///
 /// # Errors
-/// One is not installed, or `lock` has another version of it.
+/// One is not installed, or `lock` has another version or build of it.
 pub fn select<'a>(
     root: &Path,
     names: &BTreeSet<String>,
@@ -148,22 +146,20 @@ pub fn select<'a>(
     let schema = |name: &String| {
         let entry = lock.entry(name);
         let schema = installed.iter().find(|schema| schema.name == *name);
-        let provenance = schema.and_then(|schema| Provenance::of(schema.index.as_ref()?));
         let name = name.clone();
         let lock = root.join(lock::FILE);
         let source = entry.and_then(|entry| entry.provider.as_ref()).map(|provider| provider.source.clone());
         match (schema, entry) {
-            (Some(schema), _)
-                if entry.is_none_or(|entry| entry.admits(&schema.version, provenance.as_ref())) =>
-            {
-                Ok(schema)
-            }
+            (Some(schema), _) if entry.is_none_or(|entry| entry.admits_schema(schema)) => Ok(schema),
             (schema, Some(entry)) => {
                 let locked = entry.version.clone();
                 let installed = schema.map(|schema| schema.version.clone());
                 Err(match (source, installed) {
                     (Some(provider), installed) => {
                         SchemaError::ProviderMismatch { lock, provider, locked, installed }
+                    }
+                    (None, installed) if !entry.archives.is_empty() => {
+                        SchemaError::ArchiveMismatch { lock, name, locked, installed }
                     }
                     (None, Some(installed)) => SchemaError::VersionMismatch { lock, name, locked, installed },
                     (None, None) => SchemaError::NotInstalled { name, locked: Some(locked) },
@@ -347,6 +343,7 @@ mod tests {
                 directory,
                 scratch: Vec::new(),
                 index: None,
+                origin: formwork_plugin_host::PluginOrigin::Unverified,
             },
         )
     }
@@ -411,7 +408,7 @@ mod tests {
         let installed = [schema];
         let selected = |name: &str, version: &str| {
             let names = BTreeSet::from([FORMAE.to_owned(), name.to_owned()]);
-            let entry = lock::LockedPlugin { version: version.to_owned(), provider: None };
+            let entry = lock::LockedPlugin::of_version(version.to_owned());
             select(root.path(), &names, &Lock::default().with(&[(name.to_owned(), entry)]), &installed)
         };
         assert_eq!(selected("a", "1.2.0").expect("it matches").len(), 1);

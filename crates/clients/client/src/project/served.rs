@@ -4,7 +4,7 @@ use crate::context::Context;
 use crate::error::SchemaError;
 use crate::session::remote::Remote;
 use formwork_api::{Client, ClientError, PluginSchema};
-use formwork_plugin_host::{InstalledSchema, PluginIndex};
+use formwork_plugin_host::{InstalledSchema, PluginIndex, PluginOrigin};
 use serde::Deserialize as _;
 use std::fs;
 use std::path::{Component, Path};
@@ -72,7 +72,14 @@ pub(super) fn unpack(name: &str, schema: &PluginSchema) -> Result<InstalledSchem
     }
     let name = name.to_owned();
     let version = schema.version.clone();
-    Ok(InstalledSchema { name, version, directory, scratch: vec![scratch], index })
+    Ok(InstalledSchema {
+        name,
+        version,
+        directory,
+        scratch: vec![scratch],
+        index,
+        origin: PluginOrigin::Server,
+    })
 }
 
 #[cfg(test)]

@@ -2,6 +2,13 @@
 //! so that no command sees half of one.
 
 mod archive;
+mod origin;
+mod pack;
+mod release;
+
+pub use origin::{PluginOrigin, PublishedArchive, PublishedArchives};
+pub use pack::{Packed, PackedArchive, pack};
+pub use release::{PLATFORMS, Release, this_platform};
 
 use crate::installed::{MANIFEST, SCHEMA, is_name};
 use crate::staged::{Source, StageError};
@@ -16,7 +23,7 @@ use tempfile::TempDir;
 /// The files that are installed if the source has them, besides the program, the manifest and the schema.
 const OPTIONAL_FILES: [&str; 4] = ["LICENSE", "NOTICE", "VERSION", "schema/Config.pkl"];
 
-/// Why a plugin cannot be installed or removed.
+/// Why a plugin cannot be packed, installed or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum SetupError {
     /// The source lacks a usable manifest or program.
@@ -47,6 +54,18 @@ pub enum SetupError {
     /// The schema's directories are nested too deeply.
     #[error("the plugin's schema has more than {}", tree::TOO_DEEP)]
     SchemaTooDeep,
+    /// A program's header names no platform that Formwork runs on.
+    #[error("`{}` is not a program for Linux or macOS on x86-64 or ARM", program.display())]
+    UnknownPlatform {
+        /// The program.
+        program: PathBuf,
+    },
+    /// Two programs would have the same archive.
+    #[error("two of the programs are for `{platform}`")]
+    SamePlatform {
+        /// Their platform.
+        platform: String,
+    },
 }
 
 impl From<WalkError> for SetupError {
@@ -73,6 +92,8 @@ pub struct PreparedPlugin {
     pub name: String,
     /// The plugin's version.
     pub version: String,
+    /// The checksum of the archive, if all its files are from one.
+    pub sha256: Option<String>,
 }
 
 impl PreparedPlugin {
@@ -89,9 +110,45 @@ impl PreparedPlugin {
             Some(format) => archive::unpack(path, format, &scratch.path().join("unpacked"), program)?,
             None => Source::find(path, program)?,
         };
-        let prepared = Self { scratch, plugins, name: source.name.clone(), version: source.version.clone() };
+        let is_whole_archive = format.is_some() && program.is_none();
+        let sha256 = if is_whole_archive {
+            Some(origin::sha256_of(path).map_err(cannot("read", path))?)
+        } else {
+            None
+        };
+        let prepared =
+            Self { scratch, plugins, name: source.name.clone(), version: source.version.clone(), sha256 };
         assemble(&source, &prepared.files())?;
         Ok(prepared)
+    }
+
+    /// Like [`copy`](Self::copy), for the bytes of an archive. Errors name its `url`.
+    ///
+    /// # Errors
+    /// [`SetupError`]. Installed plugins are unchanged.
+    pub fn of_download(bytes: &[u8], url: &str, plugins: &Path) -> Result<Self, SetupError> {
+        let scratch = scratch_in(plugins)?;
+        let path = scratch.path().join("download");
+        fs::write(&path, bytes).map_err(cannot("write", &path))?;
+        let refused = |reason| SetupError::Archive { path: url.into(), reason };
+        if archive::Format::of(&path).map_err(cannot("read", &path))?.is_none() {
+            return Err(refused("it is not a `.tar.gz`, `.tar` or `.zip` file".to_owned()));
+        }
+        Self::copy(&path, None, plugins).map_err(|error| match error {
+            SetupError::Archive { reason, .. } => refused(reason),
+            other => other,
+        })
+    }
+
+    /// Records the copy's archive, if it has one, with the published archives of its version. See [`PluginOrigin`].
+    ///
+    /// # Errors
+    /// [`SetupError::Io`].
+    pub fn record_origin(&self, published: PublishedArchives) -> Result<(), SetupError> {
+        match &self.sha256 {
+            Some(sha256) => origin::record(&self.files(), &self.name, sha256.clone(), published),
+            None => Ok(()),
+        }
     }
 
     /// An empty version of a plugin, into whose [`files`](Self::files) the caller writes.
@@ -105,6 +162,7 @@ impl PreparedPlugin {
             plugins,
             name: name.to_owned(),
             version: version.to_owned(),
+            sha256: None,
         };
         fs::create_dir_all(prepared.files()).map_err(cannot("create", &prepared.files()))?;
         Ok(prepared)
@@ -154,7 +212,8 @@ impl PreparedPlugin {
     }
 }
 
-fn version_directory(plugins: &Path, name: &str, version: &str) -> PathBuf {
+/// The directory of one version of a plugin within the plugin directory `plugins`.
+pub fn version_directory(plugins: &Path, name: &str, version: &str) -> PathBuf {
     plugins.join(name).join(format!("v{version}"))
 }
 

@@ -153,3 +153,85 @@ fn uninstalling_removes_versions_and_nothing_else() {
     assert_eq!(uninstall(&plugins, "cloud", None).unwrap(), ["1.9.0", "1.10.0"]);
     assert_eq!(machine.installed(), ["cloud/notes.txt"]);
 }
+
+const DARWIN_ARM: &[u8] = &[0xcf, 0xfa, 0xed, 0xfe, 0x0c, 0, 0, 1];
+const LINUX_AMD: &[u8] = b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0\x02\0\x3e\0";
+
+/// Writes a plugin's source with the programs `mac` and `linux`, and returns its directory.
+fn source_in(machine: &Machine, files: impl IntoIterator<Item = (String, String)>) -> PathBuf {
+    let source = machine.0.path().join("source");
+    for (path, text) in files {
+        write_file(&source.join(path), &mut text.as_bytes()).unwrap();
+    }
+    fs::write(source.join("mac"), DARWIN_ARM).unwrap();
+    fs::write(source.join("linux"), LINUX_AMD).unwrap();
+    source
+}
+
+#[test]
+fn each_program_is_packed_for_its_platform_and_listed_with_the_earlier_ones() {
+    let machine = Machine::new();
+    let source = source_in(&machine, files("1.2.0"));
+    let dist = machine.0.path().join("dist");
+    let mac = pack(&source, &[source.join("mac")], None, &dist).unwrap();
+    let linux = pack(&source, &[source.join("linux")], None, &dist).unwrap();
+    let expected = format!(
+        "{}  cloud_1.2.0_darwin_arm64.tar.gz\n{}  cloud_1.2.0_linux_amd64.tar.gz\n",
+        mac.archives["darwin_arm64"].sha256, linux.archives["linux_amd64"].sha256
+    );
+    assert_eq!(fs::read_to_string(dist.join("cloud_1.2.0_SHA256SUMS")).unwrap(), expected);
+    let installed = machine.install_archive(&fs::read(&mac.archives["darwin_arm64"].path).unwrap()).unwrap();
+    assert_eq!(machine.installed(), INSTALLED);
+    assert_eq!(fs::read(installed.join("cloud")).unwrap(), DARWIN_ARM);
+}
+
+#[test]
+fn an_archive_does_not_depend_on_times_modes_or_places() {
+    let checksum = |mode: u32, seconds: u64| {
+        let machine = Machine::new();
+        let source = source_in(&machine, files("1.2.0"));
+        let manifest = File::open(source.join(MANIFEST)).unwrap();
+        manifest.set_modified(std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds)).unwrap();
+        manifest.set_permissions(Permissions::from_mode(mode)).unwrap();
+        let packed = pack(&source, &[source.join("linux")], None, &source.join("dist")).unwrap();
+        packed.archives["linux_amd64"].sha256.clone()
+    };
+    assert_eq!(checksum(0o600, 1), checksum(0o755, 1_000_000));
+}
+
+#[test]
+fn a_program_without_a_platform_of_its_own_is_not_packed() {
+    let machine = Machine::new();
+    let source = source_in(&machine, files("1.2.0"));
+    let dist = source.join("dist");
+    assert!(matches!(pack(&source, &[], None, &dist), Err(SetupError::UnknownPlatform { .. })));
+    let twice = [source.join("mac"), source.join("mac")];
+    assert!(matches!(pack(&source, &twice, None, &dist), Err(SetupError::SamePlatform { .. })));
+    assert!(!dist.exists());
+    assert!(pack(&source, &[], Some("linux_arm64"), &dist).unwrap().archives.contains_key("linux_arm64"));
+}
+
+#[test]
+fn an_origin_holds_until_an_installed_file_changes() {
+    let machine = Machine::new();
+    let archive = machine.0.path().join("archive");
+    fs::write(&archive, tar("", &files("1.2.0"))).unwrap();
+    let sha256 = origin::sha256_of(&archive).unwrap();
+    let published = PublishedArchive { url: "https://example.com/a".to_owned(), sha256 };
+    let locked = PublishedArchives::from([("linux_amd64".to_owned(), published)]);
+    let install = |program: Option<&Path>| {
+        let prepared = PreparedPlugin::copy(&archive, program, &machine.plugins()).unwrap();
+        prepared.record_origin(PublishedArchives::new()).unwrap();
+        prepared.install().unwrap()
+    };
+    let is_locked = |directory: &Path| PluginOrigin::of(directory, "cloud").satisfies(&locked);
+    for changed in ["cloud", MANIFEST, "schema/pkl/added.pkl"] {
+        let directory = install(None);
+        fs::write(directory.join("cloud"), "the program").unwrap();
+        fs::write(directory.join("cloud.log"), "written by the plugin").unwrap();
+        assert!(is_locked(&directory));
+        fs::write(directory.join(changed), "another one").unwrap();
+        assert!(!is_locked(&directory), "{changed}");
+    }
+    assert!(!is_locked(&install(Some(&archive))), "the checksum does not cover another program");
+}

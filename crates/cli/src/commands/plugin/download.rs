@@ -1,0 +1,190 @@
+//! Downloads the archive of a plugin over HTTPS.
+
+use crate::error::PluginError;
+use crate::ui::say;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use formwork_config::Environment;
+use formwork_core_model::sha256_hex;
+use formwork_diagnostics::clean;
+use formwork_http::header::{AUTHORIZATION, HeaderMap, HeaderValue};
+use formwork_http::{Client, DownloadFailure, Limits, Roots, Url, parse_url};
+use formwork_plugin_host::{PublishedArchive, PublishedArchives, Release, this_platform};
+use percent_encoding::percent_decode_str;
+use std::path::Path;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The largest size of one kind of file, in bytes, and the time for its download.
+#[derive(Clone, Copy)]
+struct FileLimits {
+    size: usize,
+    time: Duration,
+}
+
+const SUMS: FileLimits = FileLimits { size: 1 << 20, time: Duration::from_secs(60) };
+const ARCHIVE: FileLimits = FileLimits { size: 1 << 30, time: Duration::from_secs(15 * 60) };
+
+/// An HTTPS URL. Its login and its query may be secret, so only [`Self::public`] turns it into text.
+pub(super) struct Address(Url);
+
+/// A downloaded archive for this machine.
+pub(super) struct Download {
+    pub(super) bytes: Vec<u8>,
+    /// Its public URL.
+    pub(super) url: String,
+    /// The plugin and version that it must hold, if its name or the lock says so.
+    pub(super) release: Option<Release>,
+    /// All known archives of that version, with this one.
+    pub(super) published: PublishedArchives,
+}
+
+impl Address {
+    /// The address that an argument is; `None` if it is a path.
+    pub(super) fn of_argument(argument: &Path) -> Result<Option<Self>, PluginError> {
+        let text = argument.to_string_lossy();
+        if text.contains("://") && !argument.exists() { Self::parse(&text).map(Some) } else { Ok(None) }
+    }
+
+    fn parse(text: &str) -> Result<Self, PluginError> {
+        parse_url(text).filter(|url| url.scheme() == "https").map(Self).ok_or(PluginError::NotHttps)
+    }
+
+    /// The URL without its login and its query.
+    fn public(&self) -> String {
+        format!("{}{}", self.0.origin().ascii_serialization(), self.0.path())
+    }
+
+    /// Whether it has a login or a query.
+    pub(super) fn has_private_parts(&self) -> bool {
+        self.login().is_some() || self.0.query().is_some()
+    }
+
+    /// Its login, as the header `Authorization`.
+    fn login(&self) -> Option<HeaderValue> {
+        let password = self.0.password().unwrap_or_default();
+        if self.0.username().is_empty() && password.is_empty() {
+            return None;
+        }
+        let login: Vec<u8> = percent_decode_str(&format!("{}:{password}", self.0.username())).collect();
+        let mut value = HeaderValue::from_str(&format!("Basic {}", STANDARD.encode(login))).ok()?;
+        value.set_sensitive(true);
+        Some(value)
+    }
+
+    /// The release that its file's name belongs to, and the file's platform if it is an archive.
+    fn release(&self) -> Option<(Release, Option<&'static str>)> {
+        let file = self.0.path().rsplit('/').next()?;
+        Release::of_file(&percent_decode_str(file).decode_utf8_lossy())
+    }
+
+    /// Another file in the same directory, with the same login and query.
+    fn sibling(&self, file: &str) -> Self {
+        let directory = self.0.path().rsplit_once('/').map_or("", |(directory, _)| directory);
+        let mut url = self.0.clone();
+        url.set_path(&format!("{directory}/{file}"));
+        Self(url)
+    }
+
+    /// Downloads the file. Redirects are followed, but never to `http:`, and the login goes to no other server.
+    async fn get(&self, allowed: FileLimits) -> Result<Vec<u8>, PluginError> {
+        let proxies = formwork_client::settings::proxies(&Environment::from_process()).except_loopback();
+        let limits = Limits { deadline: Instant::now() + allowed.time, max_body: allowed.size };
+        let headers = |url: &Url| {
+            let mut headers = HeaderMap::new();
+            if let Some(login) = self.login().filter(|_| url.origin() == self.0.origin()) {
+                headers.insert(AUTHORIZATION, login);
+            }
+            headers
+        };
+        let client = Client::new(proxies, Roots::default());
+        match client.download_with(self.0.clone(), limits, headers, |_| None).await {
+            Ok(bytes) => Ok(bytes.into()),
+            Err(error) => Err(PluginError::Download { url: self.public(), source: redacted(error.failure) }),
+        }
+    }
+}
+
+/// The failure without the query or login of a redirect's target.
+fn redacted(failure: DownloadFailure) -> DownloadFailure {
+    let shown = |target: &str| parse_url(target).map_or_else(|| "…".to_owned(), |url| Address(url).public());
+    match failure {
+        DownloadFailure::InsecureRedirect(target) => DownloadFailure::InsecureRedirect(shown(&target)),
+        DownloadFailure::InvalidRedirect(target) => DownloadFailure::InvalidRedirect(shown(&target)),
+        other => other,
+    }
+}
+
+/// Downloads this machine's archive from an address that the user names: any file of a release, or some other archive.
+pub(super) async fn named(address: &Address) -> Result<Download, PluginError> {
+    let platform = this_platform();
+    let Some((release, named_platform)) = address.release() else {
+        return unlisted(address, None, PublishedArchives::new()).await;
+    };
+    let sums_address = address.sibling(&release.sums_file());
+    let sums = match sums_address.get(SUMS).await {
+        Ok(bytes) => release.parse_sums(&String::from_utf8_lossy(&bytes)),
+        // An archive may be published alone, and a signed query may be valid only for the archive.
+        Err(PluginError::Download { source: DownloadFailure::Status(status), .. })
+            if status.is_client_error() && named_platform.is_some() =>
+        {
+            std::collections::BTreeMap::new()
+        }
+        Err(error) => return Err(error),
+    };
+    let mut published = PublishedArchives::new();
+    for (platform, sha256) in sums {
+        let url = address.sibling(&release.archive_file(&platform)).public();
+        published.insert(platform, PublishedArchive { url, sha256 });
+    }
+    let Some(listed) = published.get(&platform) else {
+        if named_platform == Some(platform.as_str()) {
+            return unlisted(address, Some(release), published).await;
+        }
+        let mut others: Vec<String> = published.into_keys().collect();
+        if others.is_empty() {
+            others.extend(named_platform.map(str::to_owned));
+        }
+        return Err(PluginError::NoArchive { place: address.public(), platform, others });
+    };
+    let archive = address.sibling(&release.archive_file(&platform));
+    let bytes = get_archive(&archive).await?;
+    if sha256_hex(&bytes) != listed.sha256 {
+        return Err(PluginError::NotAsPublished { url: archive.public(), sums: release.sums_file() });
+    }
+    Ok(Download { bytes, url: archive.public(), release: Some(release), published })
+}
+
+/// Downloads an archive that has no published checksum, and adds it to `published` as this platform's.
+async fn unlisted(
+    address: &Address,
+    release: Option<Release>,
+    mut published: PublishedArchives,
+) -> Result<Download, PluginError> {
+    let bytes = get_archive(address).await?;
+    let url = address.public();
+    published.insert(this_platform(), PublishedArchive { url: url.clone(), sha256: sha256_hex(&bytes) });
+    Ok(Download { bytes, url, release, published })
+}
+
+/// Downloads this machine's archive among those of a lock, and checks it before anything reads it.
+pub(super) async fn locked(release: Release, archives: &PublishedArchives) -> Result<Download, PluginError> {
+    let platform = this_platform();
+    let Some(archive) = archives.get(&platform) else {
+        let others = archives.keys().cloned().collect();
+        return Err(PluginError::PlatformNotLocked { name: release.name, platform, others });
+    };
+    let address = Address::parse(&archive.url)?;
+    let bytes = get_archive(&address).await?;
+    let found = sha256_hex(&bytes);
+    if found != archive.sha256 {
+        let locked = archive.sha256.clone();
+        return Err(PluginError::Changed { place: address.public(), locked, found });
+    }
+    Ok(Download { bytes, url: address.public(), release: Some(release), published: archives.clone() })
+}
+
+async fn get_archive(address: &Address) -> Result<Vec<u8>, PluginError> {
+    say(format_args!("downloading {}", clean(&address.public())));
+    address.get(ARCHIVE).await
+}

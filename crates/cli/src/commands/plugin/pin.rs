@@ -1,0 +1,62 @@
+//! Compares a plugin's archives with the lock of the current project, and records them in it.
+
+use crate::commands::project;
+use crate::error::{CommandError, PluginError};
+use formwork_client::project::definition::nearest_project;
+use formwork_client::project::lock::{FILE, Lock, LockedPlugin};
+use formwork_plugin_host::{PublishedArchives, this_platform};
+use std::path::{Path, PathBuf};
+
+/// The project that the working directory is in, if there is one, and its lock.
+///
+/// # Errors
+/// The lock cannot be read.
+pub(crate) fn current_project() -> Result<Option<(PathBuf, Lock)>, CommandError> {
+    let here = std::env::current_dir().map_err(|source| CommandError::Read { path: ".".into(), source })?;
+    let Some(root) = nearest_project(&here) else { return Ok(None) };
+    let lock = Lock::read(&root)?.unwrap_or_default();
+    Ok(Some((root, lock)))
+}
+
+/// Fails if a file is an archive, and not the one that is locked for this platform.
+pub(super) fn check_file(
+    path: &Path,
+    sha256: Option<&str>,
+    locked: &PublishedArchives,
+) -> Result<(), PluginError> {
+    match (sha256, locked.get(&this_platform())) {
+        (Some(found), Some(archive)) if found != archive.sha256 => Err(PluginError::Changed {
+            place: path.display().to_string(),
+            locked: archive.sha256.clone(),
+            found: found.to_owned(),
+        }),
+        _ => Ok(()),
+    }
+}
+
+/// The locked archives, and the published ones for other platforms. Fails if the two differ for a platform.
+pub(super) fn merged(
+    mut locked: PublishedArchives,
+    published: PublishedArchives,
+) -> Result<PublishedArchives, PluginError> {
+    for (platform, archive) in published {
+        let kept = locked.entry(platform).or_insert_with(|| archive.clone());
+        if kept.sha256 != archive.sha256 {
+            let locked = kept.sha256.clone();
+            return Err(PluginError::Changed { place: archive.url, locked, found: archive.sha256 });
+        }
+    }
+    Ok(locked)
+}
+
+/// Adds an installed plugin to the project in `root` with this entry in its lock, and returns the message for the user.
+pub(super) async fn record(root: &Path, name: &str, entry: LockedPlugin) -> Result<String, CommandError> {
+    let platforms: Vec<&str> = entry.archives.keys().map(String::as_str).collect();
+    let extent = if platforms.is_empty() {
+        "without a checksum".to_owned()
+    } else {
+        format!("for {}", platforms.join(", "))
+    };
+    let advice = project::pin(root, &[(name.to_owned(), entry)]).await?;
+    Ok(format!("locked it in {FILE} {extent}\n{advice}"))
+}

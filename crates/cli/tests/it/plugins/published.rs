@@ -1,0 +1,204 @@
+//! A plugin that is packed, published on an HTTPS server, and pinned by a project.
+
+use crate::common::{Home, Ran, finish};
+use crate::plugins::processes::{script, write_program};
+use formwork_plugin_host::{PLATFORMS, this_platform};
+use formwork_test_server::{Certificate, Response, Server};
+use serde_json::{Value, json};
+use std::fs;
+
+/// An author's machine, and a site that redirects to its files on another server, as GitHub's releases do.
+struct Publisher {
+    author: Home,
+    certificate: Certificate,
+    site: Server,
+    storage: Server,
+}
+
+impl Publisher {
+    fn new() -> Self {
+        let author = Home::empty();
+        author.run(&["plugin", "init", "notes"]).ok();
+        let certificate = Certificate::for_localhost();
+        let dist = author.path().join("dist");
+        let storage = Server::answering_tls(&certificate, move |request| {
+            let file = request.target().split(['/', '?']).nth(1).unwrap_or_default();
+            fs::read(dist.join(file)).map_or_else(|_| Response::new(404, ""), Response::ok)
+        });
+        let storage_url = storage.url().to_owned();
+        let site = Server::answering_tls(&certificate, move |request| {
+            let path = request.target().split('?').next().unwrap_or_default();
+            let url =
+                if path == "/plain" { storage_url.replace("https:", "http:") } else { storage_url.clone() };
+            Response::redirect(302, &format!("{url}{path}?signature=hidden"))
+        });
+        Self { author, certificate, site, storage }
+    }
+
+    /// Packs a version for these platforms, and returns the URL of its checksums. `build` distinguishes its program.
+    fn publish(&self, version: &str, build: &str, platforms: &[&str]) -> String {
+        let manifest =
+            format!("name = \"notes\"\nversion = \"{version}\"\nnamespace = \"NOTES\"\nlicense = \"MIT\"\n");
+        let manifest =
+            format!("amends \"@formae/plugin-manifest.pkl\"\n{manifest}minFormaeVersion = \"0.80.0\"\n");
+        self.author.write("notes/formae-plugin.pkl", manifest);
+        for platform in platforms {
+            let program = script("notes").replace("processes::notes", "install::process");
+            write_program(
+                &self.author.path().join("notes/notes"),
+                &format!("{program}# {build} {platform}\n"),
+            );
+            self.author.run(&["plugin", "pack", "notes", "--platform", platform]).ok();
+        }
+        self.site.at(&format!("/notes_{version}_SHA256SUMS"))
+    }
+
+    /// A machine that trusts the servers.
+    fn machine(&self) -> Home {
+        let mut home = Home::new();
+        home.write("ca.pem", self.certificate.pem());
+        home.set("SSL_CERT_FILE", home.path().join("ca.pem").display().to_string());
+        home
+    }
+
+    /// Such a machine with a project.
+    fn user(&self) -> Home {
+        let home = self.machine();
+        home.run(&["init", "shop"]).ok();
+        home
+    }
+}
+
+fn in_project(home: &Home, arguments: &[&str]) -> Ran {
+    finish(home.command(arguments).current_dir(home.path().join("shop")).spawn().expect("it starts"))
+}
+
+/// Copies the files that are committed.
+fn pull(from: &Home, to: &Home) {
+    for file in [
+        "PklProject",
+        "PklProject.deps.json",
+        "formwork.json",
+        "formwork.lock",
+        "main.pkl",
+        "files/.gitignore",
+    ] {
+        let path = format!("shop/{file}");
+        to.write(&path, fs::read(from.path().join(&path)).expect("it is there"));
+    }
+}
+
+fn entry(home: &Home) -> Value {
+    let text = fs::read_to_string(home.path().join("shop/formwork.lock")).expect("it is there");
+    serde_json::from_str::<Value>(&text).expect("JSON")["plugins"]["notes"].clone()
+}
+
+fn other_platform() -> &'static str {
+    PLATFORMS.into_iter().find(|platform| *platform != this_platform()).expect("there are several")
+}
+
+/// The output without ports and platforms.
+fn shown(ran: &Ran, publisher: &Publisher) -> String {
+    let text = ran.shown().replace(publisher.site.url(), "[site]").replace(other_platform(), "[other]");
+    let storage = publisher.storage.url().trim_start_matches("https://");
+    text.replace(&this_platform(), "[platform]").replace(storage, "[storage]")
+}
+
+#[test]
+fn a_clone_installs_the_locked_version_only_when_it_is_told_to() {
+    let publisher = Publisher::new();
+    let here = this_platform();
+    let url = publisher.publish("0.1.0", "first", &[&here, other_platform()]);
+    let user = publisher.user();
+    in_project(&user, &["plugin", "install", &url]).ok();
+    let file = format!("notes_0.1.0_{}.tar.gz", other_platform());
+    let bytes = fs::read(publisher.author.path().join("dist").join(&file)).expect("it is there");
+    assert_eq!(
+        entry(&user)["archives"][other_platform()],
+        json!({ "url": publisher.site.at(&format!("/{file}")), "sha256": formwork_model::sha256_hex(&bytes) })
+    );
+
+    let clone = publisher.machine();
+    pull(&user, &clone);
+    publisher.site.take_requests();
+    let mut transcript = vec![in_project(&clone, &["plan"]).exits(1)];
+    assert!(publisher.site.requests().is_empty());
+    transcript.push(in_project(&clone, &["plugin", "install"]).ok());
+    transcript.push(in_project(&clone, &["plugin", "install"]).ok());
+    assert_eq!(publisher.site.requests().len(), 1);
+    in_project(&clone, &["plan"]).ok();
+
+    let newer = publisher.publish("0.2.0", "first", &[&here]);
+    in_project(&clone, &["plugin", "install", &newer]).ok();
+    assert_eq!(entry(&clone)["version"], "0.2.0");
+    pull(&user, &clone);
+    transcript.push(in_project(&clone, &["plan"]).exits(1));
+    transcript.push(in_project(&clone, &["plugin", "install"]).exits(1));
+    let transcript: Vec<String> = transcript.iter().map(|ran| shown(ran, &publisher)).collect();
+    crate::golden!("plugin_of_a_clone", transcript.concat());
+}
+
+#[test]
+fn a_changed_archive_is_refused_until_it_is_locked_again() {
+    let publisher = Publisher::new();
+    let here = this_platform();
+    let url = publisher.publish("0.1.0", "first", &[&here]);
+    let user = publisher.user();
+    in_project(&user, &["plugin", "install", &url]).ok();
+    let locked = entry(&user);
+    publisher.publish("0.1.0", "second", &[&here]);
+    let file = publisher.author.path().join(format!("dist/notes_0.1.0_{here}.tar.gz"));
+    let clone = publisher.machine();
+    pull(&user, &clone);
+    for source in [&[][..], &[url.as_str()], &[file.to_str().expect("UTF-8")]] {
+        let refused = in_project(&clone, &[&["plugin", "install"], source].concat()).exits(1).stderr;
+        assert!(refused.contains("is not the locked archive") && refused.contains("--relock"), "{refused}");
+        assert!(!clone.data().join("plugins/notes").exists());
+        assert_eq!(entry(&clone), locked);
+    }
+    in_project(&clone, &["plugin", "install", &url, "--relock"]).ok();
+    assert_ne!(entry(&clone), locked);
+
+    fs::write(&file, "damaged").expect("written");
+    let refused = user.run(&["plugin", "install", &url]).exits(1).stderr;
+    assert!(refused.contains("does not have the checksum in `notes_0.1.0_SHA256SUMS`"), "{refused}");
+}
+
+#[test]
+fn another_build_of_a_locked_version_is_refused_until_the_project_accepts_it() {
+    let publisher = Publisher::new();
+    let url = publisher.publish("0.1.0", "first", &[&this_platform()]);
+    let user = publisher.user();
+    in_project(&user, &["plugin", "install", &url]).ok();
+    let source = publisher.author.path().join("notes").display().to_string();
+    let replaced = user.run(&["plugin", "install", &source]).ok().stderr;
+    assert!(replaced.contains("replaced the downloaded notes 0.1.0"), "{replaced}");
+    let refused = in_project(&user, &["plan"]).exits(1).stderr;
+    assert!(refused.contains("the installed files are not those of its archive"), "{refused}");
+    in_project(&user, &["init", "--upgrade"]).ok();
+    assert_eq!(entry(&user), json!({ "version": "0.1.0" }));
+    assert_eq!(in_project(&user, &["plugin", "install", &source]).ok().stderr, "");
+    in_project(&user, &["plan"]).ok();
+}
+
+#[test]
+fn a_login_goes_only_to_its_server_and_no_secret_of_a_url_is_kept_or_shown() {
+    let publisher = Publisher::new();
+    let url = publisher.publish("0.1.0", "first", &[&this_platform()]);
+    let private = |url: &str| format!("{}?token=hidden", url.replace("://", "://me:hidden@"));
+    let user = publisher.user();
+    let install = |url: &str| in_project(&user, &["plugin", "install", &private(url)]);
+    let mut written = install(&url).ok().shown() + &entry(&user).to_string();
+    written +=
+        &fs::read_to_string(user.data().join("plugins/notes/v0.1.0/origin.json")).expect("it is there");
+    assert_eq!(publisher.site.requests()[0].header("authorization"), Some("Basic bWU6aGlkZGVu"));
+    assert!(publisher.storage.requests().iter().all(|request| request.header("authorization").is_none()));
+
+    publisher.author.write("dist/page", "<html>");
+    let foreign = publisher.site.at(&format!("/notes_0.3.0_{}.tar.gz", other_platform()));
+    let at = |path: &str| publisher.site.at(path);
+    let refusals = [url.replace("https:", "http:"), at("/plain"), at("/missing"), at("/page"), foreign];
+    let refusals = refusals.map(|url| shown(&install(&url).exits(1), &publisher)).concat();
+    assert!(!written.contains("hidden") && !refusals.contains("hidden"), "{written}{refusals}");
+    crate::golden!("plugin_download_errors", refusals);
+}
