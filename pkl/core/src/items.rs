@@ -6,6 +6,7 @@ use crate::evaluator::source_place;
 use crate::ir::MemberSource;
 use crate::session::{Handle, Session};
 use crate::value::{ObjectId, Value};
+use crate::vm::operands::Operand;
 use crate::vm::{MemberKey, MemberRef};
 use pkl_parser::Span;
 
@@ -49,6 +50,15 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
     /// Why it can't be evaluated.
     pub fn force(&mut self, item: &Item) -> Result<Handle, E> {
         self.attempt(|vm| vm.force(item.object, item.member)).map(Handle)
+    }
+
+    /// The operands of the comparisons and calls that decide an element's value, which are evaluated again. Literals are
+    /// left out.
+    ///
+    /// # Errors
+    /// Why one of them can't be evaluated.
+    pub fn operands(&mut self, item: &Item) -> Result<Vec<Operand>, E> {
+        self.attempt(|vm| vm.operands_of(item.object, item.member))
     }
 
     /// The key of an entry, the name of a property, or the index of an element.

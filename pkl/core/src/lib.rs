@@ -55,3 +55,4 @@ pub use inspect::{Definition, Identity, PropertyRead};
 pub use items::Item;
 pub use session::{DetailedSession, Handle, MemberPlaces, Session};
 pub use view::{ClassHandle, CodeSpan, Key, Member, Members, ObjectView, SourceId, View};
+pub use vm::operands::Operand;

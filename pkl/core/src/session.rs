@@ -79,6 +79,24 @@ impl<'s, 'ir, E: From<DetailedError>> Session<'s, 'ir, E> {
         self.attempt(|vm| vm.evaluate_expression(module, object, expression)).map(Handle)
     }
 
+    /// An expression in the module's scope, with an amendment of the module in its place. Any other value stands for the
+    /// module itself.
+    ///
+    /// # Errors
+    /// Why it can't be parsed or evaluated.
+    pub fn evaluate_in(&mut self, amended: Handle, expression: &str) -> Result<Handle, E> {
+        let module = self.module;
+        let object = match amended.0 {
+            Value::Object(object)
+                if self.vm.heap.object(object).class == self.vm.heap.object(self.object).class =>
+            {
+                object
+            }
+            _ => self.object,
+        };
+        self.attempt(|vm| vm.evaluate_expression(module, object, expression)).map(Handle)
+    }
+
     /// The class of a value.
     ///
     /// # Errors

@@ -52,6 +52,10 @@ fn push_group(text: &mut String, group: &Group) {
             text.push('\n');
         }
         push_indented(text, &failure.text, 7);
+        for value in &failure.values {
+            text.push('\n');
+            push_indented(text, value, 9);
+        }
     }
     // The official command puts no line end between failures and errors.
     for (position, error) in group.errors.iter().enumerate() {

@@ -37,6 +37,8 @@ pub struct Failure {
     pub kind: FailureKind,
     /// Its description and location, as reports show them.
     pub text: String,
+    /// The operands of a fact, each as `code = value`.
+    pub values: Vec<String>,
 }
 
 /// The kinds of failure.
@@ -91,6 +93,13 @@ impl ModuleResults {
     /// All groups.
     pub fn groups(&self) -> impl Iterator<Item = &Group> {
         self.facts.iter().chain(&self.examples)
+    }
+
+    /// Drops the values of failed facts.
+    pub fn drop_values(&mut self) {
+        for failure in self.facts.iter_mut().flat_map(|group| &mut group.failures) {
+            failure.values.clear();
+        }
     }
 
     /// Whether the module or any of its groups failed.

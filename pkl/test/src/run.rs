@@ -1,11 +1,14 @@
 //! Runs a test module: evaluates its facts, and compares its examples with the expected output.
 
 use pkl_core::reader::file_path;
-use pkl_core::{Error, Evaluator, Item, ModuleSource, Session};
+use pkl_core::{Error, Evaluator, Item, ModuleSource, Operand, Session};
 use pkl_data::render::pcf;
 use pkl_data::tree::{Member, Tree};
 
 use crate::results::{Failure, FailureKind, Group, ModuleResults, TestError};
+
+/// The most characters that are shown of an operand's value.
+const MAX_VALUE: usize = 1_000;
 
 /// The expected output that a module's examples are compared with.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -136,7 +139,10 @@ fn facts(session: &mut Session<'_, '_>) -> Result<Vec<Group>, Error> {
                         Ok(Tree::Bool(true)) => {}
                         Ok(_) => {
                             let text = format!("{} {}", fact.source, place_of(&fact));
-                            group.failures.push(Failure { kind: FailureKind::Fact, text });
+                            // The fact has failed whether or not its operands can be shown.
+                            let values =
+                                session.operands(&fact).unwrap_or_default().iter().map(equation).collect();
+                            group.failures.push(Failure { kind: FailureKind::Fact, text, values });
                         }
                         Err(error) => {
                             let path = format!("{path}[#{}]", group.asserts);
@@ -149,6 +155,15 @@ fn facts(session: &mut Session<'_, '_>) -> Result<Vec<Group>, Error> {
         groups.push(group);
     }
     Ok(groups)
+}
+
+/// An operand as `code = value`, on one line.
+fn equation(Operand { source, value }: &Operand) -> String {
+    let code = source.lines().map(str::trim).collect::<Vec<_>>().join(" ");
+    match value.char_indices().nth(MAX_VALUE) {
+        Some((end, _)) => format!("{code} = {}…", &value[..end]),
+        None => format!("{code} = {value}"),
+    }
 }
 
 /// Evaluates a module's `examples`. Returns the value from which the file of examples is rendered, and the groups with
@@ -368,7 +383,7 @@ fn compare_group(group: &Examples, known: Option<&Examples>, files: &Expected) -
                 actual.line,
                 indented(&actual.text)
             );
-            result.failures.push(Failure { kind: FailureKind::Example, text });
+            result.failures.push(Failure { kind: FailureKind::Example, text, values: Vec::new() });
         }
     }
     result
@@ -376,7 +391,7 @@ fn compare_group(group: &Examples, known: Option<&Examples>, files: &Expected) -
 
 /// A failure of a whole group, with the explanation `told`.
 fn mismatch(kind: FailureKind, place: &str, told: &str) -> Failure {
-    Failure { kind, text: format!("{place}\nOutput mismatch: {told}") }
+    Failure { kind, text: format!("{place}\nOutput mismatch: {told}"), values: Vec::new() }
 }
 
 fn indented(text: &str) -> String {

@@ -227,9 +227,12 @@ pub(crate) struct PklHost {
     /// Do not cache packages
     #[arg(long)]
     pub(crate) no_cache: bool,
-    /// Accepted for the official CLI's scripts; failures are shown without diagrams either way
-    #[arg(long = "power-assertions", alias = "no-power-assertions", hide = true, action = clap::ArgAction::Count)]
+    /// Accepted for the official CLI's scripts; this is the default
+    #[arg(long = "power-assertions", hide = true, action = clap::ArgAction::Count)]
     pub(crate) _power_assertions: u8,
+    /// Show a failed fact without its values
+    #[arg(long, hide = true, action = clap::ArgAction::Count)]
+    pub(crate) no_power_assertions: u8,
     /// Trust only the certificate authorities in this file or directory (repeatable)
     #[arg(long, value_name = "PATH")]
     pub(crate) ca_certificates: Vec<PathBuf>,

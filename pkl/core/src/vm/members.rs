@@ -228,7 +228,7 @@ impl<'ir> Vm<'ir> {
     }
 
     /// The object that a view shows, and where an element or entry of the view is there.
-    fn viewed(&self, object: ObjectId, place: MemberRef) -> Option<(ObjectId, MemberRef)> {
+    pub(super) fn viewed(&self, object: ObjectId, place: MemberRef) -> Option<(ObjectId, MemberRef)> {
         let view = self.heap.object(object);
         if !view.is_view() {
             return None;

@@ -21,6 +21,7 @@ mod make;
 mod members;
 mod modules;
 mod native_calls;
+pub(crate) mod operands;
 pub(crate) mod operators;
 mod probe;
 mod reads;

@@ -39,7 +39,7 @@ fn run_tests(arguments: &PklPackage, root: &Path, project: &Project) -> Result<(
     let host = evaluator::in_project(&arguments.host, &within, None)?;
     let names = package.api_tests.iter().map(|test| root.join(test).display().to_string());
     let modules = Module::all(&names.collect::<Vec<_>>(), &host)?;
-    match test::run_modules(&host, &modules, &arguments.tests)? {
+    match test::run_modules(&host, &modules, &arguments.host, &arguments.tests)? {
         Exit::Failed => Err(PklError::ApiTests(package.uri.clone())),
         _ => Ok(()),
     }

@@ -3,7 +3,7 @@
 use super::evaluator;
 use super::module::Module;
 use super::output::{write_file, write_stdout};
-use crate::args::{PklReports, PklTest, TestReporter};
+use crate::args::{PklHost, PklReports, PklTest, TestReporter};
 use crate::error::PklError;
 use crate::exit::Exit;
 use formwork_client::pkl::Host;
@@ -26,7 +26,7 @@ pub(super) fn run(arguments: &PklTest) -> Result<Exit, PklError> {
     let host = evaluator::in_project(&arguments.host, &arguments.project, arguments.format.as_deref())?;
     let names =
         if arguments.modules.is_empty() { tests_of_project(&host)? } else { arguments.modules.clone() };
-    let exit = run_modules(&host, &Module::all(&names, &host)?, &arguments.reports)?;
+    let exit = run_modules(&host, &Module::all(&names, &host)?, &arguments.host, &arguments.reports)?;
     // Cache the syntax trees of schemas and packages for later commands.
     host.keep_trees();
     Ok(exit)
@@ -36,14 +36,22 @@ pub(super) fn run(arguments: &PklTest) -> Result<Exit, PklError> {
 ///
 /// # Errors
 /// The results cannot be written.
-pub(super) fn run_modules(host: &Host, modules: &[Module], reports: &PklReports) -> Result<Exit, PklError> {
+pub(super) fn run_modules(
+    host: &Host,
+    modules: &[Module],
+    flags: &PklHost,
+    reports: &PklReports,
+) -> Result<Exit, PklError> {
     let mut all = Vec::new();
     // Whether a module could not be evaluated or reported. That does not stop the others.
     let mut broken = false;
     let mut separator = "";
     for module in modules {
         match test(host, module, reports.overwrite) {
-            Ok(results) => {
+            Ok(mut results) => {
+                if flags.no_power_assertions > 0 {
+                    results.drop_values();
+                }
                 let text = match reports.test_reporter {
                     TestReporter::Spec => report::module(&results),
                     TestReporter::Minimal => report::minimal(&results),

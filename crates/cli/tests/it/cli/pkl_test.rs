@@ -85,3 +85,58 @@ fn the_minimal_reporter_lists_only_failures() {
     let report = test(&home, &["--test-reporter", "minimal", "t.pkl"]).exits(1).stdout;
     assert!(report.contains("✘ wrong") && !report.contains("right"), "{report}");
 }
+
+#[test]
+fn a_failed_fact_shows_the_values_that_decide_it() {
+    let home = Home::new();
+    let facts = [
+        "ports.length == 2 && ports.first == 443",
+        "for (port in List(22)) { ports.contains(port) }",
+        "let (rest = ports.drop(1)) rest.isEmpty || !(rest is List)",
+    ];
+    let module = format!(
+        "amends \"pkl:test\"\nlocal ports = List(80, 443)\nfacts {{ [\"f\"] {{\n{}\n}} }}\n",
+        facts.join("\n")
+    );
+    home.write("t.pkl", module);
+    let values = |flags: &[&str]| -> Vec<String> {
+        let report = test(&home, flags).exits(1).stdout;
+        report.lines().filter_map(|line| line.strip_prefix("         ")).map(str::to_owned).collect()
+    };
+    assert_eq!(
+        values(&["t.pkl"]),
+        ["ports.first = 80", "ports = List(80, 443)", "port = 22", "rest = List(443)"]
+    );
+    assert!(values(&["t.pkl", "--no-power-assertions"]).is_empty());
+}
+
+#[test]
+fn a_document_with_references_can_be_parsed_in_a_test() {
+    let home = Home::new();
+    home.run(&["init", ".", "--include", "local"]).ok();
+    let module = r#"amends "pkl:test"
+import "@formae/ext/testing.pkl"
+import "@formae/formae.pkl"
+import "@local/fs.pkl"
+local one = new fs.File { label = "one"; path = "a" }
+local two = new fs.File { label = "two"; path = "a" }
+local policy = testing.parseJson(formae.json(new Dynamic {
+  Action { "read"; 1 }
+  Resource { one.res.path; "😀\(two.res.path)/*"; one.res.path.split(":").at(0) }
+  Key = formae.value("canary").opaque
+}))
+facts {
+  ["parsed"] {
+    policy["Action"].toList() == List("read", 1)
+    policy["Resource"][0] == testing.text(one.res.path)
+    policy["Resource"][1] == "😀\(testing.text(two.res.path))/*"
+    policy["Resource"].isDistinct && testing.text(one.res.path) != testing.text(two.res.path)
+    policy["Key"] == "(secret)"
+    testing.text(formae.value("canary").opaque.setOnce) == "(secret)"
+  }
+}
+"#;
+    home.write("policy.test.pkl", module);
+    let report = test(&home, &["policy.test.pkl"]).ok().stdout;
+    assert!(report.contains("asserts pass [6 passed]"), "{report}");
+}
