@@ -24,6 +24,9 @@ pub enum Obstacle {
     /// It is given from outside.
     #[error("its value comes from a parameter")]
     Parameter,
+    /// The source reads it from another file.
+    #[error("its value is read from a file")]
+    File,
     /// It comes from a variable that has no file of this environment alone.
     #[error(
         "its value comes from the variable `{name}`, which is in no editable file of this environment alone"

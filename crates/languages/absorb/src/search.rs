@@ -27,7 +27,8 @@ pub trait Source {
     /// An obstacle that is known without evaluating the edit.
     fn edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle>;
 
-    /// The edits that should make a change for its resource alone, by amending a value that it shares.
+    /// The edits that should make a change if [`Self::edits`] cannot: they amend a value that its resource shares, or
+    /// change the literal that a computed value seems to come from.
     ///
     /// # Errors
     /// The language or the code allows none.
@@ -193,7 +194,7 @@ impl<'c, S: Source> Search<'c, S> {
 
     /// The second choices for the changes whose values are shared or computed, unless they were `tried` already.
     fn overrides(&self, tried: &[Candidate]) -> Vec<Candidate> {
-        let mut found = Vec::new();
+        let mut found: Vec<Candidate> = Vec::new();
         for (&index, obstacle) in &self.obstacles {
             if matches!(
                 obstacle,
@@ -201,12 +202,16 @@ impl<'c, S: Source> Search<'c, S> {
                     | Obstacle::OtherStacks(_)
                     | Obstacle::Computed
                     | Obstacle::Parameter
+                    | Obstacle::File
                     | Obstacle::Generated
                     | Obstacle::Contested
             ) && let Ok(edits) = self.source.overriding_edits(self.changes[index])
                 && tried.iter().all(|candidate| candidate.edits != edits)
             {
-                found.push(Candidate { edits, changes: vec![index] });
+                match found.iter_mut().find(|candidate| candidate.edits == edits) {
+                    Some(alike) => alike.changes.push(index),
+                    None => found.push(Candidate { edits, changes: vec![index] }),
+                }
             }
         }
         found

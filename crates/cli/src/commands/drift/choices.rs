@@ -64,6 +64,7 @@ impl<'a> Choices<'a> {
             Obstacle::Mixed | Obstacle::InModule => format!("run `{leave}`"),
             _ if change.property.is_none() => format!("run `{leave}`"),
             Obstacle::OtherStacks(_) => format!("make the value a variable, or {ignore}"),
+            Obstacle::File => format!("change that file, or {ignore}"),
             Obstacle::Shared(_) => format!("give it a value of its own, or {ignore}"),
             _ => format!("edit the code, or {ignore}"),
         };

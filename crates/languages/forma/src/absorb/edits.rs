@@ -3,6 +3,7 @@
 
 use super::Modules;
 use super::documents::DocumentEditor;
+use super::origins::origin;
 use super::syntax::{BodyMember, Syntax, bytes};
 use crate::extract::write::fragment::{Fragment, Fragments, Slot, multiline};
 use formwork_absorb::{Change, Edit, Obstacle, Step, has_mask, indentation, steps};
@@ -14,7 +15,8 @@ pub(super) struct Editor<'a> {
     pub(super) modules: &'a Modules<'a>,
     pub(super) fragments: Fragments<'a>,
     pub(super) change: Change<'a>,
-    /// Whether a value that is defined elsewhere is amended in the resource, and not edited there.
+    /// Whether a value that is defined elsewhere is amended in the resource, and not edited there, and a computed one is
+    /// edited at its [`origin`].
     pub(super) overrides: bool,
 }
 
@@ -177,12 +179,19 @@ impl<'a> Editor<'a> {
     fn replaced(
         &self,
         part: &ChildValue<'a, '_>,
-        site: BodyMember<'_>,
+        site: BodyMember<'a>,
         new: &Json,
     ) -> Result<Edit, Obstacle> {
-        let syntax = site.syntax;
-        let old = syntax.followed(site.value().ok_or(Obstacle::Generated)?);
-        syntax.ensure_literal(old)?;
+        let mut syntax = site.syntax;
+        let mut old = syntax.followed(site.value().ok_or(Obstacle::Generated)?);
+        if let Err(obstacle) = syntax.ensure_literal(old) {
+            if !self.overrides {
+                return Err(obstacle);
+            }
+            let declared = self.written(part, self.declared(&part.path))?.value;
+            (syntax, old) =
+                origin(&self.modules.editable_modules(), (syntax, old), &declared).ok_or(obstacle)?;
+        }
         let span = syntax.span(old);
         if syntax.has_comment(span) {
             return Err(Obstacle::Commented);

@@ -4,6 +4,7 @@ mod additions;
 mod documents;
 mod drafts;
 mod edits;
+mod origins;
 mod syntax;
 mod verify;
 
@@ -131,10 +132,19 @@ impl Modules<'_> {
 
     /// Finds the member whose name or value starts at `span`; `None` if its module is not a file.
     fn site(&self, span: Span) -> Option<BodyMember<'_>> {
-        let number = usize::from(span.file);
-        let file = self.files().get(number)?;
+        self.syntax(span.file)?.site(span.start)
+    }
+
+    /// The module with a number, parsed; `None` if it is not a file.
+    fn syntax(&self, number: u16) -> Option<&Syntax> {
+        let file = self.files().get(usize::from(number))?;
         self.editable.request.file_uri(&file.name)?;
-        self.parsed[number].get_or_init(|| Syntax::parse(span.file, file.text.clone())).site(span.start)
+        Some(self.parsed[usize::from(number)].get_or_init(|| Syntax::parse(number, file.text.clone())))
+    }
+
+    /// All modules that are files.
+    fn editable_modules(&self) -> Vec<&Syntax> {
+        self.files().iter().zip(0..).filter_map(|(_, number)| self.syntax(number)).collect()
     }
 
     /// The member that sets a resource's label. The body that contains it is the resource's own.

@@ -166,10 +166,12 @@ impl Syntax {
         let span = self.span(value);
         let text = span.text(&self.text);
         let (tokens, _) = tokenize(text);
-        // Code that mentions `properties` or `read` takes its value from outside the source.
-        let is_given =
-            tokens.iter().any(|token| matches!(token.span.text(text), "properties" | "read" | "read?"));
-        Err(if is_given { Obstacle::Parameter } else { self.computed(span) })
+        let mentions = |words: &[&str]| tokens.iter().any(|token| words.contains(&token.span.text(text)));
+        let reads = mentions(&["read", "read?", "read*"]);
+        if mentions(&["properties"]) || reads && (text.contains("\"prop:") || text.contains("\"env:")) {
+            return Err(Obstacle::Parameter);
+        }
+        Err(if reads { Obstacle::File } else { self.computed(span) })
     }
 
     /// The obstacle for code that is not a literal: `Generated` inside a `for` loop, otherwise `Computed`.

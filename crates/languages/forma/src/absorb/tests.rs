@@ -150,6 +150,9 @@ fn what_is_more_than_data_of_one_property_is_refused() {
     for (written, path, obstacle) in [
         ("text = 1 + 1", "text", Obstacle::Computed),
         (r#"text = read("prop:given")"#, "text", Obstacle::Parameter),
+        (r#"text = read("schema.pkl").text"#, "text", Obstacle::File),
+        ("text = if (1 < 2) 1 else 1", "text", Obstacle::Computed),
+        ("text = if (1 < 2) 2 - 1 else 1", "text", Obstacle::Computed),
         (r#"text = formae.value("x").opaque"#, "text", Obstacle::Secret),
         (r#"text = formae.value("x").setOnce"#, "text", Obstacle::SetOnce),
         ("text = 1; other = text", "text", shared()),
@@ -217,4 +220,31 @@ fn an_entry_that_is_added_to_a_shared_mapping_amends_it_for_one_resource() {
     let before = thing("local common = new Mapping { [\"a\"] = 1 }\ntext = common\nother = common");
     let after = before.replace("text = common", r#"text = (common) { ["b"] = 2 }"#);
     assert_eq!(Project::new().absorbed(&before, &[("a", Some(op("add", "text b", 2)))]), Ok(after));
+}
+
+#[test]
+fn the_branch_of_a_condition_that_gives_the_value_is_edited() {
+    let before = thing(r#"size = if (read("prop:given") == "prod") 5 else if (true) 2 else 3"#);
+    let absorbed = Project::new().absorbed(&before, &[("a", Some(op("replace", "size", 4)))]);
+    assert_eq!(absorbed, Ok(before.replace('2', "4")));
+}
+
+#[test]
+fn the_argument_of_a_module_is_edited_unless_another_resource_uses_it() {
+    let project = Project::new();
+    let module = r#"import "schema.pkl" as s
+class Site {
+  name: String
+  copies: Int = 1
+  local inputs = this
+  things: Listing = new { for (part in List("a", "b")) { new s.Thing { label = name + part; size = inputs.copies } } }
+}"#;
+    std::fs::write(project.directory.path().join("site.pkl"), module).unwrap();
+    let listed = r#"local site = new Dynamic { name = "x"; copies = 2 }.toTyped(import("site.pkl").Site)
+local other = new Dynamic { name = "y"; copies = 3 }.toTyped(import("site.pkl").Site)
+...site.things
+...other.things"#;
+    let size = |label| (label, Some(op("replace", "size", 4)));
+    assert_eq!(project.absorbed(listed, &[size("xa"), size("xb")]), Ok(listed.replace('2', "4")));
+    assert_eq!(project.absorbed(listed, &[size("xa")]), Err(Obstacle::Generated));
 }
