@@ -164,6 +164,7 @@ fn a_stack_outside_the_forma_gives_up_only_what_an_alias_names() {
     site.declare(&["second"], HERE, &[DATA]);
     let failed = site.run("reconcile", &["--yes"]).exits(1).stderr;
     assert!(failed.contains("add `alias = \"first/data\"`"), "{failed}");
+    assert!(failed.contains("add `alias = \"first\"` to the stack"), "{failed}");
 
     site.declare(
         &["second"],
@@ -233,4 +234,21 @@ fn an_address_that_cannot_be_checked_replaces_nothing() {
         );
         assert_eq!(site.file("data").1, "x");
     }
+}
+
+#[test]
+fn renaming_a_stack_and_its_target_changes_no_dependencies() {
+    let site = Site::new();
+    let folder = r#"local folder = new fs.Directory { label = "folder"; path = "folder" }"#;
+    let page =
+        r#"new fs.File { label = "page"; path = formae.embed("\(folder.res.path)/page"); content = "" }"#;
+    site.declare(&["first"], &[("old", "root")], &[folder, "folder", page]);
+    site.apply();
+    let renamed = r#"new formae.Stack { label = "second"; alias = "first" }"#;
+    site.declare(&[], &[("new", "root")], &[renamed, folder, "folder", page]);
+    let plan = site.apply();
+    assert!(
+        plan.contains("2 to move") && !plan.contains("dependencies") && !plan.contains("to update"),
+        "{plan}"
+    );
 }

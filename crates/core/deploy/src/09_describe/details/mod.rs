@@ -270,7 +270,13 @@ pub(crate) fn settings(
     }
     // If properties change too, their diff already shows the references.
     if step.action == Action::Record {
-        let before: BTreeSet<RowRef> = row.references.iter().cloned().map(RowRef::Existing).collect();
+        // A move has put the new target in the place of the old one already.
+        let previous = step.id.0.checked_sub(1).and_then(|id| plan.step(StepId(id)));
+        let before: BTreeSet<RowRef> =
+            match previous.filter(|moved| moved.row == step.row && moved.move_source().is_some()) {
+                Some(moved) => moved.references.iter().cloned().collect(),
+                None => row.references.iter().cloned().map(RowRef::Existing).collect(),
+            };
         let after: BTreeSet<RowRef> = step.references.iter().cloned().collect();
         if before != after {
             let [before, after] = [before, after].map(|rows| {

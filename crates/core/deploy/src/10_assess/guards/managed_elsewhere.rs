@@ -3,7 +3,7 @@
 use crate::assess::assessment::Assessment;
 use crate::assess::{GuardContext, PlannedCommand};
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Json, LookupRule, NativeId, Path, Plan, Planned, Step,
+    Action, Diagnostic, DiagnosticCode, Json, LookupRule, NativeId, Path, Plan, Planned, StackId, Step,
 };
 use formwork_services::error::ControlError;
 
@@ -41,12 +41,29 @@ pub(super) async fn check(
             );
             let path = Path::of(["resources"]).key(step.label.as_str());
             let warning = Diagnostic::warning(DiagnosticCode::LooksRenamed, path, message).at_step(step);
-            warnings
-                .push(warning.hint(format!("to move it here, add `alias = \"{stack}/{}\"`", owner.label)));
+            let renamed = stack_alias_advice(context, step, &owner.stack, &stack);
+            let hint = format!("to move it here, add `alias = \"{stack}/{}\"`{renamed}", owner.label);
+            warnings.push(warning.hint(hint));
         }
     }
     assessment.warn(warnings);
     Ok(())
+}
+
+/// The end of a hint for a create whose object the stack `owner` has, if the step's stack may be that one under a new
+/// label: it has no resources yet, and the plan lacks the other. Otherwise it is empty.
+pub(super) fn stack_alias_advice(
+    context: &GuardContext<'_>,
+    step: &Step,
+    owner: &StackId,
+    label: &str,
+) -> String {
+    let is_new = context.prepared.rows.iter().all(|row| row.stack != step.stack);
+    if is_new && context.plan.stacks.iter().all(|stack| stack.id != *owner) {
+        format!(". If you renamed the stack, only add `alias = \"{label}\"` to the stack")
+    } else {
+        String::new()
+    }
 }
 
 /// The id that a create will give its object, where the declaration chooses it.

@@ -4,6 +4,7 @@
 //! A provider's create may overwrite an object of the same name. Where the name or the place is known only during the
 //! run, the engine makes this check before the call.
 
+use super::managed_elsewhere::stack_alias_advice;
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use crate::authorise::HIDDEN_RESOURCE;
@@ -98,7 +99,9 @@ pub(super) async fn check(
         } else if namesake.kind == NamesakeKind::Sibling {
             assessment.warn([shares_name(step, &owner)]);
         } else if namesake.is_certain {
-            found.push(overwrites(step, namesake, &owner).hint(remedy(namesake, stack, are_formae)));
+            let renamed = stack_alias_advice(context, step, &namesake.stack, stack);
+            found
+                .push(overwrites(step, namesake, &owner).hint(remedy(namesake, stack, are_formae, &renamed)));
         } else {
             assessment.warn([may_overwrite(step, &owner)]);
         }
@@ -165,8 +168,8 @@ fn inherits(step: &Step, owner: &str) -> Diagnostic {
 }
 
 /// The hint on how to resolve a conflict. `are_formae` says whether the create's stack, and that of its namesake, come
-/// from Pkl sources (formae) and not from templates.
-fn remedy(namesake: &Namesake, stack: &str, are_formae: [bool; 2]) -> String {
+/// from Pkl sources (formae) and not from templates. `renamed` is the advice for a renamed stack.
+fn remedy(namesake: &Namesake, stack: &str, are_formae: [bool; 2], renamed: &str) -> String {
     let address = format!("{stack}/{}", namesake.label);
     let handover = match are_formae {
         _ if namesake.kind == NamesakeKind::Retained => {
@@ -178,7 +181,7 @@ fn remedy(namesake: &Namesake, stack: &str, are_formae: [bool; 2]) -> String {
         _ if namesake.kind == NamesakeKind::New => {
             return "give the objects different names, or declare the object once".to_owned();
         }
-        [true, true] if namesake.has_same_type => format!("add `alias = \"{address}\"`"),
+        [true, true] if namesake.has_same_type => format!("add `alias = \"{address}\"`{renamed}"),
         [_, true] => format!("first run `formwork state rm {}`", shell_word(&address)),
         [_, false] => "first remove it from its template with `deletion_policy: retain`".to_owned(),
     };
