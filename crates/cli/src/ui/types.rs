@@ -63,6 +63,13 @@ pub(crate) fn description(found: &Description<'_>, unused_package: Option<&str>)
         }
     }
     page.push_str(&paragraph(&found.doc, 0));
+    if let Some(source) = found.data_source {
+        let _ = writeln!(
+            page,
+            "For the data source of this name, run `formwork types {}`.",
+            source.familiar_name()
+        );
+    }
     let _ = writeln!(page, "\nImport\n  {}", found.import);
     if let Some(package) = unused_package {
         let _ = writeln!(

@@ -222,6 +222,16 @@ impl Catalog {
             })
     }
 
+    /// The data source that shares a resource type's name in Terraform.
+    pub(crate) fn data_source_like(&self, resource: &Entry) -> Option<&Entry> {
+        let name = resource.terraform.as_ref().filter(|_| resource.kind == TypeKind::Resource)?;
+        self.types.values().find(|entry| {
+            entry.kind == TypeKind::DataSource
+                && entry.package == resource.package
+                && entry.terraform.as_ref() == Some(name)
+        })
+    }
+
     /// Parses the module with a URI such as `@local/fs.pkl`. No link or `..` leads out of its package.
     pub(crate) fn module(&self, uri: &str) -> Option<Module> {
         let (package, relative) = uri.strip_prefix('@')?.split_once('/')?;

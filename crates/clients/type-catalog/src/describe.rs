@@ -60,6 +60,9 @@ pub struct Description<'c> {
     pub attributes: Vec<String>,
     /// The configuration of a resource's target.
     pub target_config: Option<&'c Entry>,
+    /// The data source that has the same name in Terraform as this resource type.
+    #[serde(skip)]
+    pub data_source: Option<&'c Entry>,
     /// The modules of the type in other versions of its API.
     pub other_versions: Vec<String>,
     /// A whole forma that uses the type.
@@ -173,6 +176,7 @@ impl Catalog {
             properties: ordered(fields).iter().map(|field| with_block(&resolver, field, nesting)).collect(),
             attributes: references.into_iter().map(|field| field.property.name).collect(),
             target_config: None,
+            data_source: None,
             other_versions: Vec::new(),
             example: None,
         };
@@ -183,6 +187,7 @@ impl Catalog {
             if entry.kind == TypeKind::TargetConfig {
                 description.example = Some(example::forma(&resolver, None, Some(&class)));
             } else {
+                description.data_source = self.data_source_like(entry);
                 description.target_config = self.target_config(&entry.package);
                 let config = description.target_config;
                 let config = config.and_then(|config| resolver.class(&config.module, &config.declared_class));

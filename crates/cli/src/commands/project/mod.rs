@@ -291,7 +291,10 @@ fn update(
     for (name, version) in versions {
         let previous = old.as_ref().and_then(|old| old.version(name)).filter(|old| *old != version);
         let previous = previous.map(|old| format!(" (was {old})")).unwrap_or_default();
-        let _ = writeln!(message, "  {name} {version}{previous}");
+        // The package keeps the version that projects have pinned.
+        let follows =
+            if name == FORMAE { format!(", with the names of {}", package::FOLLOWS) } else { String::new() };
+        let _ = writeln!(message, "  {name} {version}{previous}{follows}");
     }
     for (name, module) in new.modules() {
         let note = match module.state(directory, &modules::store()?) {
