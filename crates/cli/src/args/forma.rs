@@ -456,6 +456,9 @@ pub(crate) struct FormaEval {
     pub(crate) forma: FormaFile,
     #[command(flatten)]
     pub(crate) output: FormaOutput,
+    /// Print this Pkl expression instead; it sees the forma's variables, locals and imports
+    #[arg(short = 'x', long, value_name = "EXPRESSION", allow_hyphen_values = true)]
+    pub(crate) expression: Option<String>,
     /// Evaluate the forma as `apply` would in this mode
     #[arg(long, value_enum, value_name = "MODE")]
     mode: Option<Mode>,

@@ -234,7 +234,7 @@ fn print_diagnostic(diagnostic: &Diagnostic, source: &SourceMap) {
 }
 
 /// Converts a detail of a server's response to a diagnostic that can be rendered with its source line.
-fn diagnostic(detail: &Detail, severity: Severity, source: Option<&SourceText>) -> Diagnostic {
+pub(crate) fn diagnostic(detail: &Detail, severity: Severity, source: Option<&SourceText>) -> Diagnostic {
     let code =
         detail.code.as_deref().and_then(DiagnosticCode::parse).unwrap_or(DiagnosticCode::InvalidTemplate);
     let path: Path = std::iter::once(detail.path.clone())

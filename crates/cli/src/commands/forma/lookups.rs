@@ -54,10 +54,10 @@ pub(super) fn as_applied(
 }
 
 /// Loads a forma for a command that has no session. One is opened only if the forma has a lookup.
-pub(super) fn on_demand(
+pub(super) fn on_demand<T>(
     global: &Global,
-    load: impl Fn(&Lookups) -> Result<Evaluated, CommandError>,
-) -> Result<Evaluated, CommandError> {
+    load: impl Fn(&Lookups) -> Result<T, CommandError>,
+) -> Result<T, CommandError> {
     // Evaluate without a server first. This records the lookups that the forma asks for.
     let none = Lookups::default();
     let loaded = load(&none);

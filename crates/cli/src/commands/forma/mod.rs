@@ -65,7 +65,7 @@ use crate::session::Session;
 use crate::ui::activity::{self, Phase};
 use crate::ui::hint;
 use crate::ui::machine::print;
-use crate::ui::text::shell_word;
+use crate::ui::text::{lines, shell_word};
 use crate::ui::{graph as graph_view, json, plan, say};
 use formwork_api::view::decode;
 use formwork_api::{FormaCommand, FormaCommandKind, GraphForma, HttpMethod, OnDependents, OnFailure};
@@ -131,6 +131,9 @@ pub(super) async fn planned(
 
 /// Prints the evaluated forma, with its secrets masked.
 pub(crate) fn eval(global: &Global, arguments: &FormaEval) -> Result<Exit, CommandError> {
+    if let Some(expression) = &arguments.expression {
+        return eval_expression(global, arguments, expression);
+    }
     let input = &arguments.forma;
     let load = |lookups: &Lookups| {
         load_forma(&input.file, &input.var_files, &input.property, "eval", arguments.mode(), lookups)
@@ -147,6 +150,32 @@ pub(crate) fn eval(global: &Global, arguments: &FormaEval) -> Result<Exit, Comma
         Consumer::Human => Machine::Yaml,
     };
     print(&document, schema)?;
+    Ok(Exit::Done)
+}
+
+/// Prints the value of an expression in a forma's module, with its secrets masked.
+fn eval_expression(global: &Global, arguments: &FormaEval, expression: &str) -> Result<Exit, CommandError> {
+    let given = &arguments.forma;
+    if forma::is_json(&given.file) {
+        return Err(CommandError::Argument(
+            "`--expression` needs a forma in Pkl: pass its `.pkl` file".to_owned(),
+        ));
+    }
+    language::reject_other_files(&given.file)?;
+    let input = FormaInput {
+        file: &given.file,
+        var_files: &given.var_files.paths,
+        properties: &given.property,
+        command: "eval",
+        mode: arguments.mode(),
+    };
+    let text = lookups::on_demand(global, |lookups| {
+        Ok(forma::expression(&context().with_lookups(lookups), &input, expression)?)
+    })?;
+    match arguments.output.output_consumer {
+        Consumer::Machine => print(&serde_json::json!({ "value": text }), arguments.output.output_schema)?,
+        Consumer::Human => json::print_text(&format!("{}\n", lines(&text)))?,
+    }
     Ok(Exit::Done)
 }
 

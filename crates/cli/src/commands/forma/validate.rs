@@ -30,6 +30,8 @@ use std::sync::Arc;
 pub(in crate::commands) struct Unchecked {
     /// The lookups, such as reads of data sources, that were not performed.
     pub(in crate::commands) lookups: Vec<String>,
+    /// The required variables that have no value.
+    variables: Vec<String>,
     /// The labels of the Terraform roots that could not be validated.
     roots: Vec<String>,
 }
@@ -46,8 +48,9 @@ pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<
 
 /// Checks each listed forma, and that they can be planned together.
 async fn validate_all(session: &Session, arguments: &Validate) -> Result<Exit, CommandError> {
-    let CheckedAll { evaluated, members, unchecked } = check_all(&context(), all::input(&arguments.forma))?;
-    let unchecked = validate_checked(session, arguments, Checked { evaluated, unchecked }).await?;
+    let CheckedAll { evaluated, members, unchecked, unset } =
+        check_all(&context(), all::input(&arguments.forma))?;
+    let unchecked = validate_checked(session, arguments, Checked { evaluated, unchecked }, unset).await?;
     let files: Vec<&str> = members.iter().map(|member| member.source.as_str()).collect();
     let subject = match files[..] {
         [only] => only.to_owned(),
@@ -72,8 +75,16 @@ fn print_valid(
         answer["unchecked_roots"] = unchecked.roots.into();
         reservation = ", but its Terraform root was not validated";
     }
+    let mut note = String::new();
+    if !unchecked.variables.is_empty() {
+        note = format!(
+            "Nothing was checked that needs a value for `{}`.\n",
+            clean(&unchecked.variables.join("`, `"))
+        );
+        answer["unset_variables"] = unchecked.variables.into();
+    }
     print_output(&arguments.output, &answer, || {
-        json::print_text(&format!("{} is valid{reservation}.\n", clean(name)))
+        json::print_text(&format!("{} is valid{reservation}.\n{note}", clean(name)))
     })?;
     Ok(Exit::Done)
 }
@@ -105,17 +116,19 @@ async fn validate_forma(
     let var_files = &arguments.forma.var_files.paths;
     let properties = &arguments.forma.property;
     let input = FormaInput { file, var_files, properties, command: "apply", mode: "reconcile" };
-    validate_checked(session, arguments, forma::check(&context(), &input)?).await
+    let (checked, unset) = forma::check_without_values(&context(), &input)?;
+    validate_checked(session, arguments, checked, unset).await
 }
 
-/// Has the server validate a forma, if it could be evaluated.
+/// Has the server validate a forma, if it could be evaluated. `variables` are those that have a stand-in.
 async fn validate_checked(
     session: &Session,
     arguments: &Validate,
     Checked { evaluated, unchecked }: Checked,
+    variables: Vec<String>,
 ) -> Result<Unchecked, CommandError> {
     let Some(Evaluated { forma, drawn }) = evaluated else {
-        return Ok(Unchecked { lookups: unchecked, roots: Vec::new() });
+        return Ok(Unchecked { lookups: unchecked, variables, roots: Vec::new() });
     };
     let body = json!(GraphForma {
         project_id: arguments.project_id.clone(),
@@ -124,7 +137,14 @@ async fn validate_checked(
     });
     session.supervision().map_or(Ok(()), |supervision| supervision.check_allowed(&body["forma"]))?;
     let query = query("validate", arguments);
-    send_request(session, HttpMethod::Post, "/commands/graph", &query, Some(&body), &drawn).await?;
+    let answer =
+        send_request(session, HttpMethod::Post, "/commands/graph", &query, Some(&body), &drawn).await;
+    if let Err(failure) = answer {
+        if variables.is_empty() {
+            return Err(failure);
+        }
+        warn_if_caused_by_stand_ins(failure)?;
+    }
     let is_root = |resource: &formwork_forma::Resource| {
         is_module_call(&resource.type_name) && CallView::of(&resource.properties).is_root()
     };
@@ -133,7 +153,23 @@ async fn validate_checked(
     if session.supervision().is_none() && forma.resources.iter().any(is_root) {
         roots = Box::pin(validate_roots(body, &drawn)).await?;
     }
-    Ok(Unchecked { lookups: unchecked, roots })
+    Ok(Unchecked { lookups: unchecked, variables, roots })
+}
+
+/// Prints the server's objections as warnings if real values may cure them all. Any other failure is returned.
+fn warn_if_caused_by_stand_ins(failure: CommandError) -> Result<(), CommandError> {
+    let CommandError::Refused { error: refusal, map } = &failure else { return Err(failure) };
+    let mut details = refusal.body.known_meta().details;
+    let is_doubtful =
+        |detail: &Detail| forma::may_depend_on_values(&error::diagnostic(detail, Severity::Error, None), map);
+    if details.is_empty() || !details.iter().all(is_doubtful) {
+        return Err(failure);
+    }
+    for detail in &mut details {
+        detail.message = format!("{}: {}", forma::NOT_CHECKED, detail.message);
+    }
+    error::print_details_in(&details, Severity::Warning, map);
+    Ok(())
 }
 
 /// Validates the Terraform roots of a forma on this machine, which has their checkouts. Prints the warnings, and returns the

@@ -240,3 +240,45 @@ fn a_target_cannot_embed_a_property_that_is_secret_by_its_value() {
     let errors = run(&home, "plan", &PASSWORD).stderr;
     assert!(errors.contains("`far.config.Root` embeds a secret"), "{errors}");
 }
+
+const WITH_TOKEN: &str = "class Settings { env: String; @formae.Sensitive token: String }\n\
+                          local name = \"site-\\(properties.env)\"\n\
+                          local page = new fs.File { label = \"page\"; path = name; content = properties.token }";
+
+#[test]
+fn an_expression_sees_the_variables_and_shows_no_secret() {
+    let home = project(WITH_TOKEN, "page");
+    home.write("dev.yaml", "env: dev\n");
+    let value = |expression: &str| {
+        let line = ["eval", "--var-file", "dev.yaml", "-x", expression];
+        home.run_with(&line, &[("FORMWORK_VAR_token", "canary-token")]).ok().stdout
+    };
+    assert_eq!(value("name"), "site-dev\n");
+    assert_eq!(value("List(name, 1)"), "- \"site-dev\"\n- 1\n");
+    assert_eq!(value("properties.token.toUpperCase()"), "(secret)\n");
+    assert_eq!(value("page.res.path"), "<page LOCAL::FS::File path>\n");
+}
+
+#[test]
+fn validate_needs_no_values_unless_some_are_passed() {
+    let home = project(WITH_TOKEN, "page");
+    let valid = run(&home, "validate", &[]).ok().stdout;
+    assert_eq!(valid, "main.pkl is valid.\nNothing was checked that needs a value for `env`, `token`.\n");
+    assert_eq!(
+        run(&home, "validate -p env=dev --json", &[]).ok().json()["unset_variables"],
+        json!(["token"])
+    );
+    let lacking = run(&home, "validate -p token=x", &[]).exits(1).stderr;
+    assert!(lacking.contains("`env` is required"), "{lacking}");
+}
+
+#[test]
+fn validate_without_values_fails_only_for_errors_that_no_value_cures() {
+    let misspelt = project(WITH_TOKEN, "(page) { contnet = name }");
+    let failed = run(&misspelt, "validate", &[]).exits(1).stderr;
+    assert!(failed.contains("`contnet`"), "{failed}");
+
+    let by_value = project(WITH_TOKEN, "(page) { path = Map(\"prod\", \"a\")[properties.env] }");
+    let warned = run(&by_value, "validate", &[]).ok().stderr;
+    assert!(warned.contains("Not checked, because a variable's value may change it"), "{warned}");
+}

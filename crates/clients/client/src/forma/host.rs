@@ -152,6 +152,17 @@ impl FormaHost {
         Ok((forma, warnings))
     }
 
+    /// The text of an expression in the forma's module, with its secret variables masked.
+    ///
+    /// # Errors
+    /// It cannot be evaluated.
+    pub(super) fn expression(&self, expression: &str) -> Result<String, LoadError> {
+        let Host { evaluator, secrecy, lookups, .. } = &self.host;
+        let repeating = |again: &mut dyn FnMut()| lookups.repeating(lookups, again);
+        self.watched(|| secrecy.expression(evaluator, &self.module, expression, repeating))
+            .map_err(|error| self.failure(error))
+    }
+
     fn expander(&self) -> Option<&dyn Expander> {
         self.expander.as_ref().map(|sources| sources as &dyn Expander)
     }

@@ -2,6 +2,7 @@
 
 mod absorb;
 pub mod all;
+mod expression;
 mod host;
 mod imports;
 mod json_file;
@@ -13,12 +14,14 @@ mod properties;
 mod shared_variables;
 mod stand_ins;
 mod unchecked;
+mod unset;
 mod var_errors;
 mod var_files;
 mod var_formats;
 mod var_syntax;
 
 pub use absorb::{Absorber, conceal_parameters, conceal_secrets, evaluate_edited};
+pub use expression::expression;
 pub use host::FormaHost;
 pub use json_file::{DECLARING, is_json};
 pub use load::{Evaluated, FormaInput, check_versions, evaluate, load};
@@ -27,6 +30,7 @@ pub use plan::{live_drift, plan, request};
 pub use properties::{Parameter, parameters, parameters_or_syntax_error};
 pub use stand_ins::{StandInCheck, check_with_stand_ins};
 pub use unchecked::{Checked, check};
+pub use unset::{NOT_CHECKED, check_without_values, may_depend_on_values};
 pub use var_files::Variables;
 pub use var_formats::values_for_root;
 pub use var_syntax::is_transient;

@@ -12,7 +12,7 @@ use crate::lower::thrown::Thrown;
 use crate::lower::{evaluate, evaluate_partly};
 use crate::{Expander, Forma, FormaError, FormaRequest, Invalid};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Path};
-use pkl_core::{ErrorCode, Evaluator, EvaluatorBuilder};
+use pkl_core::{DetailedError, ErrorCode, Evaluator, EvaluatorBuilder, ModuleSource};
 use std::sync::Arc;
 
 /// The number of stand-ins that are tried if one breaks the forma. Each is more like the secret than the one before. The
@@ -133,8 +133,48 @@ impl Secrecy {
         }
     }
 
+    /// The text of an expression in a forma's module, with a mask for everything that depends on a secret variable.
+    /// `repeating` is as for [`Self::evaluate`].
+    ///
+    /// # Errors
+    /// The expression cannot be evaluated.
+    pub fn expression(
+        &self,
+        evaluator: &Evaluator,
+        module: &ModuleSource,
+        expression: &str,
+        repeating: impl FnOnce(&mut dyn FnMut()),
+    ) -> Result<String, FormaError> {
+        self.activate();
+        let real = expression_text(evaluator, module, expression);
+        if !self.record.lock().has_secrets {
+            return real.map_err(FormaError::Evaluate);
+        }
+        let mut other = Ok(String::new());
+        repeating(&mut || {
+            for stand_in in 0..STAND_INS {
+                self.record.lock().rewind(stand_in);
+                other = expression_text(evaluator, module, expression);
+                if other.is_ok() == real.is_ok() {
+                    break;
+                }
+            }
+        });
+        self.record.lock().stand_in = None;
+        let secrets = findings(evaluator, module).secrets;
+        let masks = Masks::new(&secrets);
+        match real {
+            Ok(text) => Ok(masks.text(&text, &other.unwrap_or_default())),
+            Err(mut error) => {
+                let other = other.err().filter(|other| other.place() == error.place());
+                masks.mask_error(&mut error, other.as_deref());
+                Err(FormaError::Evaluate(error))
+            }
+        }
+    }
+
     /// Masks the secret variables of the last evaluation in a text that it did not produce, such as a provider's error.
-    pub fn masked(&self, evaluator: &Evaluator, module: &pkl_core::ModuleSource, text: &str) -> String {
+    pub fn masked(&self, evaluator: &Evaluator, module: &ModuleSource, text: &str) -> String {
         if !self.record.lock().has_secrets {
             return text.to_owned();
         }
@@ -165,6 +205,22 @@ impl Secrecy {
             }
         }
     }
+}
+
+/// Evaluates an expression in a forma's module, whose variables have their given values.
+fn expression_text(
+    evaluator: &Evaluator,
+    module: &ModuleSource,
+    expression: &str,
+) -> Result<String, Box<DetailedError>> {
+    let text = evaluator.detailed_session(module, |session| {
+        let current = session.property(session.module(), "$current")?;
+        let value = session.evaluate_in(current, expression)?;
+        let show = session.property(current, "$shown")?;
+        let shown = session.call(show, &[value])?;
+        session.text_of(shown)
+    });
+    text.map_err(Box::new)
 }
 
 /// Whether an evaluation was stopped by a limit, such as that on time or memory.

@@ -5,6 +5,7 @@ mod secrets;
 mod variable_file;
 mod variables;
 
+pub(super) use secrets::secrets_of;
 pub use secrets::{conceal_parameters, conceal_secrets};
 
 use super::host::FormaHost;

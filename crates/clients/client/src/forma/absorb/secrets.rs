@@ -48,7 +48,7 @@ fn conceal(mut secrets: Vec<Secret<String>>, drifted: &mut [Drifted]) -> bool {
 }
 
 /// The values of a forma's secret variables, and the secrets in its resources and targets.
-fn secrets_of(host: &FormaHost, forma: &Forma) -> Vec<Secret<String>> {
+pub(in crate::forma) fn secrets_of(host: &FormaHost, forma: &Forma) -> Vec<Secret<String>> {
     let mut found = Vec::new();
     if forma.has_secret_variables() {
         found.extend(host.findings().into_secrets());

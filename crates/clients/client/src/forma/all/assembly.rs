@@ -122,6 +122,7 @@ impl<'a> Assembly<'a> {
             purpose,
             variables: SharedVariables::default(),
             unchecked: BTreeSet::new(),
+            unset: BTreeSet::new(),
         };
         Ok(Self {
             context,
@@ -187,6 +188,11 @@ impl<'a> Assembly<'a> {
             found.push(unchecked_warning(&others, self.entries.iter().all(|entry| entry.is_evaluated)));
             self.context.notify(Notice::Warnings { diagnostics: &found, map: &SourceMap::default() });
         }
+    }
+
+    /// The variables for which a check has used a stand-in.
+    pub(super) fn unset(&self) -> Vec<String> {
+        self.evaluator.unset.iter().cloned().collect()
     }
 
     /// Rejects passing over an opaque forma as never applied while a stack that no forma declares may be its own.

@@ -8,6 +8,7 @@ use crate::error::LoadError;
 use crate::forma::load::{load_shared, outline};
 use crate::forma::shared_variables::SharedVariables;
 use crate::forma::unchecked::{STAND_IN, check_with, without_notices};
+use crate::forma::unset::with_stand_ins;
 use crate::forma::{FormaInput, is_json};
 use crate::lookups::{Gate, LookupTrace, Lookups, StackSource, Stop, UnknownOutputs};
 use formwork_forma::{Awaited, Forma, wire};
@@ -29,7 +30,7 @@ pub(super) enum Ending {
     Stopped,
     /// It needs values that only an apply gives.
     Waits(Vec<Awaited>),
-    /// It needs lookups, and a check performs none.
+    /// It needs lookups, which a check does not perform, or values that the check was not given.
     Unchecked,
 }
 
@@ -46,6 +47,8 @@ pub(super) struct Evaluator<'a> {
     pub(super) variables: SharedVariables,
     /// The lookups that checks have not performed.
     pub(super) unchecked: BTreeSet<String>,
+    /// The variables for which checks have used a stand-in.
+    pub(super) unset: BTreeSet<String>,
 }
 
 impl<'a> Evaluator<'a> {
@@ -140,10 +143,17 @@ impl<'a> Evaluator<'a> {
         let gate = Gate::new(None, UnknownOutputs::Stop);
         let lookups = Lookups::standing_in().for_forma(&gate);
         let input = self.input_for(listed);
-        let load = |context: &Context| load_shared(context, &input, &mut self.variables);
-        let ending = match check_with(&listed.context, &input, &lookups, load, false) {
-            Ok((forma, unchecked)) => {
+        let checked = with_stand_ins(&listed.context, &input, |input| {
+            let load = |context: &Context| load_shared(context, input, &mut self.variables);
+            check_with(&listed.context, input, &lookups, load, false)
+        });
+        let ending = match checked {
+            Ok((checked, unset)) => {
+                let (forma, unchecked) = checked.unwrap_or((None, Vec::new()));
+                // Labels that are made of stand-ins need not fit those of the other formae.
+                let forma = forma.filter(|_| unset.is_empty());
                 self.unchecked.extend(unchecked);
+                self.unset.extend(unset);
                 forma.map_or(Ending::Unchecked, |forma| Ending::Evaluated(Box::new(forma)))
             }
             Err(error) => Ending::Failed(Box::new(error)),

@@ -94,6 +94,8 @@ pub struct CheckedAll {
     pub members: Vec<Member>,
     /// The lookups that were not performed, as messages name them.
     pub unchecked: Vec<String>,
+    /// The required variables that have no value.
+    pub unset: Vec<String>,
 }
 
 /// The files that the context's project lists, as seen from the working directory. None is evaluated.
@@ -150,8 +152,9 @@ pub fn check_all(context: &Context, input: AllInput<'_>) -> Result<CheckedAll, A
     let mut assembly = Assembly::new(context, input, &Lookups::default(), Purpose::Check)?;
     assembly.advance()?;
     assembly.warn_of_unchecked();
+    let unset = assembly.unset();
     let (AllFormae { evaluated, members, .. }, unchecked) = assembly.finish()?;
-    Ok(CheckedAll { evaluated: evaluated.forma.is_merged().then_some(evaluated), members, unchecked })
+    Ok(CheckedAll { evaluated: evaluated.forma.is_merged().then_some(evaluated), members, unchecked, unset })
 }
 
 /// Whether a plan was rejected because it changes a value that a lookup was answered with.
