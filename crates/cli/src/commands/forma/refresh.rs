@@ -12,8 +12,10 @@ const PARAMETER: &str = "refresh";
 /// Selects the resources that the server reads before it plans. The default is all of them.
 #[derive(Default)]
 pub(super) struct RefreshOption {
-    /// A `Cell`, because [`Self::falls_back`] changes it while the request is borrowed.
+    /// A `Cell`, because it changes while the request is borrowed.
     mode: Cell<Refresh>,
+    /// Whether the request is the apply of a source. No other takes a mode.
+    is_adjustable: bool,
     /// The logical ids of a template's `--force=ID` with commas between them, or `*` for a plain `--force`. A forma carries
     /// its own.
     forced: String,
@@ -35,7 +37,7 @@ impl RefreshOption {
             arguments.refresh().unwrap_or(if arguments.forces_all() { Refresh::All } else { of_project });
         let only_shows = arguments.simulate && arguments.plan_out.is_none() && !arguments.submit;
         if mode != Refresh::None || only_shows {
-            return Ok(Self { mode: Cell::new(mode), forced: String::new() });
+            return Ok(Self { mode: Cell::new(mode), is_adjustable: true, forced: String::new() });
         }
         // A coding assistant's plans are always saved, and it cannot pass `--refresh`, so everything is read.
         if session.supervision().is_some() {
@@ -60,6 +62,20 @@ impl RefreshOption {
 
     pub(super) fn reads_all(&self) -> bool {
         self.mode.get() == Refresh::All
+    }
+
+    /// Switches from reading everything to reading what changes, if the request can. Returns whether it has.
+    pub(super) fn narrow(&self) -> bool {
+        let narrows = self.is_adjustable && self.reads_all();
+        if narrows {
+            self.mode.set(Refresh::Changed);
+        }
+        narrows
+    }
+
+    /// Undoes [`Self::narrow`].
+    pub(super) fn widen(&self) {
+        self.mode.set(Refresh::All);
     }
 
     /// The query parameters. There are none for `all`, so that every server accepts the request.

@@ -284,10 +284,36 @@ impl PlanWorkflow<'_> {
         // The hash makes the server reject any plan but the one that was shown.
         request.simulate = false;
         request.plan_hash = planned.plan.plan_hash;
+        // Drift is found only by a read, so a plan that overwrites some needs all of its reads again.
+        let reads_less = changed && !self.yes && planned.drift.is_empty();
         // The plan may be large, so free it before the operation runs.
         drop((planned.plan.changes, response));
-        started.response = self.submit(session, &request, parked, &sources).await?;
+        started.response = self.start_shown(session, &request, parked, &sources, reads_less).await?;
         self.finish(session, &request, started, report).await
+    }
+
+    /// Starts the plan that was shown, and whose hash the request has.
+    ///
+    /// With `reads_less`, the server first reads only the objects that the plan changes or refers to. That finds all drift
+    /// which the plan could overwrite. A refusal has changed nothing and may be due to a skipped read, so the request is then
+    /// sent with the reads that the plan was shown with.
+    async fn start_shown(
+        &self,
+        session: &Session,
+        request: &FormaCommand,
+        parked: Option<&Parked>,
+        sources: &Arc<SourceMap>,
+        reads_less: bool,
+    ) -> Result<Value, CommandError> {
+        if reads_less && self.options.refresh.narrow() {
+            let answer = Box::pin(self.send(session, request, parked, sources)).await;
+            self.options.refresh.widen();
+            match answer {
+                Err(CommandError::Refused { error, .. }) if error.status < 500 => {}
+                answer => return answer,
+            }
+        }
+        self.submit(session, request, parked, sources).await
     }
 
     /// Ends a command that only plans. A forma that waits counts as a change.

@@ -130,6 +130,41 @@ fn the_question_follows_the_counts_and_the_deletes_and_an_apply_ends_with_its_ou
 }
 
 #[test]
+fn drift_during_the_question_stops_only_an_apply_that_would_overwrite_it() {
+    let home = Home::new();
+    run(&home, "init . --include local").ok();
+    let declare = |text: &str| {
+        let forma = format!(
+            r#"extends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@local/fs.pkl"
+import "@local/target.pkl"
+forma {{
+  new formae.Stack {{ label = "s" }}
+  new formae.Target {{ label = "t"; config = new target.Config {{ root = "{}" }} }}
+  new fs.File {{ label = "edited"; path = "edited"; content = "{text}" }}
+  new fs.File {{ label = "other"; path = "other"; content = "declared" }}
+}}
+"#,
+            home.path().display()
+        );
+        home.write("main.pkl", forma);
+    };
+    let content = |name: &str| fs::read_to_string(home.path().join(name)).expect("it exists");
+    let tamper = |name: &str, text: &str| fs::write(home.path().join(name), text).expect("it is written");
+    declare("one");
+    run(&home, "apply --yes").ok();
+    declare("two");
+    assert_eq!(answering(&home, "apply", "y", || tamper("edited", "by hand")), Some(3));
+    assert_eq!(content("edited"), "by hand");
+
+    tamper("edited", "one");
+    assert_eq!(answering(&home, "apply", "y", || tamper("other", "by hand")), Some(0));
+    assert_eq!([content("edited"), content("other")], ["two", "by hand"]);
+    run(&home, "apply --yes").exits(3);
+}
+
+#[test]
 fn only_the_plan_that_was_approved_is_applied() {
     let home = deployed();
     let _agent = home.agent();
