@@ -51,7 +51,8 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
         planned["plan_hash"] = Value::Null;
     }
     json::print(&planned)?;
-    let planned: Plan = decode(&planned)?;
+    let mut planned: Plan = decode(&planned)?;
+    crate::ui::declared_values::fill_in(&mut planned);
     error::print_details(&planned.warnings, Severity::Warning, source.as_ref());
     let options = plan::Options { source: source.as_ref(), all_properties: arguments.all_properties };
     let changed = plan::print_of_resources(&planned, options);

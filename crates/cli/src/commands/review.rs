@@ -471,7 +471,10 @@ async fn post_apply(
 /// Prints a review with its plan, warnings and drift.
 fn show(output: &FormaOutput, response: &Value, all_properties: bool) -> Result<(), CommandError> {
     let review: Review = decode(response)?;
-    let planned = review.answer.as_ref().map(decode::<FormaResult>).transpose()?;
+    let mut planned = review.answer.as_ref().map(decode::<FormaResult>).transpose()?;
+    if let Some(planned) = &mut planned {
+        crate::ui::declared_values::fill_in(&mut planned.plan);
+    }
     print_output(output, response, || {
         json::print_text(&shown::heading(&review))?;
         json::print_text(&(planned.as_ref().map(shown::plan_facts).unwrap_or_default() + "\n"))?;

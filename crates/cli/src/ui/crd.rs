@@ -121,7 +121,7 @@ mod tests {
             "properties": [{"name": "spec", "before": before, "after": after}],
         }]});
         let planned = formwork_api::view::decode(&planned).expect("a plan");
-        let (text, _) = render(&planned, Options { source: None, all_properties }, Styles::new());
+        let (text, _) = render(&planned, Options { source: None, all_properties }, Styles::new(), None);
         anstream::adapter::strip_str(&text).to_string()
     }
 

@@ -220,11 +220,11 @@ fn changes(text: &mut String, changes: &[DriftedProperty], values: Values, style
         let mut lines = differences(&name, both, width);
         excerpt::limit(&mut lines, 0, excerpt::PROPERTY);
         for line in &lines {
-            // A line with a property's name gets the source location. The further indented ones below it get a colour.
+            // A line with a property's name gets the source location. The further indented ones below it do not.
             let _ = if line.text.starts_with("       ") {
-                writeln!(text, "{}", line.text.style(line.tone.style(style)))
+                writeln!(text, "{}", line.styled(style))
             } else {
-                writeln!(text, "{}{place}", line.text)
+                writeln!(text, "{}{place}", line.styled(style))
             };
         }
         if lines.iter().any(excerpt::is_cut) {

@@ -3,7 +3,7 @@
 
 use super::excerpt::Extent;
 use super::long_line;
-use super::partial_text::{self, MARKER, Marked};
+use super::partial_text::{self, MARKER, Marked, UNKNOWN_OPENING};
 use super::text::columns;
 use formwork_api::PropertyChange;
 use formwork_rules::is_invisible;
@@ -139,7 +139,8 @@ pub(super) fn has_long_json(value: &Value) -> bool {
 /// One line of a [`Marked`] multi-line string: as it is, or quoted if it would hide something.
 pub(super) fn line(text: &str) -> String {
     let looks_quoted = text.trim_start().starts_with('"') && text.ends_with('"') && !text.starts_with(' ');
-    let hides = Marked::pieces(text).any(|(is_marker, piece)| !is_marker && piece.chars().any(is_hidden));
+    let needs_escape = |piece: &str| piece.chars().any(is_hidden) || piece.contains(UNKNOWN_OPENING);
+    let hides = Marked::pieces(text).any(|(is_marker, piece)| !is_marker && needs_escape(piece));
     if looks_quoted || text.ends_with(' ') || hides {
         quoted(text)
     } else {
@@ -170,11 +171,12 @@ pub(super) fn reference(name: &str) -> String {
     name.split('"').map(escaped).collect::<Vec<_>>().join("\"")
 }
 
-/// Escapes quotes, backslashes and every character for which [`is_hidden`] holds.
+/// Escapes quotes, backslashes, every character for which [`is_hidden`] holds, and text that reads like an unknown value.
 fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    for letter in text.chars() {
+    for (at, letter) in text.char_indices() {
         match letter {
+            '(' if text[at..].starts_with(UNKNOWN_OPENING) => out.extend(letter.escape_unicode()),
             '"' | '\\' | '\n' | '\r' | '\t' => out.extend(letter.escape_default()),
             _ if is_hidden(letter) => out.extend(letter.escape_unicode()),
             _ => out.push(letter),

@@ -9,7 +9,11 @@ use std::borrow::Cow;
 pub(super) const PARTS: &str = "$parts";
 /// The key that is added to the placeholder of an unknown value if that will be secret.
 pub(super) const WILL_BE_SECRET: &str = "$will_be_secret";
-/// Begins a marker. It is escaped in values, so that none can pass for one.
+/// The kind of a part that stands for a reference of an output, whose value a plan does not have.
+pub(super) const VALUE_OF: &str = "value_of";
+/// Begins an unknown value, or the marker of an unknown part. It is escaped in values, so that none can pass for one.
+pub(super) const UNKNOWN_OPENING: &str = "(known after apply";
+/// Begins the marker of a part that is left out. It is escaped in values too.
 pub(super) const MARKER: char = '‹';
 /// Stands before and after each marker in a [`Marked`] string.
 pub(super) const FENCE: char = '\u{fdd0}';
@@ -69,14 +73,15 @@ impl Marked {
             return Some(Self::plain(text));
         }
         let part = |part: &Value| {
-            let marker = match ["text", "unknown", "secret"].map(|kind| part[kind].as_str()) {
+            let marker = match ["text", "unknown", VALUE_OF, "secret"].map(|kind| part[kind].as_str()) {
                 [Some(text), ..] => return Self::plain(text).into_owned(),
-                [_, Some(name), _] => format!("known after apply: {}", literal::reference(name)),
-                [_, _, Some("")] => "secret".to_owned(),
-                [_, _, Some(name)] => format!("secret: {}", literal::reference(name)),
-                _ => "not shown".to_owned(),
+                [_, Some(name), ..] => format!("{UNKNOWN_OPENING}: {})", literal::reference(name)),
+                [_, _, Some(name), _] => format!("(value of {})", literal::reference(name)),
+                [.., Some("")] => format!("{MARKER}secret›"),
+                [.., Some(name)] => format!("{MARKER}secret: {}›", literal::reference(name)),
+                _ => format!("{MARKER}not shown›"),
             };
-            format!("{FENCE}{MARKER}{marker}›{FENCE}")
+            format!("{FENCE}{marker}{FENCE}")
         };
         Some(Cow::Owned(value.get(PARTS)?.as_array()?.iter().map(part).collect()))
     }

@@ -1,15 +1,18 @@
 //! Formats a plan, the list of changes that an apply would make, and prints it on stderr.
 //!
 //! Each change has a title with its symbol, followed by its causes, its properties and its warnings.
+//!
+//! A `screen` is the width of the terminal that shows the plan. A pipe or a file has none, and gets unbroken lines.
 
 use super::condensed::{self, FieldDifference, SharedDifferences};
 use super::excerpt::{self, Extent};
 use super::plan_summary::{self, Coverage, Summary, TargetChange};
-use super::value_diff::{self, Entry};
-use super::{literal, object_id, partial_text, releases};
+use super::plan_targets::TargetsInUse;
+use super::value_diff::{self, Entry, Space, Tone};
+use super::{literal, object_id, output_references, partial_text, releases, wrap};
 use crate::error::SourceText;
 use crate::ui::style::Styles;
-use crate::ui::text::{columns, listed};
+use crate::ui::text::{columns, listed, terminal_width};
 use formwork_api::view::{self, Plan};
 use formwork_api::{
     CauseKind, InnerChange, PlanDiff, PropertyChange, SettingChange, ShownAction, SourcePlace,
@@ -20,8 +23,9 @@ use formwork_model::MODULE_TYPE;
 use formwork_rules::ObjectAddress;
 use owo_colors::{OwoColorize as _, Style};
 use serde_json::Value;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::fmt::Write as _;
+use std::io::stderr;
 
 /// With more creates than this, their properties are left out.
 const MAX_DETAILED_CREATES: usize = 50;
@@ -33,6 +37,12 @@ const PLACE_COLUMN: usize = 61;
 const INDENT: usize = 6;
 /// The columns for the names of the attributes that are known only after the apply.
 const UNKNOWN_NAMES_WIDTH: usize = 60;
+/// The columns that the rest of their line takes.
+const UNKNOWN_LINE_REST: usize = INDENT + " and 99 more  (known after apply)".len();
+/// The further indentation of the changes inside a module.
+const INNER_INDENT: usize = 4;
+/// The least space before a source location.
+const PLACE_GAP: usize = 3;
 
 /// The keys of the metadata of a forma's resource, and the properties that set them.
 const ANNOTATIONS: [(&str, &str); 3] =
@@ -65,37 +75,76 @@ pub(crate) struct Options<'a> {
     pub(crate) all_properties: bool,
 }
 
+/// The parts of a plan's text that depend on its command and its reader.
+#[derive(Clone, Copy)]
+struct Frame {
+    coverage: Coverage,
+    screen: Option<usize>,
+    shows_hash: bool,
+}
+
+impl Frame {
+    /// The frame of a whole plan. A script may read its hash, but a person has no use for it.
+    fn new(screen: Option<usize>) -> Self {
+        Self { coverage: Coverage::Everything, screen, shows_hash: screen.is_none() }
+    }
+}
+
+/// The way in which the properties of a change are listed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Listing {
+    /// Each old value with its new one.
+    Differences,
+    /// The values of a new object.
+    New,
+    /// The arguments of a read or of an action.
+    Arguments,
+}
+
+impl Listing {
+    fn of(action: &ShownAction) -> Self {
+        match action {
+            ShownAction::Create => Self::New,
+            _ if action.as_str() == INVOKE => Self::Arguments,
+            _ => Self::Differences,
+        }
+    }
+}
+
 /// Prints a plan with its summary.
 pub(crate) fn print(planned: &Plan, options: Options<'_>) {
     print_changes(planned, options);
     print_summary(planned);
 }
 
-/// Prints a plan that has not compared the outputs, with its summary. Returns whether it changes anything.
+/// Prints a plan that has not compared the outputs, with its summary and the hash that `--plan-hash` and `apply-plan`
+/// take. Returns whether it changes anything.
 pub(crate) fn print_of_resources(planned: &Plan, options: Options<'_>) -> bool {
-    let changed = print_in_parts(planned, options, Coverage::Resources);
+    let frame = Frame { coverage: Coverage::Resources, screen: terminal_width(stderr()), shows_hash: true };
+    let changed = print_in_parts(planned, options, frame);
     print_summary(planned);
     changed
 }
 
 /// Prints a plan without its summary, and returns whether it changes anything.
 pub(crate) fn print_changes(planned: &Plan, options: Options<'_>) -> bool {
-    print_in_parts(planned, options, Coverage::Everything)
+    print_in_parts(planned, options, Frame::new(terminal_width(stderr())))
 }
 
 /// Prints the counts of a plan, and names the objects that it deletes or replaces.
 pub(crate) fn print_summary(planned: &Plan) {
-    super::write(format_args!("{}", Summary::of(planned).closing(Styles::new())));
+    let closing = Summary::of(planned).closing(Styles::new());
+    super::write(format_args!("{}", wrap::lines(&closing, terminal_width(stderr()))));
 }
 
 /// Prints a plan without its summary, flushing the text whenever it grows long. Returns whether it changes anything.
-fn print_in_parts(planned: &Plan, options: Options<'_>, coverage: Coverage) -> bool {
+fn print_in_parts(planned: &Plan, options: Options<'_>, frame: Frame) -> bool {
     let write_if_long = |text: &mut String| {
         if text.len() > LONG_TEXT {
             super::write(format_args!("{}", std::mem::take(text)));
         }
     };
-    let (text, changed) = render_in_parts(planned, options, coverage, Styles::new(), write_if_long);
+    let (text, changed) = render_in_parts(planned, options, frame, Styles::new(), write_if_long);
     super::write(format_args!("{text}"));
     changed
 }
@@ -254,15 +303,20 @@ impl Change<'_> {
 }
 
 /// The plan as text without its summary, and whether it changes anything. Unchanged resources are counted, not listed.
-pub(super) fn render(planned: &Plan, options: Options<'_>, style: Styles) -> (String, bool) {
-    render_in_parts(planned, options, Coverage::Everything, style, |_| {})
+pub(super) fn render(
+    planned: &Plan,
+    options: Options<'_>,
+    style: Styles,
+    screen: Option<usize>,
+) -> (String, bool) {
+    render_in_parts(planned, options, Frame::new(screen), style, |_| {})
 }
 
 /// Like [`render`], but `drain` may take the text so far after each change.
 fn render_in_parts(
     planned: &Plan,
     options: Options<'_>,
-    coverage: Coverage,
+    frame: Frame,
     style: Styles,
     drain: impl Fn(&mut String),
 ) -> (String, bool) {
@@ -274,16 +328,14 @@ fn render_in_parts(
     };
     let shown: Vec<&Change<'_>> = all.iter().filter(is_listed).collect();
     let creates = shown.iter().filter(|change| change.action() == ShownAction::Create).count();
-    let resources = all.iter().filter(|change| change.0.stack.as_deref() != Some(TARGET_STACK));
-    let targets: BTreeSet<&String> = resources
-        .flat_map(|change| change.0.details.target.iter().chain(&change.0.details.new_target))
-        .collect();
     let mut page = PlanText {
-        text: summary.heading(coverage, style),
+        text: wrap::lines(&summary.heading(frame.coverage, style), frame.screen),
         source: options.source,
         style,
         names_stacks: summary.stacks.len() > 1,
-        names_targets: targets.len() > 1,
+        targets: TargetsInUse::of(planned),
+        screen: frame.screen,
+        margin: 0,
         lists_creates: options.all_properties || creates <= MAX_DETAILED_CREATES,
         extent: if options.all_properties { Extent::Whole } else { Extent::Excerpt },
         is_cut: false,
@@ -310,8 +362,7 @@ fn render_in_parts(
         page.write_setting(setting);
     }
     // The hooks and the lookups follow the changes, and then the notes on the plan as a whole.
-    let mut text = page.text
-        + &releases::render(planned, style)
+    let mut text = releases::render(planned, style)
         + &super::hooks::render(&planned.hooks)
         + &super::lookups::render(&planned.lookups, options.all_properties);
     if !page.lists_creates {
@@ -330,7 +381,8 @@ fn render_in_parts(
     if planned.restores && summary.changes_anything() {
         text.push_str("\nIf a step fails, the apply is undone (--on-failure restore).\n");
     }
-    if let Some(hash) = &planned.plan_hash {
+    let mut text = page.text + &wrap::lines(&text, frame.screen);
+    if let Some(hash) = planned.plan_hash.as_ref().filter(|_| frame.shows_hash) {
         let _ = writeln!(text, "\nplan hash: {}", hash.style(style.quiet));
     }
     for denied in &planned.unauthorized_actions {
@@ -390,8 +442,10 @@ struct PlanText<'a> {
     style: Styles,
     /// Whether each change names its stack, because the plan changes several.
     names_stacks: bool,
-    /// Whether each change names its target, because the plan has several.
-    names_targets: bool,
+    targets: TargetsInUse<'a>,
+    screen: Option<usize>,
+    /// The indentation that is added to the lines afterwards.
+    margin: usize,
     /// Whether the properties of new resources are shown.
     lists_creates: bool,
     extent: Extent,
@@ -419,10 +473,9 @@ impl PlanText<'_> {
         let action = change.action();
         let details = &change.0.details;
         let mut text = String::new();
-        let is_implied = matches!(action, ShownAction::Create | ShownAction::Update | ShownAction::Read)
-            && !self.names_targets
-            && !details.has_other_targets;
-        if !is_implied && let Some(target) = &details.target {
+        if let Some(target) = &details.target
+            && self.targets.is_ambiguous(change.0)
+        {
             let _ = write!(text, "   at target {target}");
         }
         if let Some(target) = &details.new_target {
@@ -460,7 +513,7 @@ impl PlanText<'_> {
         }
         let settings = change.settings();
         let settings = settings.iter().map(|setting| (format!("({})", clean(&setting.name)), setting));
-        self.write_properties(&settings.collect::<Vec<_>>(), false);
+        self.write_properties(&settings.collect::<Vec<_>>(), Listing::Differences);
         for warning in &change.0.details.warnings {
             self.write_note(&format!("warning: {warning}"), self.style.warning);
         }
@@ -522,7 +575,7 @@ impl PlanText<'_> {
         if action == ShownAction::Read {
             self.write_arguments(named);
         } else {
-            self.write_properties(&named, action == ShownAction::Create);
+            self.write_properties(&named, Listing::of(&action));
         }
         if let Some(summary) = summary {
             self.write_note(&summary, Style::new());
@@ -541,12 +594,12 @@ impl PlanText<'_> {
     fn write_arguments(&mut self, mut arguments: Vec<(String, &PropertyChange)>) {
         let declared: Vec<_> =
             arguments.iter().filter(|(_, argument)| argument.after.is_some()).cloned().collect();
-        self.write_properties(&declared, true);
+        self.write_properties(&declared, Listing::Arguments);
         let was_read = arguments.iter().any(|(_, argument)| argument.before.is_some());
         arguments.retain(|(_, argument)| argument.before != argument.after && !is_computed(argument));
         if was_read && !arguments.is_empty() {
             self.write_note("changed since the last read:", self.style.strong);
-            self.write_properties(&arguments, false);
+            self.write_properties(&arguments, Listing::Differences);
         }
     }
 
@@ -561,27 +614,26 @@ impl PlanText<'_> {
         }
         // Write into an empty buffer, so that the lines can be indented afterwards.
         let outer = std::mem::take(&mut self.text);
+        self.margin = INNER_INDENT;
         self.is_spaced = false;
         let action = ShownAction::from(change.action.as_str());
         if action == ShownAction::Forget {
             title.push_str("   leaves the state; the object is kept");
         }
-        // The place lines up with those of resources, despite the deeper indent.
-        title += &self.place(8 + columns(&clean(&title)), change.place.as_ref());
-        self.write_title(&action, &title, None);
-        let is_new = action == ShownAction::Create;
+        self.write_title(&action, &title, change.place.as_ref());
         let named: Vec<_> =
             change.properties.iter().map(|property| (literal::name(&property.name), property)).collect();
         if action == ShownAction::Read {
             self.write_arguments(named);
         } else if action == ShownAction::Delete {
             self.write_old_values(&named);
-        } else if !is_new || self.lists_creates {
-            self.write_properties(&named, is_new || change.action == INVOKE);
+        } else if action != ShownAction::Create || self.lists_creates {
+            self.write_properties(&named, Listing::of(&action));
         }
+        self.margin = 0;
         let inner = std::mem::replace(&mut self.text, outer);
         for line in inner.lines() {
-            let _ = writeln!(self.text, "    {line}");
+            let _ = writeln!(self.text, "{:INNER_INDENT$}{line}", "");
         }
     }
 
@@ -590,15 +642,25 @@ impl PlanText<'_> {
         let width = value_diff::name_width(attributes.iter().map(|(name, _)| name.as_str()));
         for (name, attribute) in attributes {
             let Some(value) = &attribute.before else { continue };
-            for line in value_diff::added(name, value, INDENT, width, self.extent) {
+            for line in self.whole_value(name, value, width, Tone::Removed) {
                 self.is_cut |= excerpt::is_cut(&line);
                 let _ = writeln!(self.text, "{}", line.styled(self.style));
             }
         }
     }
 
+    /// The lines of a value that is shown without another. Those of a document, below its name, have the `tone`.
+    fn whole_value(&self, name: &str, value: &Value, width: usize, tone: Tone) -> Vec<value_diff::Line> {
+        let mut lines = value_diff::added(name, value, INDENT, width, self.space());
+        for line in lines.iter_mut().skip(1) {
+            line.tone = tone;
+        }
+        lines
+    }
+
     /// Writes a change to something other than a resource, such as a stack's description or policy.
-    fn write_setting(&mut self, SettingChange { kind, stack, effect, change, .. }: &SettingChange) {
+    fn write_setting(&mut self, setting: &SettingChange) {
+        let SettingChange { kind, stack, effect, change, .. } = setting;
         let action = match (&change.before, &change.after) {
             (None, _) => ShownAction::Create,
             (_, None) => ShownAction::Delete,
@@ -617,9 +679,9 @@ impl PlanText<'_> {
         // For a policy that is added or removed, the effect makes the value redundant.
         self.is_spaced = effect.is_none() || action == ShownAction::Update;
         if self.is_spaced {
-            let mut change = change.clone();
+            let mut change = output_references::marked(setting);
             change.place = None;
-            self.write_properties(&[("value".to_owned(), &change)], action == ShownAction::Create);
+            self.write_properties(&[("value".to_owned(), &change)], Listing::of(&action));
         }
     }
 
@@ -638,18 +700,20 @@ impl PlanText<'_> {
             self.text.push('\n');
         }
         let indent = 3 - symbol.chars().count();
-        let title = clean(title);
-        let place = self.place(4 + columns(&title), place);
-        let _ = writeln!(self.text, "{:indent$}{} {title}{place}", "", symbol.style(tone));
+        let line = format!("{:indent$}{} {}", "", symbol.style(tone), clean(title));
+        let line = self.with_place(wrap::lines(&line, self.room()), place);
+        let _ = writeln!(self.text, "{line}");
     }
 
     /// Writes an indented line below a title.
     fn write_note(&mut self, note: &str, tone: Style) {
-        let _ = writeln!(self.text, "{:INDENT$}{}", "", clean(note).style(tone));
+        let line = format!("{:INDENT$}{}", "", clean(note).style(tone));
+        let line = wrap::lines(&line, self.room());
+        let _ = writeln!(self.text, "{line}");
     }
 
     /// Writes the differences of properties. If several are only known after the apply, they share one line.
-    fn write_properties(&mut self, properties: &[(String, &PropertyChange)], is_new: bool) {
+    fn write_properties(&mut self, properties: &[(String, &PropertyChange)], listing: Listing) {
         let unknown: Vec<&str> = properties
             .iter()
             .filter(|(_, property)| is_computed(property))
@@ -665,42 +729,71 @@ impl PlanText<'_> {
             // An attachment is replaced with its object, although the name that it has stays the same.
             let only_follows = before == after && !property.forces_replacement.is_empty();
             let lines = match after {
-                Some(value) if is_new || only_follows => {
-                    value_diff::added(name, value, INDENT, width, self.extent)
+                Some(value) if listing == Listing::New => self.whole_value(name, value, width, Tone::Added),
+                Some(value) if listing == Listing::Arguments || only_follows => {
+                    self.whole_value(name, value, width, Tone::Plain)
                 }
                 _ => value_diff::changed(
                     Entry { name, before, after, unordered: property.unordered },
                     INDENT,
                     width,
-                    self.extent,
+                    self.space(),
                 ),
             };
             self.is_cut |= lines.iter().any(excerpt::is_cut);
-            for (at, mut line) in lines.into_iter().enumerate() {
+            for (at, line) in lines.iter().enumerate() {
+                let mut line = line.styled(self.style);
                 if at == 0 {
-                    line.text += &forces_replacement(property);
-                    line.text += &self.place(columns(&line.text), property.place.as_ref());
+                    line = self.with_place(self.with_replacement(line, property), property.place.as_ref());
                 }
-                let _ = writeln!(self.text, "{}", line.styled(self.style));
+                let _ = writeln!(self.text, "{line}");
             }
         }
         if shares_line {
+            let room = self.room().map_or(usize::MAX, |room| room.saturating_sub(UNKNOWN_LINE_REST));
             let names = match self.extent {
                 Extent::Whole => unknown.join(", "),
-                Extent::Excerpt => listed(&unknown, UNKNOWN_NAMES_WIDTH),
+                Extent::Excerpt => listed(&unknown, room.min(UNKNOWN_NAMES_WIDTH)),
             };
             self.write_note(&format!("{names}  (known after apply)"), Style::new());
         }
     }
 
-    /// A source location with the padding that aligns it after `used` columns.
-    fn place(&self, used: usize, place: Option<&SourcePlace>) -> String {
-        let Some(place) = place else { return String::new() };
+    /// The columns that a line may take on the screen.
+    fn room(&self) -> Option<usize> {
+        self.screen.map(|screen| screen.saturating_sub(self.margin))
+    }
+
+    fn space(&self) -> Space {
+        let columns = self.room().map_or(literal::WIDTH, |room| room.min(literal::WIDTH));
+        Space { extent: self.extent, columns }
+    }
+
+    /// A property's first line, with the note that its change replaces the object. Only the note is ever broken.
+    fn with_replacement(&self, line: String, property: &PropertyChange) -> String {
+        let Some(note) = forces_replacement(property) else { return line };
+        let joined = format!("{line}   {note}");
+        if self.room().is_none_or(|room| wrap::visible_columns(&joined) <= room) {
+            return joined;
+        }
+        format!("{line}\n{}", wrap::lines(&format!("{:INDENT$}  {note}", ""), self.room()))
+    }
+
+    /// A text with a source location in its column. To fit the screen, that moves left, or else to the next line.
+    fn with_place(&self, text: String, place: Option<&SourcePlace>) -> String {
+        let Some(place) = place else { return text };
         let Some(file) = self.source.map(|source| source.name.as_str()).or(place.file.as_deref()) else {
-            return String::new();
+            return text;
         };
-        let padding = PLACE_COLUMN.saturating_sub(used).max(3);
-        format!("{:padding$}{}:{}", "", clean(file), place.line)
+        let place = format!("{}:{}", clean(file), place.line);
+        let used = wrap::visible_columns(text.rsplit('\n').next().unwrap_or_default());
+        let last_column = self.room().map_or(usize::MAX, |room| room.saturating_sub(columns(&place)));
+        let column = last_column.min(PLACE_COLUMN - self.margin);
+        if used + PLACE_GAP > last_column {
+            return format!("{text}\n{:column$}{place}", "");
+        }
+        let padding = column.saturating_sub(used).max(PLACE_GAP);
+        format!("{text}{:padding$}{place}", "")
     }
 }
 
@@ -715,12 +808,12 @@ fn is_computed(property: &PropertyChange) -> bool {
         && property.after.as_ref().is_some_and(is_bare)
 }
 
-/// The suffix that marks a property whose change replaces the object; empty for any other.
-fn forces_replacement(property: &PropertyChange) -> String {
+/// The note on a property whose change replaces the object.
+fn forces_replacement(property: &PropertyChange) -> Option<String> {
     match property.forces_replacement.as_slice() {
-        [] => String::new(),
-        [path] if *path == property.name => "   forces replacement".to_owned(),
-        paths => format!("   forces replacement: {}", clean(&paths.join(", "))),
+        [] => None,
+        [path] if *path == property.name => Some("forces replacement".to_owned()),
+        paths => Some(format!("forces replacement: {}", clean(&paths.join(", ")))),
     }
 }
 
@@ -731,7 +824,7 @@ mod tests {
 
     fn text(planned: &Value, options: Options<'_>) -> String {
         let planned = view::decode(planned).expect("a plan");
-        anstream::adapter::strip_str(&render(&planned, options, Styles::new()).0).to_string()
+        anstream::adapter::strip_str(&render(&planned, options, Styles::new(), None).0).to_string()
     }
 
     fn at(line: u32) -> Value {
@@ -774,7 +867,7 @@ mod tests {
             json!({ "logical_id": "a", "resource_type": "T", "action": "update", "properties": [size] });
         let planned = view::decode(&json!({ "changes": [update] })).expect("a plan");
         let style = Styles::new();
-        let (text, _) = render(&planned, Options::default(), style);
+        let (text, _) = render(&planned, Options::default(), style, None);
         assert!(
             text.contains(&format!("size  {} → {}\n", "1".style(style.error), "2".style(style.done))),
             "{text:?}"
@@ -795,9 +888,61 @@ mod tests {
         assert!(plan(json!([replace])).contains("± T  moved   at target eu → us\n"));
         let mut delete = change("scratch", "delete", "eu");
         delete["physical_resource_id"] = "customers.csv".into();
-        assert!(plan(json!([delete])).contains("- T  scratch   at target eu   id customers.csv\n"));
+        assert!(plan(json!([delete])).contains("- T  scratch   id customers.csv\n"));
         delete["inner_changes"] = json!([{ "address": "aws_vpc.main", "action": "delete", "id": "vpc-1" }]);
-        assert!(plan(json!([delete])).contains("at target eu\n      - aws_vpc.main   id vpc-1\n"));
+        assert!(plan(json!([delete])).contains("scratch\n      - aws_vpc.main   id vpc-1\n"));
+        assert!(plan(json!([delete, change("old", "no-op", "us")])).contains("scratch   at target eu\n"));
+    }
+
+    #[test]
+    fn the_targets_of_other_plugins_are_no_reason_to_name_one() {
+        let change = |type_name, target| json!({"stack": "s", "logical_id": "a", "resource_type": type_name, "action": "update", "target": target, "has_other_targets": true});
+        let changes =
+            [change("AWS::S3::Bucket", "aws"), change("PG::Server::Role", "db"), change(MODULE_TYPE, "aws")];
+        let shown = text(&json!({ "changes": changes }), Options::default());
+        assert!(shown.contains("Bucket  a\n") && shown.contains("Role  a\n"), "{shown}");
+        assert!(shown.contains(&format!("{MODULE_TYPE}  a   at target aws\n")), "{shown}");
+    }
+
+    #[test]
+    fn a_plan_fits_80_columns() {
+        let mut nested = at(94);
+        nested["file"] = "modules/storage/buckets.pkl".into();
+        let rule =
+            json!({ "actions": ["s3:GetObject", "s3:PutObject"], "resources": ["arn:aws:s3:::assets/*"] });
+        let outputs = ["arn", "bucket_domain_name", "bucket_region", "hosted_zone_id", "id", "tags_all"];
+        let planned = json!({
+            "changes": [
+                {"stack": "shop-production", "logical_id": "assets", "resource_type": "TFAWS::S3::Bucket", "action": "create",
+                 "target": "aws", "place": nested, "outputs": outputs, "properties": [{"name": "rule", "after": rule}]},
+                {"stack": "shop-production", "logical_id": "assets-encryption", "action": "replace", "target": "aws", "place": nested,
+                 "resource_type": "TFAWS::S3::BucketServerSideEncryptionConfiguration",
+                 "properties": [{"name": "bucket", "before": "shop-production-files", "after": "shop-production-assets",
+                    "forces_replacement": ["bucket"], "place": at(96)}]},
+                {"stack": "shop-production", "logical_id": "customers", "resource_type": "POSTGRES::Database::Table", "action": "update",
+                 "target": "db", "place": at(40),
+                 "warnings": ["drops the column email and its data, which no later apply or rollback can bring back"]},
+                {"stack": "shop-production", "logical_id": "network", "resource_type": MODULE_TYPE, "action": "delete", "target": "aws",
+                 "inner_changes": [{"address": "aws_route_table_association.private[\"eu-central-1a\"]", "action": "delete", "id": "rtbassoc-0123456789abcdef0"}]},
+                {"stack": "shop-production", "logical_id": "reader", "resource_type": "POSTGRES::Server::Role", "action": "no-op", "target": "db"},
+            ],
+            "plan_hash": "abc",
+        });
+        let planned = view::decode(&planned).expect("a plan");
+        let (changes, _) = render(&planned, Options::default(), Styles::new(), Some(80));
+        let shown = changes + &wrap::lines(&Summary::of(&planned).closing(Styles::new()), Some(80));
+        let shown = anstream::adapter::strip_str(&shown).to_string();
+        assert!(shown.lines().all(|line| columns(line) <= 80) && !shown.contains("hash"), "{shown}");
+        insta::assert_snapshot!(shown);
+    }
+
+    #[test]
+    fn the_lines_of_a_new_document_have_the_colour_of_added_ones() {
+        let create = json!({"logical_id": "a", "resource_type": "T", "action": "create", "diff": {"desired": {"policy": "one\ntwo"}}});
+        let planned = view::decode(&json!({ "changes": [create] })).expect("a plan");
+        let style = Styles::new();
+        let (text, _) = render(&planned, Options::default(), style, None);
+        assert!(text.contains(&"        two".style(style.done).to_string()), "{text:?}");
     }
 
     #[test]
@@ -868,7 +1013,7 @@ mod tests {
             { "logical_id": "new", "resource_type": "t", "action": "create", "properties": [
                 { "name": "policy", "after": unknown, "partial_texts": { "": policy } },
                 { "name": "zone", "after": unknown, "partial_texts": { "": [{ "unknown": "s/a.zones.split(\",\").at(0)" }] } },
-                { "name": "forged", "after": "‹known after apply: s/bucket.arn›" },
+                { "name": "forged", "after": "(known after apply: s/bucket.arn) ‹secret›" },
             ]},
             { "logical_id": "old", "resource_type": "t", "action": "update", "properties": [
                 { "name": "config", "before": "a\nb\narn = 1\n", "after": unknown,
@@ -913,7 +1058,7 @@ mod tests {
     fn a_replacement_has_the_colour_of_a_delete() {
         let planned = json!({ "changes": [{"logical_id": "a", "resource_type": "t", "action": "replace"}] });
         let style = Styles::new();
-        let (text, _) = render(&view::decode(&planned).expect("a plan"), Options::default(), style);
+        let (text, _) = render(&view::decode(&planned).expect("a plan"), Options::default(), style, None);
         assert!(text.contains(&"±".style(style.error).to_string()), "{text:?}");
     }
 

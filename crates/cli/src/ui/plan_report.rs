@@ -2,7 +2,8 @@
 
 use super::plan_summary::Summary;
 use super::style::Styles;
-use super::{json, plan, plan_stacks};
+use super::text::terminal_width;
+use super::{json, plan, plan_stacks, wrap};
 use crate::args::PlanFormat;
 use anstream::adapter::strip_str;
 use formwork_api::Detail;
@@ -29,12 +30,17 @@ pub(crate) fn print(
     options: plan::Options<'_>,
     format: PlanFormat,
 ) -> io::Result<bool> {
-    let (text, changed) = plan::render(&planned.plan, options, Styles::new());
+    let screen = match format {
+        PlanFormat::Text => terminal_width(io::stdout()),
+        PlanFormat::Markdown => None,
+    };
+    let (text, changed) = plan::render(&planned.plan, options, Styles::new(), screen);
     let is_coloured = anstream::AutoStream::choice(&io::stdout()) != anstream::ColorChoice::Never;
     let summary = Summary::of(&planned.plan);
+    let closing = || wrap::lines(&summary.closing(Styles::new()), screen);
     json::print_text(&match format {
-        PlanFormat::Text if is_coloured => text + &summary.closing(Styles::new()),
-        PlanFormat::Text => strip_str(&(text + &summary.closing(Styles::new()))).to_string(),
+        PlanFormat::Text if is_coloured => text + &closing(),
+        PlanFormat::Text => strip_str(&(text + &closing())).to_string(),
         PlanFormat::Markdown => markdown(planned, &summary, &strip_str(&text).to_string()),
     })?;
     Ok(changed)

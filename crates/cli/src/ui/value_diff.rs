@@ -83,6 +83,20 @@ pub(super) struct Entry<'a> {
     pub(super) unordered: bool,
 }
 
+/// The space that a value may take.
+#[derive(Clone, Copy)]
+pub(super) struct Space {
+    pub(super) extent: Extent,
+    /// The width at which an object or a list is broken into lines.
+    pub(super) columns: usize,
+}
+
+impl From<Extent> for Space {
+    fn from(extent: Extent) -> Self {
+        Self { extent, columns: WIDTH }
+    }
+}
+
 /// The width of the column that holds these names.
 pub(crate) fn name_width<'a>(names: impl Iterator<Item = &'a str>) -> usize {
     names.map(columns).filter(|width| *width <= NAME_WIDTH).max().unwrap_or(0)
@@ -94,21 +108,27 @@ pub(crate) fn created(name: &str, value: &Value, indent: usize, width: usize) ->
 }
 
 /// The lines of a property of a new resource.
-pub(super) fn added(name: &str, value: &Value, indent: usize, width: usize, extent: Extent) -> Vec<Line> {
-    let mut lines = DiffWriter { all: Vec::new(), extent };
+pub(super) fn added(
+    name: &str,
+    value: &Value,
+    indent: usize,
+    width: usize,
+    space: impl Into<Space>,
+) -> Vec<Line> {
+    let mut lines = DiffWriter::new(space.into());
     lines.push_all(
         Tone::Plain,
         indent,
         "",
-        block(&padded(name, width), value, WIDTH.saturating_sub(indent), extent),
+        block(&padded(name, width), value, lines.columns.saturating_sub(indent), lines.extent),
     );
     lines.limit(0, excerpt::PROPERTY);
     lines.all
 }
 
 /// The lines of a property that changes; the first has its name.
-pub(super) fn changed(entry: Entry<'_>, indent: usize, width: usize, extent: Extent) -> Vec<Line> {
-    let mut lines = DiffWriter { all: Vec::new(), extent };
+pub(super) fn changed(entry: Entry<'_>, indent: usize, width: usize, space: impl Into<Space>) -> Vec<Line> {
+    let mut lines = DiffWriter::new(space.into());
     lines.write_entry(entry, indent, width);
     lines.limit(0, excerpt::PROPERTY);
     lines.all
@@ -157,9 +177,14 @@ fn runs<T: std::hash::Hash + Ord>(old: &[T], new: &[T]) -> Vec<(bool, Range<usiz
 struct DiffWriter {
     all: Vec<Line>,
     extent: Extent,
+    columns: usize,
 }
 
 impl DiffWriter {
+    fn new(space: Space) -> Self {
+        Self { all: Vec::new(), extent: space.extent, columns: space.columns }
+    }
+
     /// Adds one indented line. In an excerpt, a long line loses its middle.
     fn push(&mut self, tone: Tone, indent: usize, text: &str) {
         let line = Line::new(tone, format!("{:indent$}{text}", "").trim_end_matches(' ').to_owned());
@@ -249,7 +274,7 @@ impl DiffWriter {
             }
             _ => {}
         }
-        let room = WIDTH.saturating_sub(indent + columns(&lead));
+        let room = self.columns.saturating_sub(indent + columns(&lead));
         let side = |value: Option<&Value>| {
             value.map_or(Some("(not set)".to_owned()), |present| fitting(present, room))
         };
@@ -260,7 +285,7 @@ impl DiffWriter {
             return self.write_arrow(indent, &lead, &old, &new);
         }
         self.push(Tone::Plain, indent, &heading);
-        let room = WIDTH.saturating_sub(indent + 4);
+        let room = self.columns.saturating_sub(indent + 4);
         let [old, new] = [before, after]
             .map(|value| value.map(|present| block("", present, room, self.extent)).unwrap_or_default());
         self.write_swap(indent + 2, old, new);
@@ -340,7 +365,7 @@ impl DiffWriter {
 
     /// Writes the members that differ, then those that are removed or added, and the number of unchanged ones.
     fn write_object(&mut self, old: &Map<String, Value>, new: &Map<String, Value>, indent: usize) {
-        let room = WIDTH.saturating_sub(indent + 2);
+        let room = self.columns.saturating_sub(indent + 2);
         let extent = self.extent;
         let only = |own: &Map<String, Value>, other: &Map<String, Value>| -> Vec<String> {
             let alone = own.iter().filter(|(key, _)| !other.contains_key(*key));
@@ -392,7 +417,7 @@ impl DiffWriter {
 
     /// Elements that take the place of others. Large ones that correspond to each other are compared part by part.
     fn write_elements(&mut self, mut removed: &[&Value], mut added: &[(usize, &Value)], indent: usize) {
-        let room = WIDTH.saturating_sub(indent + 2);
+        let room = self.columns.saturating_sub(indent + 2);
         let extent = self.extent;
         // Pair the leading elements for as long as they are long strings, or too large for one line.
         while let ([old, other_old @ ..], [(at, new), other_new @ ..]) = (removed, added)

@@ -8,6 +8,8 @@ import { codePoint } from "./format.js";
 const WIDTH = 72;
 /** Characters that are invisible, pass for a space, join their neighbour or begin a marker. */
 const HIDDEN = /(?! )[\p{C}\p{Z}\p{Grapheme_Extend}\p{Default_Ignorable_Code_Point}\u1100-\u11ff\u2800\ufffc‹]/gu;
+/** The start of a text that would pass for an unknown value. */
+const FORGED = /\((?=known after apply)/g;
 /** Stands around each marker in a marked string. */
 const FENCE = "\ufdd0";
 /** @type {Record<string, string>} */
@@ -51,7 +53,11 @@ export function canonical(value) {
 export const same = (one, other) => one === other || canonical(one) === canonical(other);
 
 /** @param {string} text */
-const escaped = (text) => text.replace(/["\\\n\r\t]/g, (letter) => ESCAPES[letter]).replace(HIDDEN, codePoint);
+const escaped = (text) =>
+  text
+    .replace(/["\\\n\r\t]/g, (letter) => ESCAPES[letter])
+    .replace(HIDDEN, codePoint)
+    .replace(FORGED, codePoint);
 
 /** @param {string} text */
 const reference = (text) => text.split('"').map(escaped).join('"');
@@ -62,10 +68,10 @@ const unmarked = (text) => text.replaceAll(FENCE, `${FENCE}‹U+FDD0›${FENCE}`
 /** @param {{text?: string, unknown?: string, secret?: string}} part */
 function markedPart({ text, unknown, secret }) {
   if (text !== undefined) return unmarked(text);
-  let marker = "not shown";
-  if (unknown !== undefined) marker = `known after apply: ${reference(unknown)}`;
-  else if (secret !== undefined) marker = secret ? `secret: ${reference(secret)}` : "secret";
-  return `${FENCE}‹${marker}›${FENCE}`;
+  let marker = "‹not shown›";
+  if (unknown !== undefined) marker = `(known after apply: ${reference(unknown)})`;
+  else if (secret !== undefined) marker = secret ? `‹secret: ${reference(secret)}›` : "‹secret›";
+  return `${FENCE}${marker}${FENCE}`;
 }
 
 /** A string, or a partly known one, with its markers fenced. @param {Json} value @returns {string | undefined} */
@@ -85,7 +91,7 @@ export const isMultiline = (value) => marked(value)?.slice(0, -1).includes("\n")
 /** One line of a marked string: as it is, or quoted if it would hide something. @param {string} text */
 export function line(text) {
   const pieces = text.split(FENCE);
-  const hides = pieces.some((piece, at) => at % 2 === 0 && piece.search(HIDDEN) >= 0);
+  const hides = pieces.some((piece, at) => at % 2 === 0 && (piece.search(HIDDEN) >= 0 || piece.search(FORGED) >= 0));
   return hides || text.endsWith(" ") || (text.startsWith('"') && text.endsWith('"')) ? quoted(text) : pieces.join("");
 }
 

@@ -41,6 +41,7 @@ export const ACTIONS = {
   setting: { symbol: "~", verb: "configure", tone: "grey" },
 };
 const REMOVALS = ["delete", "forget", "replace-cleanup", "replace-retained"];
+const MODULE_TYPE = "TERRAFORM::Module::Call";
 const ORDER = Object.keys(ACTIONS);
 
 /** @param {string} action */
@@ -205,6 +206,24 @@ function settingItem(setting, action) {
 /** `aws_subnet` of `module.vpc.aws_subnet.private["a"]`. @param {string} address */
 const innerType = (address) => address.replaceAll(/\[(?:"(?:[^"\\]|\\.)*"|\d+)\]/g, "").split(".").at(-2) ?? "";
 
+/** A test of whether a change could be at another target (`crates/cli/src/ui/plan_targets.rs`). @param {Plan} plan */
+function ambiguousTargets(plan) {
+  /** The targets of all resources, of each plugin and of each stack. @type {Map<string, Set<string>>} */
+  const targets = new Map();
+  const pluginOf = (/** @type {Change} */ change) => `plugin ${change.resource_type.split("::")[0]}`;
+  for (const change of plan.changes.filter((it) => it.stack !== "$targets")) {
+    for (const group of ["all", pluginOf(change), `stack ${change.stack}`]) {
+      const own = targets.get(group) ?? new Set();
+      for (const target of [change.target, change.new_target]) if (target) own.add(target);
+      targets.set(group, own);
+    }
+  }
+  const hasSeveral = (/** @type {string} */ group) => (targets.get(group)?.size ?? 0) > 1;
+  return (/** @type {Change} */ change) =>
+    hasSeveral(change.resource_type === MODULE_TYPE ? "all" : pluginOf(change)) ||
+    (Boolean(change.has_other_targets) && !hasSeveral(`stack ${change.stack}`));
+}
+
 /**
  * The entries of a plan, most destructive first, and their numbers by action.
  * @param {Plan} plan @param {Map<string, string>} policyTypes The types of shared policies, by name.
@@ -217,8 +236,7 @@ export function readPlan(plan, policyTypes) {
   /** @type {Loss[]} */
   const destroyed = [];
   let unchanged = 0;
-  const resources = plan.changes.filter((change) => change.stack !== "$targets");
-  const targets = new Set(resources.flatMap((change) => [change.target, change.new_target]).filter(Boolean));
+  const isAmbiguous = ambiguousTargets(plan);
   for (const change of plan.changes) {
     const action = change.shown_action;
     if (action === "no-op" || action === "record") {
@@ -243,7 +261,7 @@ export function readPlan(plan, policyTypes) {
       if (it.destroys) destroyed.push(it);
     }
     const stack = change.stack === "$targets" ? undefined : change.stack;
-    const isImplied = ["create", "update", "read"].includes(action) && targets.size < 2 && !change.has_other_targets;
+    const isImplied = !isAmbiguous(change);
     // A move names its targets in its note.
     const target = isImplied || action === "move" ? "" : [change.target, change.new_target].filter(Boolean).join(" → ");
     const groups = all.map((it) => it.action).toSorted(byDanger);

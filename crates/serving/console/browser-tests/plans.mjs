@@ -124,7 +124,7 @@ const PLANS = {
         properties: [
           { name: "policy", after: unknown, partial_texts: { "": policy } },
           { name: "zone", after: unknown, partial_texts: { "": [{ unknown: 's/a.zones.split(",").at(0)' }] } },
-          { name: "forged", after: "‹known after apply: s/bucket.arn›" },
+          { name: "forged", after: "(known after apply: s/bucket.arn) ‹secret›" },
         ],
       }),
       change("old", "t", "update", {
@@ -231,7 +231,7 @@ export const TESTS = {
     const plan = {
       changes: [
         change("one", "t", "replace", { target: "eu", new_target: "us" }),
-        change("network", "module", "update", { target: "eu", properties, inner_changes, destroys: true }),
+        change("network", "TERRAFORM::Module::Call", "update", { target: "eu", properties, inner_changes, destroys: true }),
       ],
       settings: [
         { kind: "policy", name: "short", after: { Type: "ttl" }, effect: "destroys each stack that uses it" },
@@ -241,7 +241,7 @@ export const TESTS = {
     };
     await showPlan(page, JSON.stringify(plan).replace(/"BIG(\d)"/g, "900719925474099$1"));
     assert.match(await page.locator(".destruction").innerText(), /deletes 1 resource.*aws_db_instance\.main.*destroys stack s/s);
-    for (const text of ["3 rules checked 1 change", "at target eu → us", "module · at target eu"])
+    for (const text of ["3 rules checked 1 change", "at target eu → us", "Call · at target eu"])
       await page.getByText(text).waitFor();
     assert.deepEqual(await page.locator("del").allInnerTexts(), ["9007199254740992", "2", '"bank"']);
     assert.deepEqual((await page.locator("ins").allInnerTexts()).slice(0, 2), ["9007199254740993", "5"]);

@@ -24,7 +24,7 @@ use crate::ui::hint;
 use crate::ui::machine::print;
 use crate::ui::progress::NextStep;
 use crate::ui::prompt::{answers_yes, is_attended};
-use crate::ui::{error, inventory as shown, plan, plan_report, plan_stacks, say};
+use crate::ui::{declared_values, error, inventory as shown, plan, plan_report, plan_stacks, say};
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{ErrorDetail, FormaCommand, Operation, ShownAction};
 
@@ -515,6 +515,7 @@ impl PlanWorkflow<'_> {
         for change in changes.into_iter().flatten() {
             result.plan.changes.push(decode(&change)?);
         }
+        declared_values::fill_in(&mut result.plan);
         Ok(result)
     }
 

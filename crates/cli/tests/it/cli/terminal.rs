@@ -148,6 +148,21 @@ fn on_terminal(home: &Home, columns: u16, arguments: &[&str]) -> String {
 }
 
 #[test]
+fn a_plan_fits_its_terminal_and_has_its_hash_only_where_that_is_needed() {
+    let home = Home::new();
+    home.write("a.json", many(1));
+    home.run(&["apply", "a.json", "--stack", "a-stack-with-a-long-name", "--yes"]).ok();
+    home.write("a.json", many(2));
+    let apply = ["apply", "a.json", "--stack", "a-stack-with-a-long-name", "--dry-run", "--color", "never"];
+    let seen = on_terminal(&home, 50, &apply);
+    assert!(seen.contains("1 to create ·\r\n    1 unchanged") && !seen.contains("plan hash"), "{seen}");
+    let piped = home.run(&apply).ok().shown();
+    assert!(piped.contains("1 to create · 1 unchanged") && piped.contains("\nplan hash: "), "{piped}");
+    let seen = on_terminal(&home, 50, &["plan-formation", "--template-file", "a.json", "--save"]);
+    assert!(seen.contains("plan hash: "), "{seen}");
+}
+
+#[test]
 fn the_live_view_never_wraps_a_line_that_it_will_take_away() {
     let home = Home::new();
     let template = many(24).replace("Memory0", &format!("Memory{}", "0".repeat(90)));

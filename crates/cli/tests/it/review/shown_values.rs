@@ -60,9 +60,11 @@ fn a_plan_shows_the_known_text_around_references_and_none_around_secrets() {
     let resources = format!(
         r#"a
 {B}
+new fs.File {{ label = "sum"; path = "sum"; content = formae.embed("sum = \(a.res.sha256);") }}
+new fs.File {{ label = "name"; path = "name"; content = a.res.path }}
 new fs.File {{ label = "policy"; path = "p.json"; content = formae.json(new Dynamic {{
   Version = "2012-10-17"
-  Statement {{ new {{ Effect = "Allow"; Action = "s3:GetObject"; Resource = "\(a.res.path)/*" }} }}
+  Statement {{ new {{ Effect = "Allow"; Action = "s3:GetObject"; Resource = "\(a.res.sha256)/*" }} }}
 }}) }}
 new fs.File {{ label = "script"; path = "s"; content = formae.base64("cat \(a.res.path.split(".").at(0))") }}
 new fs.File {{ label = "hidden"; path = "h"; secretContent = formae.value(formae.embed("canary \(a.res.path)")) }}"#
@@ -73,10 +75,10 @@ new fs.File {{ label = "hidden"; path = "h"; secretContent = formae.value(formae
     let declared = files.flat_map(str::lines).filter(|line| !line.ends_with("(known after apply)"));
     golden!("plan with partly known text", declared.collect::<Vec<_>>().join("\n"));
 
-    let line = r#""file = ‹known after apply: s/a.path›;""#;
+    let lines = [r#""file = a.txt;""#, r#""sum = (known after apply: s/a.sha256);""#, r#"content  "a.txt""#];
     for command in ["plan --format markdown", "apply --plan the.plan --simulate"] {
         let shown = run(&home, command).ok().shown();
-        assert!(shown.contains(line) && !shown.contains("canary"), "{shown}");
+        assert!(lines.iter().all(|line| shown.contains(line)) && !shown.contains("canary"), "{shown}");
     }
     let machine = run(&home, "plan --output-consumer machine").ok();
     assert!(!machine.stdout.contains("canary"), "{}", machine.stdout);
@@ -154,7 +156,7 @@ fn a_template_shows_the_text_of_a_sub_unless_its_property_is_secret() {
     home.write("site.yaml", TEMPLATE.replace("ROOT", &home.path().display().to_string()));
     let planned = run(&home, "plan site.yaml --name s").ok().shown();
     assert!(
-        planned.contains(r#""app:‹secret›@‹known after apply: A›""#) && !planned.contains("canary"),
+        planned.contains(r#""app:‹secret›@(known after apply: A)""#) && !planned.contains("canary"),
         "{planned}"
     );
 }
