@@ -62,7 +62,7 @@ pub(super) fn with_stand_ins<T>(
         Err(error) => return Err(error),
     };
     let mut found = Diagnostics::default();
-    for diagnostic in diagnostics.iter() {
+    for diagnostic in &diagnostics {
         let is_doubtful = diagnostic.severity == Severity::Error && may_depend_on_values(diagnostic, &map);
         found.push(if is_doubtful { as_warning(diagnostic) } else { diagnostic.clone() });
     }
