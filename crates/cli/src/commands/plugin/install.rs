@@ -75,12 +75,11 @@ async fn install_named(path: &Path, arguments: &PluginInstall) -> Result<(), Com
         project => project?,
     };
     let (data_dir, directory) = writable_directory()?;
-    let (prepared, published) = match &address {
-        Some(address) => unpack(download::named(address).await?, &directory)?,
-        None => {
-            let copied = PreparedPlugin::copy(path, arguments.program.as_deref(), &directory);
-            (copied.map_err(PluginError::from)?, PublishedArchives::new())
-        }
+    let (prepared, published) = if let Some(address) = &address {
+        unpack(download::named(address).await?, &directory)?
+    } else {
+        let copied = PreparedPlugin::copy(path, arguments.program.as_deref(), &directory);
+        (copied.map_err(PluginError::from)?, PublishedArchives::new())
     };
     let name = prepared.name.clone();
     let version = prepared.version.clone();
