@@ -16,14 +16,12 @@ use super::release::{Renderings, is_referable};
 use super::runs::{Runs, plain, unless_refused, unwritable};
 use super::situation::{Address, Checks, Derivation, FieldValue, Place, Situation};
 use formwork_core_model::{Json, sha256_hex};
-use formwork_secret::Redactor;
 use serde_json::json;
 
 /// The guesses that follow the stand-ins, if the chart fails with those.
 const GUESSES: [&str; 3] = ["1.0.0", "x://x:x@x.x:1/x?x=x,x x", "true"];
-/// The failure of a chart without a baseline.
-pub(super) const UNTRACEABLE: &str =
-    "a looked-up secret decides its objects, their names or its success, so it cannot be kept secret";
+/// The starts of those errors of Helm's YAML parser that quote nothing.
+const SYNTAX_ERRORS: [&str; 5] = ["line ", "did not find ", "could not find ", "found ", "mapping values "];
 
 impl Runs<'_> {
     /// Renders the chart with the situation's real values.
@@ -50,7 +48,9 @@ impl Runs<'_> {
             }
         }
         let hint = "set the value in `values`, or list its key in the live object's annotation `formwork/lookup-shows`";
-        Err(HelmError::from(UNTRACEABLE.to_owned()).hint(hint))
+        let message =
+            "a looked-up secret decides its objects, their names or its success, so it cannot be kept secret";
+        Err(HelmError::from(message.to_owned()).hint(hint))
     }
 
     /// Repeats such a rendering without the real values. Its generated and derived fields have no valid values.
@@ -102,26 +102,38 @@ impl Runs<'_> {
         }
         !is_spelled(address, &texts) || blind.is_some_and(|other| !is_spelled(&other, &texts))
     }
+}
 
-    /// A message of Helm, which may quote a real value in any form, with only the words that the chart itself has.
-    pub(super) fn without_real_values(&self, message: &str) -> String {
-        let mut secrets = Redactor::new();
-        for (_, value) in self.situation.revealed() {
-            secrets.add_json(&String::from_utf8_lossy(&value).into());
-        }
-        let message = secrets.redact(message);
-        // The place of the failure comes first.
-        let ends = ["): ", ">: ", ">:\n", ".yaml: "];
-        let start = ends.iter().filter_map(|end| Some(message.find(*end)? + end.len())).min().unwrap_or(0);
-        let texts = self.texts();
-        let mut shown = message[..start].to_owned();
-        for word in message[start..].split_inclusive([' ', '\n']) {
-            let bare = word.trim_matches(|letter: char| !letter.is_alphanumeric());
-            let is_known = bare == "secret" || texts.iter().any(|text| text.contains(bare));
-            shown.push_str(if is_known { word } else { "(secret) " });
-        }
-        shown
+/// A message of Helm, which may quote a real value in any form, cut after the place of the failure. Its reason stays only if
+/// that is a fixed text: one of the YAML parser, or a whole string in the chart's `texts`.
+pub(super) fn without_data(message: &str, texts: &[String]) -> String {
+    fn after_code(text: &str) -> Option<&str> {
+        Some(text.split_once(" at <")?.1.split_once(">:")?.1)
     }
+    let after = |start: &str, end: &str| {
+        let rest = message.strip_prefix("`helm template` failed: ")?.strip_prefix(start)?;
+        Some(rest.split_once(end)?.1)
+    };
+    let (reason, is_fixed) = if let Some(own) = after("execution error at (", "): ") {
+        let literals = [json!(own).to_string(), format!("`{own}`")];
+        (own, texts.iter().any(|text| literals.iter().any(|literal| text.contains(literal))))
+    } else if let Some(reason) = after("YAML parse error on ", ": ") {
+        let problem = reason.strip_prefix("error converting YAML to JSON: yaml: ").unwrap_or_default();
+        (reason, SYNTAX_ERRORS.iter().any(|start| problem.starts_with(start)))
+    } else if let Some(mut rest) = after("", "executing \"").and_then(after_code) {
+        // Each `include` adds a place. The places within `tpl` are in its argument.
+        while let Some(next) = rest.trim_start().strip_prefix("error calling include:").and_then(after_code) {
+            rest = next;
+        }
+        (rest, false)
+    } else {
+        (message.split_once(": ").map_or("", |(_, reason)| reason), false)
+    };
+    if is_fixed || reason.is_empty() {
+        return message.to_owned();
+    }
+    let place = message[..message.len() - reason.len()].trim_end();
+    format!("{place} (the reason is left out, since it may quote a secret)")
 }
 
 /// Whether an address consists of whole words of these texts.
@@ -220,6 +232,30 @@ pub(super) fn complete(entries: &mut Vec<Entry>, values: &[String], situation: &
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_error_keeps_its_place_and_only_a_fixed_reason() {
+        let texts = [r#"{{ fail "dump the data" }}"#.to_owned()];
+        let frame = |code: &str| format!("template: a/templates/e.yaml:2:8: executing \"e\" at <{code}>:");
+        let included = format!("{} error calling include: {}", frame("include"), frame("mustFromJson"));
+        let syntax = "YAML parse error on a/templates/e.yaml: error converting YAML to JSON: yaml: line 3: did not find expected key";
+        for (kept, data) in [
+            (included.as_str(), " error calling mustFromJson: invalid character 'i'"),
+            (&frame("tpl"), &format!(" error calling tpl: {} nil pointer", frame(".canary"))),
+            ("execution error at (a/templates/e.yaml:2:3):", " dump"),
+            ("execution error at (a/templates/e.yaml:2:3): dump the data", ""),
+            (
+                "YAML parse error on a/templates/e.yaml:",
+                " error converting YAML to JSON: yaml: unknown anchor 'x'",
+            ),
+            (syntax, ""),
+        ] {
+            let shown = without_data(&format!("`helm template` failed: {kept}{data}"), &texts);
+            let note =
+                if data.is_empty() { "" } else { " (the reason is left out, since it may quote a secret)" };
+            assert_eq!(shown, format!("`helm template` failed: {kept}{note}"));
+        }
+    }
 
     #[test]
     fn an_address_is_spelled_only_by_whole_words() {

@@ -157,8 +157,8 @@ impl Charts {
             return Err(failed(format!("{purpose} needs a looked-up value that may be secret").into()));
         }
         let (renderings, warnings) = renderings.map_err(|mut failure| {
-            if has_real_values && failure.message != derived::UNTRACEABLE {
-                failure.message = runs.without_real_values(&failure.message);
+            if has_real_values {
+                failure.message = derived::without_data(&failure.message, &runs.texts());
             }
             // A chart that Helm cannot even load is a mistake in `chart`, not in the values.
             match self.store.helm.show(&path) {
