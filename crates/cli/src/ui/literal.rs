@@ -64,7 +64,9 @@ pub(super) fn inline(value: &Value) -> String {
         Value::Object(members) if members.is_empty() => "{}".to_owned(),
         Value::Object(members) => {
             if let Some(references) = value[PropertyChange::UNKNOWN].as_array() {
-                let references: Vec<_> = references.iter().filter_map(Value::as_str).map(reference).collect();
+                let names = references.iter().filter_map(Value::as_str);
+                let references: Vec<_> =
+                    names.filter(|name| !super::releases::names_generated(name)).map(reference).collect();
                 let colon = if references.is_empty() { "" } else { ": " };
                 let secret = if members.contains_key(partial_text::WILL_BE_SECRET) { "secret, " } else { "" };
                 return format!("({secret}known after apply{colon}{})", references.join(", "));

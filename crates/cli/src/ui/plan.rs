@@ -221,7 +221,7 @@ impl Change<'_> {
                         settings.push(PropertyChange::plain(name, before, after));
                     }
                 }
-            } else {
+            } else if !releases::is_only_order(setting) {
                 settings.push(setting.clone());
             }
         }
@@ -298,6 +298,7 @@ impl Change<'_> {
         let causes = links.filter(|(_, kind)| !is_shown(**kind)).map(|(link, _)| link.text.as_str());
         // In a destroy every step has one of these causes. They are a part of the plan's hash, and have no kind of their own.
         let obvious = [format!("`{}` is destroyed", self.0.logical_id), "the stack is deleted".to_owned()];
+        let causes = causes.filter(|cause| !releases::names_generated(cause));
         causes.filter(|cause| !obvious.iter().any(|text| text == cause)).collect()
     }
 }

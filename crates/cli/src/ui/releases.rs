@@ -2,11 +2,12 @@
 //! record and its generated values.
 
 use super::style::Styles;
-use formwork_api::ShownAction;
 use formwork_api::view::{Change, Plan};
+use formwork_api::{PropertyChange, ShownAction};
 use formwork_diagnostics::clean;
 use indexmap::IndexMap;
 use owo_colors::OwoColorize as _;
+use serde_json::Value;
 use std::fmt::Write as _;
 
 const PHASE_TYPE: &str = "K8S::Custom::Resource";
@@ -42,6 +43,20 @@ fn declared_id(change: &Change) -> Option<String> {
         return Some(id);
     }
     Some(format!("{}/{}/{id}", desired["apiVersion"].as_str()?, desired["kind"].as_str()?))
+}
+
+/// Whether a reference or a cause names the Secret of a release's generated values.
+pub(super) fn names_generated(text: &str) -> bool {
+    text.split_once("/formwork.helm.").is_some_and(|(_, rest)| rest.contains(".generated"))
+}
+
+/// Whether a change of a setting only adds or removes the dependency on that Secret.
+pub(super) fn is_only_order(setting: &PropertyChange) -> bool {
+    let others = |side: &Option<Value>| -> Vec<Value> {
+        let all = side.iter().filter_map(Value::as_array).flatten();
+        all.filter(|name| !name.as_str().is_some_and(names_generated)).cloned().collect()
+    };
+    setting.name == "dependencies" && others(&setting.before) == others(&setting.after)
 }
 
 /// Whether the text of a plan shows a change only in the line of its release.
@@ -109,7 +124,7 @@ mod tests {
     use super::super::plan;
     use super::*;
     use anstream::adapter::strip_str;
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     fn update(resource_type: &str, id: &str) -> Value {
         json!({ "logical_id": id, "resource_type": resource_type, "action": "update", "physical_resource_id": id })
@@ -117,11 +132,17 @@ mod tests {
 
     #[test]
     fn a_release_says_whether_its_passwords_change_in_place_of_its_bookkeeping() {
+        let value = "s/shop/formwork.helm.db.generated.decodedData.16b7";
+        let mut user = update(SECRET_TYPE, "shop/db");
+        user["cause"] = json!([{ "text": format!("`shop/db.data` follows `{value}`") }]);
+        user["properties"] =
+            json!([{ "name": "root", "before": { "$secret": 0 }, "after": { "$unknown": [value] } }]);
+        user["settings"] = json!([{ "name": "dependencies", "after": ["shop/formwork.helm.db.generated"] }]);
         let changes = [
             update(PHASE_TYPE, "helm.formwork/v1/Phase/shop/web.before"),
             update(SECRET_TYPE, "shop/formwork.helm.web.generated"),
             update(SECRET_TYPE, "shop/formwork.helm.db.generated"),
-            update(SECRET_TYPE, "shop/db"),
+            user,
         ];
         let message = "`shop/formwork.helm.db.generated`: regenerates `data.root` of Secret `db`";
         let planned = json!({ "changes": changes, "warnings": [{ "path": "", "message": message }] });
