@@ -168,8 +168,9 @@ fn digests_of(release: &Release, stable: &[Json], renderings: &Renderings) -> Di
     };
     let upgrades = release.situation.upgrades;
     let fingerprint = digest(json!([rendered, patterns, release.chart, release.values, upgrades]));
-    let revision = if upgrades > 0 { fingerprint.clone() } else { rendered };
-    Digests { fingerprint, chart: release.chart.clone(), revision, patterns: String::new() }
+    let revision = if upgrades > 0 { fingerprint.clone() } else { rendered.clone() };
+    let chart = release.chart.clone();
+    Digests { fingerprint, chart, revision, patterns: String::new(), objects: rendered }
 }
 
 /// The document of a rendered object. One that `stays` outlives its release, and is adopted if it exists, as after an

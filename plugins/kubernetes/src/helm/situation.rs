@@ -29,6 +29,7 @@ pub(crate) const UNREAD: &str = "?";
 /// The circumstances of a rendering. The default is an installation whose `lookup` finds nothing.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts, not states")]
 pub struct Situation {
     /// The number of revisions before this one.
     pub(crate) upgrades: u64,
@@ -40,6 +41,9 @@ pub struct Situation {
     /// Whether `fail` does nothing, since the chart would object to the values that are hidden from it.
     pub(crate) ignores_fail: bool,
     pub(crate) checks: Checks,
+    /// Whether `lookup` does not find values of the release that the caller may not reveal.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lacks_values: bool,
     /// In a record of release 0.4.0, the values in the release's own objects that `lookup` did not find.
     pub(crate) pinned: Vec<Source>,
     pub(crate) recording: Recording,
@@ -343,6 +347,9 @@ pub(crate) struct Digests {
     pub(crate) chart: String,
     pub(crate) revision: String,
     pub(crate) patterns: String,
+    /// Covers the objects without their generated fields. It stays in the client.
+    #[serde(skip)]
+    pub(crate) objects: String,
 }
 
 /// What a rendering has shown besides its documents.

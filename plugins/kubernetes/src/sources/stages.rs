@@ -15,8 +15,6 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{MutexGuard, PoisonError};
 
-/// The most calls of `lookup` that are traced without a cluster. Each takes a run of Helm.
-const MAX_BLIND_LOOKUPS: usize = 20;
 /// The most empty lookups that an error names.
 const MAX_NOTES: usize = 3;
 
@@ -102,15 +100,11 @@ impl Source<'_> {
         let Some(needs) = needs.filter(|_| may_wait) else { return Err(errors) };
         // An upgrade may fail before its first `lookup`, although it has a cluster.
         let is_blind = !self.was_open.get() && self.answers.borrow().is_empty();
-        let mut situation = Situation { is_open: true, ..Situation::default() };
-        while is_blind
-            && situation.answers.len() < MAX_BLIND_LOOKUPS
-            && let Some(address) =
-                self.in_situation(situation.clone()).ok().and_then(|open| open.rendered.outcome.unanswered)
-        {
-            situation.answers.push(Answer { address, found: Vec::new(), is_denied: false });
-        }
-        let answers = self.answers.take();
+        let answers = if is_blind {
+            outside::empty_answers(|open| Some(self.in_situation(open.clone()).ok()?.rendered))
+        } else {
+            self.answers.take()
+        };
         let Some(error) = errors.first_mut().filter(|_| !answers.is_empty()) else { return Err(errors) };
         for Answer { address, .. } in
             answers.iter().rev().filter(|answer| answer.found.is_empty()).take(MAX_NOTES)

@@ -42,6 +42,53 @@ fn assert_result_is_helms(shop: &Shop) {
     assert!(printed.contains(&ours), "{ours} is not in {printed}");
 }
 
+/// The callers of a running server: an admin, and a key that may only plan.
+struct Team<'a> {
+    shop: &'a Shop,
+    admin: String,
+    planner: String,
+    /// The flag that names their project.
+    project: String,
+}
+
+impl<'a> Team<'a> {
+    fn of(shop: &'a Shop) -> Self {
+        let home = &shop.project.home;
+        // Nobody approves the review of their own key.
+        let [owner, admin] = ["ada", "bob"].map(|name| {
+            home.run_fed(&["create-user", "--username", name, "--role", "admin"], b"a long password").ok();
+            let login = home.run_fed(&["login", "--username", name], b"a long password").ok().json();
+            text(&login, "token").to_owned()
+        });
+        let project = format!("--project-id {}", text(&home.json(&["list-projects"])["data"][0], "id"));
+        let document =
+            r#"{"statement":[{"effect":"Allow","action":["stacks:PlanStack","stacks:ListStacks"]}]}"#;
+        let policy = home.json(&["create-policy", "--name", "plan", "--document", document]);
+        let create = format!("create-api-key --name ci {project} --policy-ids [{}]", policy["id"]);
+        let team = Self { shop, admin, planner: String::new(), project };
+        let key = team.run(&owner, &create).ok().json();
+        Self { planner: text(&key, "key").to_owned(), ..team }
+    }
+
+    fn run(&self, token: &str, line: &str) -> Ran {
+        self.shop.project.home.run_with(&line.split(' ').collect::<Vec<_>>(), &[("FORMWORK_TOKEN", token)])
+    }
+
+    fn admin(&self, line: &str) -> Ran {
+        self.run(&self.admin, line)
+    }
+
+    fn plan(&self, flags: &str) -> Ran {
+        self.run(&self.planner, &format!("plan {} {flags}", self.project))
+    }
+
+    fn apply_review(&self, submitted: &Ran) {
+        for verb in ["approve", "apply"] {
+            self.admin(&format!("review {verb} {}", text(&submitted.json(), "id"))).ok();
+        }
+    }
+}
+
 #[test]
 fn a_copied_value_is_printed_as_by_helm_and_the_plan_names_its_secret() {
     let pipeline = r#"printf "a=\"%s\" %s %s %s %v %v %s" $value (quote $value) (dict "p" $value | toJson)
@@ -83,6 +130,11 @@ fn a_chart_inspects_anothers_value_and_the_result_is_secret() {
     apply(&shop, "");
     set_their_value(&shop, "db:\n  host: rotated");
     apply(&shop, "");
+    assert_eq!(shop.project.get("configmap/web")["data"]["result"], "rotated");
+    set_their_value(&shop, "db:\n  host: passing");
+    shop.project.run("plan --plan-out old.plan").ok();
+    set_their_value(&shop, "db:\n  host: rotated-again");
+    assert_shows(&shop.project.run("apply --plan old.plan --yes"), &["the plan is outdated"]);
     assert_eq!(shop.project.get("configmap/web")["data"]["result"], "rotated");
 
     // Only the real value leads to the use of an object that appears later.
@@ -178,9 +230,8 @@ fn a_given_password_stays_if_the_chart_parses_it_out_of_its_secret() {
     }
 }
 
-#[test]
-fn certificates_stay_if_the_chart_signs_with_a_key_that_it_looks_up() {
-    let template = r#"
+/// Signs certificates with the authority that it finds, or else with a new one.
+const AUTHORITY: &str = r#"
 {{- $ca := "" }}
 {{- with (lookup "v1" "Secret" .Release.Namespace "ca").data }}{{ $ca = buildCustomCert .crt .key }}
 {{- else }}{{ $ca = genCA "ca" 9 }}{{ end }}
@@ -191,7 +242,10 @@ fn certificates_stay_if_the_chart_signs_with_a_key_that_it_looks_up() {
 ---
 {apiVersion: v1, kind: Secret, metadata: {name: relay}, data: {crt: {{ (genSignedCert "relay" nil nil 9 $ca).Cert | b64enc }} }}
 {{- end }}"#;
-    let Some(shop) = with_chart(3, template) else { return };
+
+#[test]
+fn certificates_stay_if_the_chart_signs_with_a_key_that_it_looks_up() {
+    let Some(shop) = with_chart(3, AUTHORITY) else { return };
     let certificates = || ["ca", "web"].map(|name| secret(&shop, name, "crt"));
     apply(&shop, "");
     let before = certificates();
@@ -210,28 +264,15 @@ fn a_caller_who_may_only_plan_submits_an_upgrade_and_sees_no_contents() {
     apply(&shop, "");
     let root = secret(&shop, "db", "root");
     let _agent = home.agent();
-    let [ada, bob] = ["ada", "bob"].map(|name| {
-        home.run_fed(&["create-user", "--username", name, "--role", "admin"], b"a long password").ok();
-        text(&home.run_fed(&["login", "--username", name], b"a long password").ok().json(), "token")
-            .to_owned()
-    });
-    let by = |token: &str, line: &str| {
-        home.run_with(&line.split(' ').collect::<Vec<_>>(), &[("FORMWORK_TOKEN", token)])
-    };
-    let project = format!("--project-id {}", text(&home.json(&["list-projects"])["data"][0], "id"));
-    let document = r#"{"statement":[{"effect":"Allow","action":["stacks:PlanStack","stacks:ListStacks"]}]}"#;
-    let policy = home.json(&["create-policy", "--name", "plan", "--document", document]);
-    let key =
-        by(&ada, &format!("create-api-key --name ci {project} --policy-ids [{}]", policy["id"])).ok().json();
-    let plan = |flag: &str| by(text(&key, "key"), &format!("plan {project} {flag}"));
+    let team = Team::of(&shop);
+    let project = &team.project;
+    let plan = |flag: &str| team.plan(flag);
 
     plan("--detailed-exitcode").ok();
     shop.declare("chart = \"./own\"; values { users = 2 }");
     let submitted = plan("--submit --output-consumer machine").ok();
     assert!(!submitted.shown().contains(&root));
-    for verb in ["approve", "apply"] {
-        by(&bob, &format!("review {verb} {}", text(&submitted.json(), "id"))).ok();
-    }
+    team.apply_review(&submitted);
     assert!(secret(&shop, "db", "root") == root && secret(&shop, "db", "users").contains(','));
     plan("--detailed-exitcode").ok();
 
@@ -242,18 +283,56 @@ fn a_caller_who_may_only_plan_submits_an_upgrade_and_sees_no_contents() {
 
     // The planner repeats a rendering that had a real value, but cannot make a new one.
     shop.write_own(&format!("{DATABASE}  loud: {{{{ upper $root }}}}"));
-    assert_shows(&plan("--detailed-exitcode"), &["you may not reveal"]);
-    by(&bob, &format!("apply --yes {project}")).ok();
+    assert_shows(&plan("--detailed-exitcode"), &["you may not reveal", "submit the plan"]);
+    team.admin(&format!("apply --yes {project}")).ok();
     assert_eq!(shop.project.get("configmap/client")["data"]["loud"], root.to_uppercase());
     plan("--detailed-exitcode").ok();
-    assert_shows(&by(&bob, &format!("list-audit-entries {project}")).ok(), &["ReadStackSecrets"]);
+    assert_shows(&team.admin(&format!("list-audit-entries {project}")).ok(), &["ReadStackSecrets"]);
     // On a server, nobody is shown a Secret of no stack.
     set_their_value(&shop, "canary");
     shop.write_own(&using_their_value("upper $value"));
-    let refused = by(&bob, &format!("plan {project}")).exits(1);
-    assert_shows(&refused, &["needs `data.word` of Secret", "you may not reveal"]);
+    let refused = team.admin(&format!("plan {project}")).exits(1);
+    assert_shows(&refused, &["needs `data.word` of Secret", "none at this target has it"]);
     follow(&shop, &refused, "lookup-shows");
-    by(&bob, &format!("plan {project}")).ok();
+    team.admin(&format!("plan {project}")).ok();
+}
+
+#[test]
+fn a_plan_without_the_authority_neither_replaces_it_nor_stays_frozen() {
+    let state = r#"
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: mode}
+data: {state: {{ empty (lookup "v1" "Secret" .Release.Namespace "ca") | ternary "new" "existing" }} }"#;
+    let Some(shop) = with_chart(3, &[AUTHORITY, state].concat()) else { return };
+    apply(&shop, "");
+    let authority = secret(&shop, "ca", "key");
+    let _agent = shop.project.home.agent();
+    let team = Team::of(&shop);
+    shop.declare("chart = \"./own\"; regenerate { [\"web\"] = \"1\" }");
+    assert_shows(&team.plan("--submit").exits(1), &["for `regenerate`, but you may not reveal it"]);
+    shop.declare("chart = \"./own\"; regenerate { [\"ca\"] = \"1\" }");
+    team.plan("--detailed-exitcode").exits(10);
+
+    shop.declare("chart = \"./own\"; rerun = \"1\"");
+    team.apply_review(&team.plan("--submit --output-consumer machine").ok());
+    team.plan("--detailed-exitcode").ok();
+    team.admin(&format!("apply --yes {}", team.project)).ok();
+    assert_eq!(shop.project.get("configmap/mode")["data"]["state"], "existing");
+    assert_eq!(secret(&shop, "ca", "key"), authority);
+}
+
+#[test]
+fn a_new_host_beside_a_kept_password_is_no_change_of_generated_values() {
+    let Some(shop) = with_chart(3, DATABASE) else { return };
+    apply(&shop, "");
+    shop.write_own(&DATABASE.replace("@db", "@replica"));
+    let shown = apply(&shop, "");
+    assert!(
+        shown.contains("upgrade · keeps the generated values") && !shown.contains("decodedData"),
+        "{shown}"
+    );
 }
 
 #[test]

@@ -36,3 +36,29 @@ fn a_chart_waits_for_the_secret_that_it_copies() {
     shop.write_own(&[r#"{{- if .Release.IsUpgrade }}{{ fail "no upgrades" }}{{ end }}"#, TEMPLATE].concat());
     assert_shows(&project.run("plan").exits(1), &["no upgrades"]);
 }
+
+#[test]
+fn a_chart_that_cannot_ask_its_cluster_waits_for_a_declared_secret_and_looks_again_for_others() {
+    let template = r#"
+{{- $word := lookup "v1" "Secret" .Release.Namespace .Release.Name | dig "data" "word" "" }}
+{apiVersion: v1, kind: Secret, metadata: {name: copy-{{ .Release.Name }} }, data: {word: "{{ $word }}"}}"#;
+    let Some(shop) = with_chart(3, template) else { return };
+    let (project, home) = (&shop.project, &shop.project.home);
+    project.kubectl("create secret generic given --from-literal=word=theirs");
+    home.write("login/Chart.yaml", "{apiVersion: v2, name: login, version: 1.0.0}");
+    let login = "{apiVersion: v1, kind: Secret, metadata: {name: declared}, stringData: {word: ours}}";
+    home.write("login/templates/all.yaml", login);
+    let source = || std::fs::read_to_string(home.path().join("main.pkl")).unwrap();
+    project.declare(r#"new helm.Chart { label = "login"; namespace = "<NS>"; chart = "./login" }"#);
+    home.write("base.pkl", source().replace(r#"label = "s""#, r#"label = "base""#));
+    project.declare_all(
+        r#"new formae.TargetResolvable { label = "cluster" }
+        new helm.Chart { label = "declared"; namespace = "<NS>"; chart = "./own" }
+        new helm.Chart { label = "given"; namespace = "<NS>"; chart = "./own" }"#,
+    );
+    home.write("formwork.json", r#"{"id": "shop-7c2e91d04b6a", "formae": ["base.pkl", "main.pkl"]}"#);
+    assert_shows(&project.run("apply --all --yes").ok(), &["cannot see its release", "1 chart waiting"]);
+    assert_eq!(secret(&shop, "copy-declared", "word"), "ours");
+    project.run("apply --all --yes").ok();
+    assert_eq!(secret(&shop, "copy-given", "word"), "theirs");
+}

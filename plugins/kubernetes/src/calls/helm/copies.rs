@@ -6,7 +6,7 @@ use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::helm::concealed::hiding_command;
 use crate::helm::generated_values::Entry;
-use crate::helm::generated_values::copies::Source;
+use crate::helm::generated_values::copies::{Copies, Source};
 use crate::helm::generated_values::pattern::Pattern;
 use crate::helm::generated_values::settle::Known;
 use crate::helm::situation::Address;
@@ -48,8 +48,13 @@ impl Originals {
                 && written.is_none_or(|(live, key)| is_our_data(live, key))
         };
         let copies = stored.iter().filter_map(|entry| entry.copies.as_ref());
-        copies.flat_map(|copies| copies.sources.iter().zip(&copies.digests)).any(|(source, digest)| {
-            !is_own_write(source) && self.value(source).is_some_and(|value| sha256_hex(&value) != *digest)
+        copies.flat_map(|copies| self.changed(copies)).any(|source| !is_own_write(source))
+    }
+
+    /// The sources that have other values than when they were read.
+    fn changed<'a>(&'a self, copies: &'a Copies) -> impl Iterator<Item = &'a Source> {
+        copies.read().filter_map(|(source, digest)| {
+            self.value(source).is_some_and(|value| sha256_hex(&value) != *digest).then_some(source)
         })
     }
 
@@ -60,6 +65,13 @@ impl Originals {
         };
         let old = known.earlier.iter().find(|old| old.key == entry.key).and_then(|old| old.copies.clone());
         let applied = old.filter(|old| old.rendering == copies.rendering);
+        if let Some(source) = self.changed(&copies).find(|_| applied.is_none()) {
+            let message = format!(
+                "the plan is outdated: {} has changed since the chart was rendered with it. Plan again",
+                source.shown()
+            );
+            return Err(Failure::new(Cause::Invalid, message));
+        }
         let values: Option<Vec<Vec<u8>>> = copies.sources.iter().map(|source| self.value(source)).collect();
         let present = known.stored.get(&entry.key).or_else(|| known.live.get(&entry.key));
         let filled = match (values, present) {

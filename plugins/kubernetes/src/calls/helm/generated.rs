@@ -9,7 +9,7 @@ use crate::calls::{collection, find, resolve};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::helm::annotations::{events, is_kept, runs_at};
-use crate::helm::generated_values::copies::Source;
+use crate::helm::generated_values::copies::{Copies, Source};
 use crate::helm::generated_values::settle::{self, Known, Settled};
 use crate::helm::generated_values::{
     DRAWN, DRAWN_PATTERNS, Entry, INDEX, SECRET_TYPE, requests_of, secret_name,
@@ -67,8 +67,15 @@ pub(crate) async fn try_settle(session: &Session, declared: &mut DeclaredObject)
     // The other values keep their generated parts, whatever happens to the text around those.
     let mut stays = entries.iter().any(|entry| is_edited(&entry))
         && !settled.warnings.iter().any(|own| own.contains("generates "));
-    for entry in
-        entries.iter().filter(is_edited).filter(|entry| entry.copies.is_some() && !entry.path.is_empty())
+    let is_as_before = |read: (&Source, &String)| match entries.iter().find(|own| own.is_place_of(read.0)) {
+        Some(original) => !is_edited(&original),
+        None => {
+            known.earlier.iter().flat_map(|old| &old.copies).flat_map(Copies::read).any(|old| old == read)
+        }
+    };
+    let has_new_part =
+        |entry: &&Entry| entry.is_mixed() || !entry.copies.iter().flat_map(Copies::read).all(is_as_before);
+    for entry in entries.iter().filter(is_edited).filter(has_new_part).filter(|entry| !entry.path.is_empty())
     {
         opinion = opinion.warn(format!("changes {}", entry.shown()));
         stays = false;

@@ -128,6 +128,11 @@ impl Copies {
         foreign.retain(|object| !addresses.iter().any(|own| own.is_same_object(object)));
         Self { rendering: rendering.to_owned(), sources, foreign, ..Self::default() }
     }
+
+    /// The sources that have been read, each with its digest.
+    pub(crate) fn read(&self) -> impl Iterator<Item = (&Source, &String)> {
+        self.sources.iter().zip(&self.digests)
+    }
 }
 
 /// Writes [`Copies`] in base64. Entries are secrets, so a name that they spell out would be masked in messages.

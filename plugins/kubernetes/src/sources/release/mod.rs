@@ -78,7 +78,7 @@ pub(super) fn rendered(
     }
     let history = match history {
         Ok(history) => history,
-        Err(reason) => return without_history(&observer, stages, &reason),
+        Err(reason) => return without_history(&observer, needs, stages, &reason),
     };
     let next = || next_revision(&observer, needs, &history, stages).map(|whole| narrowed(whole, stages));
     if history.is_withheld {
@@ -95,9 +95,11 @@ pub(super) fn rendered(
     {
         return next();
     }
-    let Ok(repeated) = stages.in_situation(history.situation.clone().unwrap_or_default()) else {
-        return next();
+    let repeated = match history.situation.clone() {
+        Some(situation) => stages.in_situation(situation),
+        None => blind(needs, stages, Recording::Nothing),
     };
+    let Ok(repeated) = repeated else { return next() };
     let outcome = &repeated.rendered.outcome;
     let is_applied: Option<bool> =
         observer.require(&Query::IsApplied(needs.name.clone(), outcome.digests.clone()))?;
@@ -108,6 +110,16 @@ pub(super) fn rendered(
     };
     if !is_applied.unwrap_or_else(is_in_state) {
         return next();
+    }
+    // The values that were withheld from the last plan may make a difference, if this caller gets them.
+    if repeated.situation.lacks_values
+        && let Ok(upgrade) = next()
+        && !upgrade.situation.lacks_values
+        && !stages
+            .in_situation(Situation { upgrades: repeated.situation.upgrades, ..upgrade.situation.clone() })
+            .is_ok_and(|seeing| seeing.rendered.outcome.digests.objects == outcome.digests.objects)
+    {
+        return Ok(upgrade);
     }
     if needs.calls_lookup {
         let is_same =
@@ -195,10 +207,26 @@ fn narrowed(mut rendering: Rendering, stages: &dyn Stages) -> Rendering {
     rendering
 }
 
-/// Renders an installation for a cluster that cannot be asked. It may not exist yet.
-fn without_history(observer: &Observer<'_>, stages: &dyn Stages, reason: &str) -> Fallible<Rendering> {
-    let recording = if observer.has_stored_situation() { Recording::Unread } else { Recording::Nothing };
+/// Renders an installation whose `lookup` finds nothing. Its situation has the questions, so that the chart can wait for
+/// their objects, and a later plan can look for them.
+fn blind(needs: &ReleaseNeeds, stages: &dyn Stages, recording: Recording) -> Fallible<Rendering> {
     let mut rendering = stages.in_situation(Situation { recording, ..Situation::default() })?;
+    if needs.calls_lookup {
+        let answers = outside::empty_answers(|open| stages.render(&rendering.capabilities, open).ok());
+        rendering.situation.answers = answers;
+    }
+    Ok(rendering)
+}
+
+/// Renders an installation for a cluster that cannot be asked. It may not exist yet.
+fn without_history(
+    observer: &Observer<'_>,
+    needs: &ReleaseNeeds,
+    stages: &dyn Stages,
+    reason: &str,
+) -> Fallible<Rendering> {
+    let recording = if observer.has_stored_situation() { Recording::Unread } else { Recording::Nothing };
+    let mut rendering = blind(needs, stages, recording)?;
     let predicate = format!(
         "cannot see its release, and is rendered as an installation whose `lookup` finds nothing ({reason})"
     );

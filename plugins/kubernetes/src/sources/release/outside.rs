@@ -3,9 +3,24 @@
 use super::observer::{Depth, Observer};
 use super::{Fallible, Rendering};
 use crate::helm::situation::{Address, Answer, Found, Outcome, Situation, Standing};
+use crate::sources::Rendered;
 use formwork_core_model::Json;
 use formwork_forma_model::observers::{ObjectQuery, Observations};
 use std::collections::BTreeMap;
+
+/// The most calls of `lookup` that are traced without a cluster. Each takes a run of Helm.
+const MAX_BLIND_LOOKUPS: usize = 50;
+
+/// An answer for each `lookup` of an installation that finds nothing.
+pub(in crate::sources) fn empty_answers(render: impl Fn(&Situation) -> Option<Rendered>) -> Vec<Answer> {
+    let mut situation = Situation { is_open: true, ..Situation::default() };
+    while situation.answers.len() < MAX_BLIND_LOOKUPS
+        && let Some(address) = render(&situation).and_then(|open| open.outcome.unanswered)
+    {
+        situation.answers.push(Answer { address, found: Vec::new(), is_denied: false });
+    }
+    situation.answers
+}
 
 fn is_own(outcome: &Outcome, address: &Address) -> bool {
     outcome.has(address) || address.name.starts_with("formwork.helm.")

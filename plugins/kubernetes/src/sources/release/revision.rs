@@ -20,6 +20,7 @@ use std::cell::RefCell;
 const MAX_LOOKUPS: usize = 200;
 /// Helm's words for a call of `fail` or `required`.
 const CHARTS_OWN_ERROR: &str = "execution error at";
+const ASK_ANOTHER: &str = "let someone who may reveal it submit the plan";
 
 /// The parts of the cluster that `lookup` does not show.
 #[derive(Clone, Default)]
@@ -31,7 +32,7 @@ struct Hidden {
     upgrade: bool,
     ignores_fail: bool,
     checks: Checks,
-    /// Single keys of the release's own objects.
+    /// The values in the release's own objects that the caller may not reveal, and those that are hidden with them.
     keys: Vec<Source>,
 }
 
@@ -97,22 +98,49 @@ impl<'a> Revision<'a> {
     pub(super) fn rendered(&self) -> Fallible<Rendering> {
         let mut hidden = Hidden::default();
         let mut rendering = self.without_withheld(&mut hidden)?;
-        let mut warnings = Vec::new();
-        if let Some(object) = hidden.objects.first().or(hidden.keys.first().map(|key| &key.object)) {
-            let predicate =
-                format!("needs values of {} that you may not reveal. They are kept", object.shown());
-            let hint = "check the plan: the rest of the chart is rendered as if they did not exist";
-            warnings.push(lookup_warning(self.observer.label(), &predicate).hint(hint));
-        }
+        let withheld = hidden.keys.clone();
         let omitted = self.omitted_because_found(&rendering, &hidden);
         if !omitted.is_empty() {
             hidden = hidden.and(&omitted);
             rendering = self.attempt(&Hidden { ignores_fail: true, ..hidden.clone() })?;
         }
         rendering = self.with_renewals(rendering, hidden)?;
+        let mut warnings = Vec::from_iter(self.check_withheld(&withheld, &rendering.rendered.outcome)?);
         warnings.extend(self.answers.borrow().iter().filter_map(|answer| self.remark(answer, &rendering)));
         rendering.rendered.warnings.extend(warnings);
         Ok(rendering)
+    }
+
+    /// The warning about a rendering without these values. It ties them to the values that are made from them, so the
+    /// renewal of one of those is rejected: it would replace them too.
+    fn check_withheld(&self, withheld: &[Source], outcome: &Outcome) -> Fallible<Option<Diagnostic>> {
+        let Some(first) = withheld.first() else { return Ok(None) };
+        let (label, renewed) = (self.observer.label(), self.renewed());
+        let is_withheld = |entry: &&Entry| withheld.iter().any(|source| entry.is_place_of(source));
+        let is_named =
+            |entry: &Entry| request_names(&entry.name, &entry.path).iter().any(|name| renewed.contains(name));
+        for entry in outcome.entries.iter().filter(is_withheld) {
+            let group = || outcome.entries.iter().filter(|other| other.group == entry.group);
+            if group().any(is_named) && !group().filter(is_withheld).any(is_named) {
+                let shown = entry.shown();
+                let message =
+                    format!("The chart `{label}` needs {shown} for `regenerate`, but you may not reveal it");
+                return Err(vec![error("regenerate", message).hint(ASK_ANOTHER)]);
+            }
+        }
+        let shown = first.object.shown();
+        let predicate = format!("is rendered without values of {shown} that you may not reveal");
+        let hint = format!(
+            "they stay unless `regenerate` names them. If other fields change for lack of them, {ASK_ANOTHER}"
+        );
+        Ok(Some(lookup_warning(label, &predicate).hint(hint)))
+    }
+
+    /// The names in `regenerate` whose requests are new.
+    fn renewed(&self) -> Vec<String> {
+        let mut requests = self.needs.regenerate.clone();
+        requests.retain(|name, request| !self.history.requests.contains(&recorded_request(name, request)));
+        requests.into_keys().collect()
     }
 
     fn situation(&self, hidden: &Hidden) -> Situation {
@@ -148,6 +176,7 @@ impl<'a> Revision<'a> {
             is_open: self.needs.calls_lookup,
             ignores_fail: hidden.ignores_fail,
             checks: hidden.checks,
+            lacks_values: !hidden.keys.is_empty(),
             recording: Recording::Whole,
             ..Situation::default()
         }
@@ -202,16 +231,18 @@ impl<'a> Revision<'a> {
             return Ok(());
         }
         let reason = if found.has_more {
-            "to read it, plan with the permission to apply".to_owned()
+            "you may not read it: plan with the permission to apply".to_owned()
         } else {
             let Err(reason) = self.reveal(source, |_| true) else { return Ok(()) };
             reason.split_once("Values`: ").map_or(reason.as_str(), |(_, why)| why).to_owned()
         };
         self.withheld.replace(Some((source.clone(), found.clone())));
         let (shown, purpose) = (source.shown(), &inspection.purpose);
-        let message = format!("The chart `{label}` needs {shown} for {purpose}, but you may not reveal it");
-        let hint = format!("if everyone who may plan may read it, run `{}`", showing_command(found, source));
-        Err(vec![error("", message).note(reason).hint(hint)])
+        let message = format!("The chart `{label}` needs {shown} for {purpose}, but {reason}");
+        let way = if reason.starts_with("you may not") { ASK_ANOTHER } else { "let a stack manage it" };
+        let command = showing_command(found, source);
+        let hint = format!("{way}. Or, if everyone who may plan may read it, run `{command}`");
+        Err(vec![error("", message).hint(hint)])
     }
 
     /// Reads a real value. Returns whether it `is_needed`, and so is given to the chart.
@@ -254,12 +285,12 @@ impl<'a> Revision<'a> {
             return Err(std::iter::once(own).chain(refusal).cloned().collect());
         }
         let ignores_fail = hidden.ignores_fail || unchecked.is_ok() || self.withheld.take().is_some();
-        let mut without_key = Hidden { ignores_fail, ..hidden.clone() };
+        let without_key = Hidden { ignores_fail, ..hidden.clone() };
         let without_object = without_key.and(std::slice::from_ref(&source.object));
-        without_key.keys.push(source.clone());
         let has_key = source.key().is_some();
         let whole = found.sources.iter().filter(|own| own.key().is_some()).collect();
         for (mut less, lost) in [(without_key, vec![&source]), (without_object, whole)] {
+            less.keys.extend(lost.iter().copied().cloned());
             let seeing = unchecked.as_ref().ok().map(|seeing| &seeing.rendered.outcome);
             if has_key
                 && !lost.iter().any(|own| found.edited.iter().any(|key| own.key() == Some(key)))
@@ -291,11 +322,7 @@ impl<'a> Revision<'a> {
 
     /// Hides the values that `regenerate` newly names, so that the chart generates them.
     fn with_renewals(&self, rendering: Rendering, mut hidden: Hidden) -> Fallible<Rendering> {
-        for (name, request) in &self.needs.regenerate {
-            if !self.history.requests.contains(&recorded_request(name, request)) {
-                hidden.renewed.push(name.clone());
-            }
-        }
+        hidden.renewed = self.renewed();
         let has_record = matches!(self.history.standing, Standing::Unfinished | Standing::Installed);
         if !has_record || hidden.renewed.is_empty() || rendering.situation.found().next().is_none() {
             return Ok(rendering);

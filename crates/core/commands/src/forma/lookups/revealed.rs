@@ -38,8 +38,12 @@ impl DataLookups {
             is_allowed &= clearance.would_allow(effect.clone()).await?;
         }
         if !is_allowed && !self.owns_data_directory(clearance).await? {
-            let why = "the object is in no stack at this target whose secrets you may reveal";
-            return Err(failed(asked, why, "ask for `stack-secrets:ReadStackSecrets` on its stack"));
+            let (why, hint) = if effects.is_empty() {
+                ("a server reveals only the objects of stacks, and none at this target has it", "import it")
+            } else {
+                ("you may not reveal it", "ask for `stack-secrets:ReadStackSecrets` on its stack")
+            };
+            return Err(failed(asked, why, hint));
         }
         // An object of no stack is audited under the stack of lookups.
         if effects.is_empty() {
