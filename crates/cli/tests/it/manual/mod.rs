@@ -3,6 +3,7 @@
 //! `page.rs` describes the comments with which a page controls that.
 
 mod adopted;
+mod fragments;
 mod library;
 mod mixed;
 mod output;
@@ -226,7 +227,7 @@ fn the_aws_tutorials_work_against_the_emulator() {
 #[test]
 fn the_examples_of_the_how_to_and_concept_pages_work() {
     let server = TestPostgres::start().inspect_err(|reason| eprintln!("skipped: {reason}")).ok();
-    let pages = [files_in("docs/how-to"), files_in("docs/concepts")].concat();
+    let pages = ["docs/how-to", "docs/concepts", fragments::FIXTURES].map(files_in).concat();
     assert_none(pages.iter().filter_map(|file| run_alone(file, server.as_ref())));
 }
 
