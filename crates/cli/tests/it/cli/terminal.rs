@@ -155,9 +155,12 @@ fn a_plan_fits_its_terminal_and_has_its_hash_only_where_that_is_needed() {
     home.write("a.json", many(2));
     let apply = ["apply", "a.json", "--stack", "a-stack-with-a-long-name", "--dry-run", "--color", "never"];
     let seen = on_terminal(&home, 50, &apply);
-    assert!(seen.contains("1 to create ·\r\n    1 unchanged") && !seen.contains("plan hash"), "{seen}");
+    assert!(
+        seen.contains("long-name\r\n    1 to create · 1 unchanged") && !seen.contains("plan hash"),
+        "{seen}"
+    );
     let piped = home.run(&apply).ok().shown();
-    assert!(piped.contains("1 to create · 1 unchanged") && piped.contains("\nplan hash: "), "{piped}");
+    assert!(piped.contains("long-name   1 to create") && piped.contains("\nplan hash: "), "{piped}");
     let seen = on_terminal(&home, 50, &["plan-formation", "--template-file", "a.json", "--save"]);
     assert!(seen.contains("plan hash: "), "{seen}");
 }
