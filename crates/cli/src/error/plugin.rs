@@ -35,7 +35,7 @@ pub(crate) enum PluginError {
     #[error("cannot download `{url}`")]
     Download { url: String, source: DownloadFailure },
     /// A release has no archive for this machine.
-    #[error("the release at `{place}` has no archive for {platform}{}", only_for(others))]
+    #[error("found no archive for {platform} at `{place}`{}", only_for(others))]
     NoArchive { place: String, platform: String, others: Vec<String> },
     /// The lock has no archive for this machine.
     #[error(
@@ -157,7 +157,7 @@ impl PluginError {
             Self::Download { source, .. } => download_hint(source),
             Self::NotHttps => "to use another protocol, download the archive yourself, and pass its path",
             Self::NoArchive { .. } => {
-                "ask its author for one, or build it and run `formwork plugin install DIR`"
+                "pass the URL of this platform's archive. If there is none, build the plugin and pass its directory"
             }
             Self::PlatformNotLocked { .. } => {
                 "to add one to the lock, run `formwork plugin install URL` with this platform's archive"
