@@ -383,4 +383,13 @@ class StorageBucket extends formae.Resource {
         assert_eq!(at("readRule.maxAge"), Ok(DescribedPart::Property));
         assert_eq!(at("name.length"), Err(DescribeError::NotABlock { name: "name".to_owned() }));
     }
+
+    #[test]
+    fn a_resource_type_names_the_data_source_of_its_name() {
+        let catalog = catalog();
+        let data_source =
+            |name| catalog.describe(name, "", Nesting::Closed).unwrap().data_source.map(Entry::familiar_name);
+        assert_eq!(data_source("demo_storage_bucket").as_deref(), Some("data.demo_storage_bucket"));
+        assert_eq!(data_source("data.demo_storage_bucket"), None);
+    }
 }

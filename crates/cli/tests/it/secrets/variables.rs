@@ -256,6 +256,7 @@ fn an_expression_sees_the_variables_and_shows_no_secret() {
     assert_eq!(value("name"), "site-dev\n");
     assert_eq!(value("List(name, 1)"), "- \"site-dev\"\n- 1\n");
     assert_eq!(value("properties.token.toUpperCase()"), "(secret)\n");
+    assert_eq!(value("List(page)"), "- content: (secret)\n  path: \"site-dev\"\n");
     assert_eq!(value("page.res.path"), "<page LOCAL::FS::File path>\n");
 }
 

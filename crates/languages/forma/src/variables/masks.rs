@@ -38,6 +38,15 @@ impl<'s> Masks<'s> {
         self.without_pieces(if end == 0 && start < own.len() { masked.trim_end() } else { &masked })
     }
 
+    /// [`Self::text`] for each line by itself, if `other` has as many.
+    pub(super) fn lines(&self, text: &str, other: &str) -> String {
+        let [own, others] = [text, other].map(|text| text.split('\n').collect::<Vec<_>>());
+        if own.len() != others.len() {
+            return self.text(text, other);
+        }
+        own.iter().zip(others).map(|(line, other)| self.text(line, other)).collect::<Vec<_>>().join("\n")
+    }
+
     /// An error's message. `other` is that of the same error with stand-ins, if they cause it too.
     fn message(&self, message: &str, detail: Option<&DiagnosticDetail>, other: Option<&str>) -> String {
         match other {
@@ -177,6 +186,12 @@ mod tests {
         assert_eq!(masks.text("x = a b c (line 1)", "x = b b d (line 1)"), "x = (secret) (line 1)");
         assert_eq!(masks.text("the same ", "the same "), "the same ");
         assert_eq!(masks.text("anything", ""), "(secret)");
+    }
+
+    #[test]
+    fn the_lines_between_two_secrets_are_shown() {
+        let masked = Masks::new(&[]).lines("a: x\nb: 1\nc: y", "a: p\nb: 1\nc: q");
+        assert_eq!(masked, "a: (secret)\nb: 1\nc: (secret)");
     }
 
     #[test]

@@ -164,7 +164,7 @@ impl Secrecy {
         let secrets = findings(evaluator, module).secrets;
         let masks = Masks::new(&secrets);
         match real {
-            Ok(text) => Ok(masks.text(&text, &other.unwrap_or_default())),
+            Ok(text) => Ok(masks.lines(&text, &other.unwrap_or_default())),
             Err(mut error) => {
                 let other = other.err().filter(|other| other.place() == error.place());
                 masks.mask_error(&mut error, other.as_deref());
