@@ -150,7 +150,7 @@ fn what_is_more_than_data_of_one_property_is_refused() {
     for (written, path, obstacle) in [
         ("text = 1 + 1", "text", Obstacle::Computed),
         (r#"text = read("prop:given")"#, "text", Obstacle::Parameter),
-        (r#"text = read("schema.pkl").text"#, "text", Obstacle::File),
+        (r#"text = if (false) read("a.txt").text else 1 + 1"#, "text", Obstacle::File),
         ("text = if (1 < 2) 1 else 1", "text", Obstacle::Computed),
         ("text = if (1 < 2) 2 - 1 else 1", "text", Obstacle::Computed),
         (r#"text = formae.value("x").opaque"#, "text", Obstacle::Secret),
