@@ -240,10 +240,8 @@ class Site {
   things: Listing = new { for (part in List("a", "b")) { new s.Thing { label = name + part; size = inputs.copies } } }
 }"#;
     std::fs::write(project.directory.path().join("site.pkl"), module).unwrap();
-    let listed = r#"local site = new Dynamic { name = "x"; copies = 2 }.toTyped(import("site.pkl").Site)
-local other = new Dynamic { name = "y"; copies = 3 }.toTyped(import("site.pkl").Site)
-...site.things
-...other.things"#;
+    let listed = r#"...new Dynamic { name = "x"; copies = 2 }.toTyped(import("site.pkl").Site).things
+...new Dynamic { name = "y"; copies = 3 }.toTyped(import("site.pkl").Site).things"#;
     let size = |label| (label, Some(op("replace", "size", 4)));
     assert_eq!(project.absorbed(listed, &[size("xa"), size("xb")]), Ok(listed.replace('2', "4")));
     assert_eq!(project.absorbed(listed, &[size("xa")]), Err(Obstacle::Generated));
