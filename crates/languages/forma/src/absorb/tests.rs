@@ -233,15 +233,12 @@ fn the_branch_of_a_condition_that_gives_the_value_is_edited() {
 fn the_argument_of_a_module_is_edited_unless_another_resource_uses_it() {
     let project = Project::new();
     let module = r#"import "schema.pkl" as s
-class Site {
-  name: String
-  copies: Int = 1
-  local inputs = this
-  things: Listing = new { for (part in List("a", "b")) { new s.Thing { label = name + part; size = inputs.copies } } }
-}"#;
+name: String
+copies: Int = 1
+things: Listing = new { for (part in List("a", "b")) { new s.Thing { label = name + part; size = module.copies } } }"#;
     std::fs::write(project.directory.path().join("site.pkl"), module).unwrap();
-    let listed = r#"...new Dynamic { name = "x"; copies = 2 }.toTyped(import("site.pkl").Site).things
-...new Dynamic { name = "y"; copies = 3 }.toTyped(import("site.pkl").Site).things"#;
+    let listed = r#"...(import("site.pkl")) { name = "x"; copies = 2 }.things
+...(import("site.pkl")) { name = "y"; copies = 3 }.things"#;
     let size = |label| (label, Some(op("replace", "size", 4)));
     assert_eq!(project.absorbed(listed, &[size("xa"), size("xb")]), Ok(listed.replace('2', "4")));
     assert_eq!(project.absorbed(listed, &[size("xa")]), Err(Obstacle::Generated));
