@@ -14,6 +14,12 @@ const MAX_EXPANSIONS: usize = 50_000;
 const FORMAE: &str = "@formae/formae.pkl";
 /// The classes of that module that stand for a value which is not written out.
 const DEFERRED: [&str; 4] = ["Resolvable", "Embedded", "Value", "SecretValue"];
+/// The classes of that module that refer to a resource which holds secrets.
+const SECRET_REFERENCES: [&str; 2] = ["ScalarSecretResolvable", "MapSecretResolvable"];
+/// The property of those classes that refers to the secrets.
+const SECRET_VALUE: &str = "secretValue";
+/// The property in which a schema names the property with its secret. A forma neither sets nor reads it.
+const VALUE_PROPERTY: &str = "valueProperty";
 
 /// Loads each module once.
 pub(crate) struct Resolver<'c> {
@@ -180,8 +186,25 @@ impl<'c> Resolver<'c> {
                 }
             }
         }
-        fields.retain(|field| !field.property.is_fixed);
+        let is_internal =
+            |field: &Field| field.property.name == VALUE_PROPERTY && field.property.declared.is_none();
+        fields.retain(|field| !field.property.is_fixed && !is_internal(field));
+        if let Some(secret) = self.secret_value(class) {
+            fields.retain(|field| field.property.name != SECRET_VALUE);
+            fields.insert(0, secret);
+        }
         fields
+    }
+
+    /// The one property of a base class that is listed: the reference to a resource's secrets.
+    fn secret_value(&self, class: &LocatedClass) -> Option<Field> {
+        let last = self.chain(class).pop()?;
+        let base = self.class(&last.uri, last.class().parent.as_ref()?)?;
+        if !SECRET_REFERENCES.contains(&base.class().name.as_str()) {
+            return None;
+        }
+        let property = base.class().properties.iter().find(|property| property.name == SECRET_VALUE)?.clone();
+        Some(Field { property, shape: Shape { is_secret: true, ..Shape::default() } })
     }
 
     /// Resolves a type that is written in the module `uri`. `depth` counts the aliases that led here.

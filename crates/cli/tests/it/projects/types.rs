@@ -14,6 +14,18 @@ fn a_type_is_found_by_words_and_described_outside_a_project() {
 }
 
 #[test]
+fn a_secret_has_its_value_as_an_attribute_and_no_internal_name() {
+    let home = Home::new();
+    for name in ["LOCAL::Random::Password", "LOCAL::TLS::PrivateKey"] {
+        let shown = home.run(&["types", name]).ok().stdout;
+        assert!(
+            shown.contains("`myResource.res.secretValue`") && !shown.contains("valueProperty"),
+            "{shown}"
+        );
+    }
+}
+
+#[test]
 fn examples_evaluate_and_a_wrong_import_is_corrected() {
     let home = Home::new();
     home.run(&["init", "site", "--include", "local", "--include", "postgres"]).ok();
