@@ -1,7 +1,7 @@
-//! The parts of `formwork.lock` that choose among a provider's installed versions. A session needs them without the rest of
-//! a project.
+//! The parts of `formwork.lock` that choose among a provider's installed versions, or pin a plugin's files. A session needs
+//! them without the rest of a project.
 
-use formwork_plugin_host::PluginIndex;
+use formwork_plugin_host::{PluginIndex, PublishedArchives};
 use pkl_project::PROJECT_FILE;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -70,8 +70,7 @@ impl Provenance {
 /// there is no project. A lock file that cannot be read names none.
 pub(crate) fn versions_near(path: &Path) -> Option<BTreeMap<String, String>> {
     let root = path.ancestors().find(|directory| directory.join(PROJECT_FILE).is_file())?;
-    let text = formwork_diagnostics::text::read(root.join(FILE)).unwrap_or_default();
-    let lock: Value = serde_json::from_str(&text).unwrap_or_default();
+    let lock = read(root);
     let plugins = lock["plugins"].as_object().into_iter().flatten();
     let providers = plugins.filter(|(_, entry)| entry["provider"].is_object());
     Some(
@@ -79,4 +78,20 @@ pub(crate) fn versions_near(path: &Path) -> Option<BTreeMap<String, String>> {
             .filter_map(|(name, entry)| Some((name.clone(), entry["version"].as_str()?.to_owned())))
             .collect(),
     )
+}
+
+/// The locked archives of the project in `root`, by the names of their plugins. A lock file that cannot be read names none.
+pub(crate) fn archives_in(root: &Path) -> BTreeMap<String, PublishedArchives> {
+    let lock = read(root);
+    let plugins = lock["plugins"].as_object().into_iter().flatten();
+    plugins
+        .filter_map(|(name, entry)| {
+            Some((name.clone(), PublishedArchives::deserialize(&entry["archives"]).ok()?))
+        })
+        .collect()
+}
+
+fn read(root: &Path) -> Value {
+    let text = formwork_diagnostics::text::read(root.join(FILE)).unwrap_or_default();
+    serde_json::from_str(&text).unwrap_or_default()
 }

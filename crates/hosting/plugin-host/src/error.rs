@@ -126,6 +126,11 @@ pub enum InstallError {
         /// Its permission bits.
         mode: u32,
     },
+    /// Its files are not those of an archive that the project has locked.
+    #[error(
+        "its files are not those that `formwork.lock` requires; run `formwork plugin install` in the project"
+    )]
+    NotLocked,
     /// There is no manifest.
     #[error("its manifest `{}` is missing", path.display())]
     NoManifest {

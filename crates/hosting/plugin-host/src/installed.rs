@@ -5,6 +5,7 @@
 use crate::built_in::BuiltIn;
 use crate::error::InstallError;
 use crate::indexed::PluginIndex;
+use crate::install::PluginOrigin;
 use crate::options::HostOptions;
 use pkl_project::Version;
 use std::collections::BTreeMap;
@@ -44,6 +45,12 @@ impl Installed {
 
     pub(crate) fn schema(&self) -> PathBuf {
         crate::schema_directory(&self.directory)
+    }
+
+    /// Whether the options lock archives of this plugin, and its files are from none of them.
+    pub(crate) fn differs_from_lock(&self, options: &HostOptions) -> bool {
+        let locked = options.locked.get(&self.name).filter(|_| self.built_in.is_none());
+        locked.is_some_and(|archives| !PluginOrigin::of(&self.directory, &self.name).satisfies(archives))
     }
 
     /// A fingerprint of the executable's metadata, which changes when the file is replaced or modified.

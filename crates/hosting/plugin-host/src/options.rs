@@ -1,7 +1,7 @@
 //! The configuration of the plugin host: where plugins are, their environment and timeouts, and the operator's settings
 //! for each.
 
-use crate::{BuiltInPlugins, PackageSource};
+use crate::{BuiltInPlugins, PackageSource, PublishedArchives};
 use formwork_plugin::wire::Announcement;
 use formwork_plugin::{LabelConfig, MatchFilter};
 use formwork_rules::Wildcards;
@@ -43,6 +43,8 @@ pub struct HostOptions {
     pub is_inert: bool,
     /// The choice among the installed versions of indexed plugins.
     pub versions: ChosenVersions,
+    /// The archives that a project has locked, by plugin name. A plugin that is from none of its own is never started.
+    pub locked: BTreeMap<String, PublishedArchives>,
 }
 
 /// Says which version of an indexed plugin is to be used. It is asked at each use, so the answer may differ between
@@ -88,6 +90,7 @@ impl HostOptions {
             packages: PackageSource::default(),
             is_inert: false,
             versions: ChosenVersions::default(),
+            locked: BTreeMap::new(),
         }
     }
 

@@ -126,7 +126,9 @@ impl Plugins {
             plugins.extend(built_in.into_iter().map(|plugin| Plugin { built_in: true, ..plugin }));
             plugins.sort_by(|left, right| left.name.cmp(&right.name));
             for plugin in &plugins {
-                for fault in &plugin.faults {
+                // The commands that need a locked plugin report a difference themselves.
+                let is_logged = |fault: &&Fault| !matches!(fault, Fault::Install(InstallError::NotLocked));
+                for fault in plugin.faults.iter().filter(is_logged) {
                     tracing::warn!(plugin = plugin.name, "{fault}");
                 }
             }
@@ -389,11 +391,15 @@ async fn load(found: installed::Located, options: Arc<HostOptions>) -> Option<Pl
         Err(error) => return Some(Plugin::broken(name, error)),
     };
     // An indexed plugin is loaded from its index, without evaluating Pkl.
-    let index = if installed.built_in.is_some() { Ok(None) } else { PluginIndex::read(&installed.directory) };
+    let is_refused = installed.differs_from_lock(&options);
+    let ignores_index = installed.built_in.is_some() || is_refused;
+    let index = if ignores_index { Ok(None) } else { PluginIndex::read(&installed.directory) };
     if let Some(index) = index.transpose() {
         return Some(indexed::load_versions(&installed, index, &plugin_options, &options));
     }
-    let inspection = {
+    let inspection = if is_refused {
+        Ok(Err(InstallError::NotLocked))
+    } else {
         let installed = installed.clone();
         let options = Arc::clone(&options);
         tokio::task::spawn_blocking(move || inspect_cached(&installed, &options)).await

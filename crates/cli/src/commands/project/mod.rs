@@ -294,7 +294,8 @@ fn update(
         // The package keeps the version that projects have pinned.
         let follows =
             if name == FORMAE { format!(", with the names of {}", package::FOLLOWS) } else { String::new() };
-        let _ = writeln!(message, "  {name} {version}{previous}{follows}");
+        let checksums = checksums_note(wanted.entry(name), new.entry(name));
+        let _ = writeln!(message, "  {name} {version}{previous}{follows}{checksums}");
     }
     for (name, module) in new.modules() {
         let note = match module.state(directory, &modules::store()?) {
@@ -313,6 +314,20 @@ fn update(
         pkl::lock(directory)?;
     }
     Ok(UpdateMessages { summary: message, advice })
+}
+
+/// The end of a plugin's line in the summary, if the lock no longer has the checksums that it had.
+fn checksums_note(old: Option<&LockedPlugin>, new: Option<&LockedPlugin>) -> &'static str {
+    match old.zip(new) {
+        Some((old, new)) if !old.archives.is_empty() && old.archives != new.archives => {
+            if new.archives.is_empty() {
+                ", now locked without checksums; to pin it again, run `formwork plugin install URL`"
+            } else {
+                ", now locked with other checksums"
+            }
+        }
+        _ => "",
+    }
 }
 
 /// The text of a `PklProject` with these plugins, and the edits that are left to the user.

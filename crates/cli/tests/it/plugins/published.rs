@@ -175,9 +175,34 @@ fn another_build_of_a_locked_version_is_refused_until_the_project_accepts_it() {
     assert!(replaced.contains("replaced the downloaded notes 0.1.0"), "{replaced}");
     let refused = in_project(&user, &["plan"]).exits(1).stderr;
     assert!(refused.contains("the installed files are not those of its archive"), "{refused}");
-    in_project(&user, &["init", "--upgrade"]).ok();
+    let upgraded = in_project(&user, &["init", "--upgrade"]).ok().stdout;
+    assert!(upgraded.contains("notes 0.1.0, now locked without checksums"), "{upgraded}");
     assert_eq!(entry(&user), json!({ "version": "0.1.0" }));
     assert_eq!(in_project(&user, &["plugin", "install", &source]).ok().stderr, "");
+    in_project(&user, &["plan"]).ok();
+}
+
+#[test]
+fn no_command_of_a_project_starts_a_changed_program() {
+    let publisher = Publisher::new();
+    let url = publisher.publish("0.1.0", "first", &[&this_platform()]);
+    let user = publisher.user();
+    in_project(&user, &["plugin", "install", &url]).ok();
+    let started = user.path().join("started");
+    let program = user.data().join("plugins/notes/v0.1.0/notes");
+    write_program(&program, &format!("#!/bin/sh\n: > '{}'\n", started.display()));
+
+    in_project(&user, &["plan"]).exits(1);
+    let refused = in_project(&user, &["destroy", "--stack", "shop", "--yes"]).exits(1).stderr;
+    assert!(refused.contains("requires other files of the plugin `notes`"), "{refused}");
+    let listed = in_project(&user, &["plugin", "list"]).shown();
+    assert!(listed.contains("broken"), "{listed}");
+    assert!(!started.exists());
+    // No lock applies outside the project.
+    user.run(&["plugin", "list"]);
+    assert!(started.exists());
+
+    in_project(&user, &["plugin", "install"]).ok();
     in_project(&user, &["plan"]).ok();
 }
 

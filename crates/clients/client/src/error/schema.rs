@@ -4,6 +4,10 @@ use super::session::SessionError;
 use std::io;
 use std::path::{Path, PathBuf};
 
+/// The hint for an installed plugin that is not from a locked archive.
+pub(super) const OTHER_ARCHIVE_HINT: &str = "run `formwork plugin install` in the project to install the locked archive, or \
+    `formwork init --upgrade` to accept the installed plugin";
+
 /// Why a project's schemas cannot be restored.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the variants and their fields")]
@@ -90,10 +94,7 @@ impl SchemaError {
             Self::ArchiveMismatch { installed: None, .. } => {
                 Some("run `formwork plugin install` in the project")
             }
-            Self::ArchiveMismatch { .. } => Some(
-                "run `formwork plugin install` in the project to install the locked archive, or `formwork init \
-                 --upgrade` to accept the installed plugin",
-            ),
+            Self::ArchiveMismatch { .. } => Some(OTHER_ARCHIVE_HINT),
             Self::ProviderMismatch { installed: None, .. } => Some(
                 "run `formwork provider install` in the project, and on each of its servers; without a \
                  registry, add `--mirror DIR`",

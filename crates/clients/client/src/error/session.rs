@@ -22,6 +22,8 @@ pub enum SessionError {
     ResourceTypes(#[from] RegistrationError),
     #[error("another process holds `{}` but does not respond", path.display())]
     Busy { path: PathBuf },
+    #[error("`{}` requires other files of the plugin `{name}` than those of the installed {installed}", lock.display())]
+    UnlockedPlugin { lock: PathBuf, name: String, installed: String },
     #[error("`FORMWORK_CONFINEMENT` is `required`, but {reason}")]
     CannotConfine { reason: &'static str },
     #[error("operation {operation} is left unfinished: the store cannot be written")]
@@ -82,6 +84,7 @@ impl SessionError {
         match self {
             Self::Endpoint(error) => Some(error.hint().to_owned()),
             Self::Key(error) => error.hint(),
+            Self::UnlockedPlugin { .. } => Some(super::schema::OTHER_ARCHIVE_HINT.to_owned()),
             Self::KeyLost { .. } => Some(
                 "restore the file from your backup, with mode 600, or set `FORMWORK_INSTANCE_KEY` to its contents; to \
                  start again without the stored data, use another `FORMWORK_DATA_DIR` and an empty database"

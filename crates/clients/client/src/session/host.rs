@@ -89,6 +89,9 @@ impl Host {
         if need == Need::Console && open_console(settings)?.is_some() {
             return Ok(None);
         }
+        if matches!(need, Need::Write | Need::Follow) {
+            plugins::require_locked(context, &settings.data_dir)?;
+        }
         // A command that writes nothing does not create a data directory: an empty store in memory serves it.
         let nothing_stored = !settings.data_dir.exists() && matches!(settings.database, Database::Sqlite(_));
         if need == Need::Nothing || (need != Need::Write && nothing_stored) {

@@ -3,7 +3,7 @@
 use super::sandbox::ServerSandbox;
 use crate::context::{BoxFuture, Context};
 use crate::error::SessionError;
-use crate::locked_providers::Provenance;
+use crate::locked_providers::{self, Provenance};
 use crate::packages;
 use formwork_config::{AllowedOnHost, DataDir, Environment, PluginEntry, PluginSettings, Settings};
 use formwork_control::{
@@ -89,6 +89,11 @@ pub(super) fn load_on_host<'a>(
         } else {
             fixed(context.provider_versions())
         };
+        // A server for several projects follows the lock of none.
+        if paths.is_none() || command.is_some() {
+            options.locked =
+                context.pkl_project().map(|root| locked_providers::archives_in(&root)).unwrap_or_default();
+        }
         // A preview starts no plugin process and downloads nothing.
         if context.is_preview() {
             options.is_inert = true;
@@ -96,6 +101,20 @@ pub(super) fn load_on_host<'a>(
         }
         Ok(Plugins::load(options).await)
     })
+}
+
+/// Fails if an installed plugin is not from an archive that the context's project has locked. Such a plugin is never
+/// started, so an operation would fail halfway.
+pub(super) fn require_locked(context: &Context, data_dir: &DataDir) -> Result<(), SessionError> {
+    let Some(root) = context.pkl_project() else { return Ok(()) };
+    for (name, archives) in locked_providers::archives_in(&root) {
+        let installed = installed_schemas(context, data_dir, &[name.as_str()], BTreeMap::new())?;
+        if let Some(other) = installed.into_iter().find(|schema| !schema.origin.satisfies(&archives)) {
+            let lock = root.join(locked_providers::FILE);
+            return Err(SessionError::UnlockedPlugin { lock, name, installed: other.version });
+        }
+    }
+    Ok(())
 }
 
 /// A choice of providers' versions, by plugin name, that is the same for every request.
