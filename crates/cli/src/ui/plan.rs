@@ -221,8 +221,8 @@ impl Change<'_> {
                         settings.push(PropertyChange::plain(name, before, after));
                     }
                 }
-            } else if !releases::is_only_order(setting) {
-                settings.push(setting.clone());
+            } else {
+                settings.push(releases::in_plain_words(setting.clone()));
             }
         }
         settings

@@ -50,13 +50,15 @@ pub(super) fn names_generated(text: &str) -> bool {
     text.split_once("/formwork.helm.").is_some_and(|(_, rest)| rest.contains(".generated"))
 }
 
-/// Whether a change of a setting only adds or removes the dependency on that Secret.
-pub(super) fn is_only_order(setting: &PropertyChange) -> bool {
-    let others = |side: &Option<Value>| -> Vec<Value> {
-        let all = side.iter().filter_map(Value::as_array).flatten();
-        all.filter(|name| !name.as_str().is_some_and(names_generated)).cloned().collect()
-    };
-    setting.name == "dependencies" && others(&setting.before) == others(&setting.after)
+/// The change of a setting, with plain words for a dependency on that Secret.
+pub(super) fn in_plain_words(mut setting: PropertyChange) -> PropertyChange {
+    let sides = setting.before.iter_mut().chain(&mut setting.after);
+    for name in sides.filter_map(Value::as_array_mut).flatten() {
+        if name.as_str().is_some_and(names_generated) {
+            *name = "the release's generated values".into();
+        }
+    }
+    setting
 }
 
 /// Whether the text of a plan shows a change only in the line of its release.

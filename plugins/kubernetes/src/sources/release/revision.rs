@@ -125,6 +125,8 @@ impl<'a> Revision<'a> {
                 let shown = entry.shown();
                 let message =
                     format!("The chart `{label}` needs {shown} for `regenerate`, but you may not reveal it");
+                // The stages keep the answers of their latest rendering, and would report the hidden object as missing.
+                drop(self.attempt(&Hidden::default()));
                 return Err(vec![error("regenerate", message).hint(ASK_ANOTHER)]);
             }
         }
