@@ -85,6 +85,10 @@ impl Sources<'_> {
     /// A partly known string with the declared values in it. It may be JSON or YAML, so only those are put in that no
     /// format escapes.
     fn filled_text(&self, parts: &[Value]) -> Value {
+        // This stands for the encoded text. Without an unknown part in it, it would pass for the value itself.
+        if parts.iter().filter_map(|part| part["text"].as_str()).any(|text| text.contains("base64(")) {
+            return json!({ PARTS: parts });
+        }
         let is_plain = |text: &&str| {
             text.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_./:@".contains(letter))
         };
@@ -179,6 +183,13 @@ mod tests {
     fn a_value_that_is_declared_otherwise_stays_unknown() {
         let secret = shown(json!({ "after": { "$unknown": ["s/app.name"] } }), &json!({ "no_echo": true }));
         assert_eq!(secret, "(known after apply: s/app.name)");
+    }
+
+    #[test]
+    fn a_text_that_will_be_encoded_stays_unknown() {
+        let parts = json!([{ "text": "base64(" }, { "unknown": "s/app.name" }, { "text": ")" }]);
+        let encoded = json!({ "after": { "$unknown": ["s/app.name"] }, "partial_texts": { "": parts } });
+        assert_eq!(shown(encoded, &Value::Null), r#""base64((known after apply: s/app.name))""#);
     }
 
     #[test]
