@@ -7,6 +7,7 @@ use crate::args::{PklHost, PklReports, PklTest, TestReporter};
 use crate::error::PklError;
 use crate::exit::Exit;
 use formwork_client::pkl::Host;
+use formwork_forma::without_encoding;
 use pkl_core::ModuleSource;
 use pkl_core::reader::file_path;
 use pkl_test::{Expected, ModuleResults, RunError, Tested, junit, report};
@@ -17,6 +18,8 @@ use std::path::{Path, PathBuf};
 
 /// The default name of the aggregate report.
 const DEFAULT_AGGREGATE_NAME: &str = "pkl-tests";
+/// The signs of a secret of `@formae` in a printed value. A long one is cut before its visibility.
+const SECRET_SIGNS: [&str; 3] = ["new SecretValue {", "new EmbeddedValue {", "$visibility = \"Opaque\""];
 
 /// Runs the named test modules, or else the project's.
 ///
@@ -52,6 +55,7 @@ pub(super) fn run_modules(
                 if flags.no_power_assertions > 0 {
                     results.drop_values();
                 }
+                hide_secrets(&mut results);
                 let text = match reports.test_reporter {
                     TestReporter::Spec => report::module(&results),
                     TestReporter::Minimal => report::minimal(&results),
@@ -83,6 +87,16 @@ pub(super) fn run_modules(
     } else {
         Exit::Done
     })
+}
+
+/// Leaves out the values of failed facts that have a secret, and names the references in the others.
+fn hide_secrets(results: &mut ModuleResults) {
+    for failure in results.facts.iter_mut().flat_map(|group| &mut group.failures) {
+        failure.values.retain(|value| !SECRET_SIGNS.iter().any(|sign| value.contains(sign)));
+        for value in &mut failure.values {
+            *value = without_encoding(value).into_owned();
+        }
+    }
 }
 
 /// The tests that the project names.

@@ -111,6 +111,23 @@ fn a_failed_fact_shows_the_values_that_decide_it() {
 }
 
 #[test]
+fn a_failed_fact_names_references_and_shows_no_secret() {
+    let home = Home::new();
+    home.run(&["init", ".", "--include", "local"]).ok();
+    let module = r#"amends "pkl:test"
+import "@formae/formae.pkl"
+import "@local/fs.pkl"
+local file = new fs.File { label = "file"; path = "a" }
+local key = formae.value("canary").opaque
+local url = "\(key)@\(file.res.path)"
+facts { ["f"] { key == null; url == "" } }
+"#;
+    home.write("t.pkl", module);
+    let report = test(&home, &["t.pkl"]).exits(1).stdout;
+    assert!(report.contains(r#"url = "${…}@${file.path}""#) && !report.contains("canary"), "{report}");
+}
+
+#[test]
 fn a_document_with_references_can_be_parsed_in_a_test() {
     let home = Home::new();
     home.run(&["init", ".", "--include", "local"]).ok();
