@@ -36,6 +36,14 @@ pub(in crate::commands) struct Unchecked {
     roots: Vec<String>,
 }
 
+impl Unchecked {
+    /// The sentence that names the variables without a value, if there are any.
+    pub(in crate::commands) fn note_on_variables(&self) -> Option<String> {
+        let names = clean(&self.variables.join("`, `"));
+        (!self.variables.is_empty()).then(|| format!("Nothing was checked that needs a value for `{names}`."))
+    }
+}
+
 pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<Exit, CommandError> {
     if arguments.forma.all.is_given() {
         return Box::pin(validate_all(session, arguments)).await;
@@ -66,6 +74,7 @@ fn print_valid(
     name: &str,
     unchecked: Unchecked,
 ) -> Result<Exit, CommandError> {
+    let note = unchecked.note_on_variables().map(|note| note + "\n").unwrap_or_default();
     let mut reservation = "";
     if !unchecked.lookups.is_empty() {
         answer["unchecked_lookups"] = unchecked.lookups.into();
@@ -75,12 +84,7 @@ fn print_valid(
         answer["unchecked_roots"] = unchecked.roots.into();
         reservation = ", but its Terraform root was not validated";
     }
-    let mut note = String::new();
     if !unchecked.variables.is_empty() {
-        note = format!(
-            "Nothing was checked that needs a value for `{}`.\n",
-            clean(&unchecked.variables.join("`, `"))
-        );
         answer["unset_variables"] = unchecked.variables.into();
     }
     print_output(&arguments.output, &answer, || {

@@ -17,7 +17,7 @@ use crate::session::{Session, lock_wait};
 use crate::ui::hint;
 use crate::ui::text::shell_word;
 use formwork_api::view::decode;
-use formwork_api::{FormaTarget, HttpMethod, StateEntry};
+use formwork_api::{Detail, FormaTarget, HttpMethod, StateEntry};
 use formwork_client::settings::cache_directory;
 use formwork_mcp::{Get, INTERRUPTED, Job, PlanJob, Reach, SavedPlan, Schemas, Source};
 use serde_json::{Value, json};
@@ -86,7 +86,10 @@ impl JobContext<'_> {
                 else {
                     unreachable!("`validate` parses as itself")
                 };
-                Box::pin(forma::check(session, &arguments)).await.map(|unchecked| unchecked.lookups.into())
+                let unchecked = Box::pin(forma::check(session, &arguments)).await?;
+                let note = unchecked.note_on_variables();
+                self.warnings.add(note.map(|message| Detail { message, ..Detail::default() }));
+                Ok(unchecked.lookups.into())
             }
             Job::Plan(job) => Box::pin(self.plan(session, job)).await,
             Job::Drift { source, stack } => Box::pin(self.drift(session, source, stack)).await,

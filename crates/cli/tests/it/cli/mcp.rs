@@ -60,6 +60,11 @@ fn an_assistant_applies_with_consent_and_submits_where_a_review_is_required() {
     let handshake = json!({ "protocolVersion": "2025-11-25", "capabilities": { "elicitation": {} }, "clientInfo": about });
     client.exchange(json!({ "id": 0, "method": "initialize", "params": handshake }));
 
+    let starter = std::fs::read_to_string(home.path().join("site/main.pkl")).expect("it exists");
+    home.write("site/unset.pkl", starter.replace(r#" = "Hello from Formwork""#, ""));
+    let checked = client.call("validate", &json!({ "file": "unset.pkl" }), &Value::Null);
+    assert!(checked["warnings"].to_string().contains("needs a value for `greeting`"), "{checked}");
+
     let applied = client.apply(&json!({}), &json!({ "apply": true }));
     assert_eq!(applied["status"], "succeeded", "{applied}");
     let history = client.call("history", &json!({}), &Value::Null);
