@@ -261,6 +261,36 @@ fn an_expression_sees_the_variables_and_shows_no_secret() {
 }
 
 #[test]
+fn an_expression_and_its_error_show_no_value_of_a_secret_property() {
+    let declarations = r#"class Settings { env: String = "dev" }
+local pin = new fs.File { label = "pin"; path = "pin"; secretContent = "1234" }
+local key = new fs.File { label = "key"; path = "key"; secretContent = read("env:KEY") }
+local url = new fs.File { label = "url"; path = "url"; secretContent = formae.embed("app:\(read("env:PASSWORD"))@\(key.res.path)") }"#;
+    let home = project(declarations, "pin; key; url");
+    for expression in ["pin", "pin.secretContent", "url", "key.secretContent.toInt()"] {
+        let secrets = [("KEY", "canary-key"), ("PASSWORD", "canary-password")];
+        let shown = home.run_with(&["eval", "-x", expression], &secrets).shown();
+        assert!(
+            shown.contains("(secret)") && !shown.contains("canary") && !shown.contains("1234"),
+            "{shown}"
+        );
+    }
+}
+
+#[test]
+fn validate_requires_the_plain_variables_of_an_environment() {
+    let home = project(WITH_TOKEN, "page");
+    let environments = json!({ "dev": { "varFiles": ["dev.yaml"] }, "prod": { "varFiles": ["prod.yaml"] } });
+    home.write("formwork.json", json!({ "id": "site", "environments": environments }).to_string());
+    home.write("dev.yaml", "env: dev\n");
+    home.write("prod.yaml", "{}\n");
+    let valid = run(&home, "validate --environment dev --json", &[]).ok().json();
+    assert_eq!(valid["unset_variables"], json!(["token"]));
+    let lacking = run(&home, "validate --environment prod", &[]).exits(1).stderr;
+    assert!(lacking.contains("`env` is required"), "{lacking}");
+}
+
+#[test]
 fn validate_needs_no_values_unless_some_are_passed() {
     let home = project(WITH_TOKEN, "page");
     let valid = run(&home, "validate", &[]).ok().stdout;

@@ -12,6 +12,7 @@ use formwork_absorb::{Absorbed, Change, Drifted, Guard};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, ProjectId, SourceFile};
 use formwork_forma::variables::{Findings, examples, examples_for_empty, findings};
 use formwork_forma::{Editable, Expander, Forma, FormaError, FormaRequest, Invalid, SourceInputs};
+use formwork_secret::Redactor;
 use indexmap::IndexMap;
 use pkl_core::ModuleSource;
 use pkl_core::reader::{file_path, file_uri};
@@ -155,12 +156,15 @@ impl FormaHost {
     /// The text of an expression in the forma's module, with its secret variables masked.
     ///
     /// # Errors
-    /// It cannot be evaluated.
-    pub(super) fn expression(&self, expression: &str) -> Result<String, LoadError> {
+    /// It cannot be evaluated. The message lacks the secrets that `redactor` knows too.
+    pub(super) fn expression(&self, expression: &str, redactor: &Redactor) -> Result<String, LoadError> {
         let Host { evaluator, secrecy, lookups, .. } = &self.host;
         let repeating = |again: &mut dyn FnMut()| lookups.repeating(lookups, again);
-        self.watched(|| secrecy.expression(evaluator, &self.module, expression, repeating))
-            .map_err(|error| self.failure(error))
+        let mut text = self.watched(|| secrecy.expression(evaluator, &self.module, expression, repeating));
+        if let Err(FormaError::Evaluate(error)) = &mut text {
+            error.message = redactor.redact(&error.message).into_owned();
+        }
+        text.map_err(|error| self.failure(error))
     }
 
     fn expander(&self) -> Option<&dyn Expander> {

@@ -1,6 +1,7 @@
 //! Checks a forma whose required variables have no values, with a stand-in of the right type for each.
 //!
-//! Whoever passes values wants those checked, so then only secret variables may be left out.
+//! Whoever passes values, or selects an environment that has some, wants those checked. Then only secret variables may be
+//! left out.
 
 use super::load::{host_for, with_given};
 use super::unchecked::without_notices;
@@ -92,7 +93,7 @@ fn stand_ins(
     let (host, _) = host_for(&context, input, &var_files).ok()?;
     let examples = host.examples();
     let variables = host.findings().mistakes;
-    let passes_values = !input.properties.is_empty() || !input.var_files.is_empty();
+    let passes_values = !input.properties.is_empty() || !var_files.is_empty();
     let is_secret = |name: &str| variables.iter().any(|variable| variable.flag == name && variable.is_secret);
     let may_stand_in = |name: &str| examples.contains_key(name) && (!passes_values || is_secret(name));
     lacking.into_iter().all(may_stand_in).then_some(examples)
