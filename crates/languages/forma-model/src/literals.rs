@@ -26,6 +26,11 @@ pub(crate) fn redacted(operand: &Secret<Json>) -> Part {
     Part::Secret(text.map_or_else(|| operand.clone(), |text| Secret::new(text.into())))
 }
 
+/// The text of an operand as the source has it.
+pub(crate) fn without_prefix(text: &str) -> &str {
+    text.strip_prefix(PREFIX).unwrap_or(text)
+}
+
 /// A term whose literals are appended to `operands` as secrets. Sealing it again changes nothing.
 pub(crate) fn sealed(term: Term, operands: &mut Vec<Part>) -> Term {
     match term {

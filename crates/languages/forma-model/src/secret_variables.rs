@@ -2,6 +2,7 @@
 
 use crate::forma::Forma;
 use crate::inputs::add_scalars;
+use crate::literals::without_prefix;
 use crate::wire::MASK;
 use formwork_core_model::{Expr, ExprLeaf, Json, Part, Secret, Segment, as_text};
 use formwork_secret::{Redactor, repeats_variable};
@@ -23,6 +24,29 @@ impl Forma {
         if variables.is_empty() {
             return variables;
         }
+        let texts = self.texts();
+        for variable in variables.values_mut() {
+            for key in ["Value", "Default"] {
+                if let Some(value) = variable.get_mut(key) {
+                    texts.mask(value);
+                }
+            }
+        }
+        variables
+    }
+
+    /// The texts that the masked form hides: those in secrets, and the values of variables that only secrets contain.
+    pub fn hidden_texts(&self) -> Vec<Secret<String>> {
+        let texts = self.texts();
+        let mut values = Vec::new();
+        for variable in self.properties.values() {
+            add_scalars(&variable["Value"], &mut values);
+        }
+        values.retain(|value| texts.is_only_secret(value));
+        texts.secret.iter().chain(&values).map(|text| Secret::new(without_prefix(text).to_owned())).collect()
+    }
+
+    fn texts(&self) -> Texts {
         let mut texts = Texts::default();
         for resource in &self.resources {
             texts.add(&resource.properties, &resource.shown_properties());
@@ -36,14 +60,7 @@ impl Forma {
             texts.add(output.value, output.value);
         }
         texts.public.extend(self.stacks.iter().map(|stack| stack.label.to_string()));
-        for variable in variables.values_mut() {
-            for key in ["Value", "Default"] {
-                if let Some(value) = variable.get_mut(key) {
-                    texts.mask(value);
-                }
-            }
-        }
-        variables
+        texts
     }
 }
 

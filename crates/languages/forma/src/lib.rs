@@ -28,7 +28,6 @@ pub mod wire;
 
 pub use absorb::{Drafts, Editable, absorb, absorb_changes, data_as_pkl, makes_change, verify_changes};
 pub use formwork_forma_model::expansion::{self, Expander};
-pub use formwork_forma_model::export::unsealed;
 pub use formwork_forma_model::observers;
 pub use formwork_forma_model::references::has_frame;
 pub use formwork_forma_model::{

@@ -262,12 +262,15 @@ fn an_expression_sees_the_variables_and_shows_no_secret() {
 
 #[test]
 fn an_expression_and_its_error_show_no_value_of_a_secret_property() {
-    let declarations = r#"class Settings { env: String = "dev" }
+    let declarations = r#"class Settings { word: String = "canary-word" }
+local json = new fs.File { label = "json"; path = "json"; secretContent = formae.json(List("is \(properties.word)", key.res.path)) }
 local pin = new fs.File { label = "pin"; path = "pin"; secretContent = "1234" }
 local key = new fs.File { label = "key"; path = "key"; secretContent = read("env:KEY") }
 local url = new fs.File { label = "url"; path = "url"; secretContent = formae.embed("app:\(read("env:PASSWORD"))@\(key.res.path)") }"#;
-    let home = project(declarations, "pin; key; url");
-    for expression in ["pin", "pin.secretContent", "url", "key.secretContent.toInt()"] {
+    let home = project(declarations, "pin; key; url; json");
+    for expression in
+        ["pin", "pin.secretContent", "url", "json", "properties.word", "key.secretContent.toInt()"]
+    {
         let secrets = [("KEY", "canary-key"), ("PASSWORD", "canary-password")];
         let shown = home.run_with(&["eval", "-x", expression], &secrets).shown();
         assert!(

@@ -1,6 +1,6 @@
 //! Evaluates one expression in a forma, as an apply would see it.
 
-use super::absorb::{Literals, secrets_of};
+use super::absorb::secrets_of;
 use super::load::{FormaInput, evaluate};
 use crate::context::Context;
 use crate::error::LoadError;
@@ -14,7 +14,8 @@ use serde_json::Value;
 pub fn expression(context: &Context, input: &FormaInput<'_>, expression: &str) -> Result<String, LoadError> {
     // Only the whole forma shows which plain strings end up in secret properties.
     let (host, evaluated) = evaluate(context, input)?;
-    let secrets = secrets_of(&host, &evaluated.forma, Literals::Secret);
+    let mut secrets = secrets_of(&host, &evaluated.forma);
+    secrets.extend(evaluated.forma.hidden_texts());
     let mut redactor = Redactor::new();
     for secret in &secrets {
         redactor.add(secret);

@@ -5,7 +5,7 @@ mod secrets;
 mod variable_file;
 mod variables;
 
-pub(super) use secrets::{Literals, secrets_of};
+pub(super) use secrets::secrets_of;
 pub use secrets::{conceal_parameters, conceal_secrets};
 
 use super::host::FormaHost;

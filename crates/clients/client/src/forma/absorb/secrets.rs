@@ -4,12 +4,12 @@
 use crate::forma::host::FormaHost;
 use formwork_absorb::Drifted;
 use formwork_core_model::{Amend, Amendment, ExprLeaf, Json, Part, Path, Secret, Unabsorbed, mask};
-use formwork_forma::{Forma, unsealed};
+use formwork_forma::Forma;
 use formwork_secret::{MIN_SECRET_BYTES, Redactor, for_each_text};
 
 /// Masks each drifted property whose live value contains one of a forma's secrets. Returns whether there was one.
 pub fn conceal_secrets(host: &FormaHost, forma: &Forma, drifted: &mut [Drifted]) -> bool {
-    !drifted.is_empty() && conceal(secrets_of(host, forma, Literals::Public), drifted)
+    !drifted.is_empty() && conceal(secrets_of(host, forma), drifted)
 }
 
 /// Like [`conceal_secrets`], for the `no_echo` parameters of a template. `given` has the values that were passed, by name.
@@ -47,41 +47,25 @@ fn conceal(mut secrets: Vec<Secret<String>>, drifted: &mut [Drifted]) -> bool {
     has_masked
 }
 
-/// The treatment of the text around the references in a secret. It may have a password, but is mostly ordinary words.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::forma) enum Literals {
-    Public,
-    Secret,
-}
-
 /// The values of a forma's secret variables, and the secrets in its resources and targets.
-pub(in crate::forma) fn secrets_of(
-    host: &FormaHost,
-    forma: &Forma,
-    literals: Literals,
-) -> Vec<Secret<String>> {
+pub(in crate::forma) fn secrets_of(host: &FormaHost, forma: &Forma) -> Vec<Secret<String>> {
     let mut found = Vec::new();
     if forma.has_secret_variables() {
         found.extend(host.findings().into_secrets());
     }
     let targets = forma.targets.iter().map(|target| &target.config);
     for value in forma.resources.iter().map(|resource| &resource.properties).chain(targets) {
-        value.for_each_leaf(&mut |_, leaf| add_secrets(leaf, literals, &mut found));
+        value.for_each_leaf(&mut |_, leaf| add_secrets(leaf, &mut found));
     }
     found
 }
 
-fn add_secrets(leaf: &ExprLeaf, literals: Literals, found: &mut Vec<Secret<String>>) {
+fn add_secrets(leaf: &ExprLeaf, found: &mut Vec<Secret<String>>) {
     let mut add = |secret: &Secret<Json>| {
         for_each_text(secret.expose(), &mut |text| found.push(Secret::new(text.to_owned())));
     };
     match leaf {
         ExprLeaf::Secret(secret) => add(secret),
-        ExprLeaf::Formula(formula, operands) if literals == Literals::Secret => {
-            let mut operands = operands.clone();
-            unsealed(formula.term().clone(), &mut operands);
-            add_secrets(&ExprLeaf::Template(operands), literals, found);
-        }
         ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
             for part in parts {
                 if let Part::Secret(secret) = part {
@@ -89,7 +73,7 @@ fn add_secrets(leaf: &ExprLeaf, literals: Literals, found: &mut Vec<Secret<Strin
                 }
             }
         }
-        ExprLeaf::Once(inner) => inner.for_each_leaf(&mut |_, leaf| add_secrets(leaf, literals, found)),
+        ExprLeaf::Once(inner) => inner.for_each_leaf(&mut |_, leaf| add_secrets(leaf, found)),
         ExprLeaf::Ref(_) | ExprLeaf::KeepPrevious => {}
     }
 }
