@@ -299,6 +299,18 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
     {
         return forma::report_destroyed(arguments, name);
     }
+    match &command {
+        Static::Apply(_)
+        | Static::Destroy(_)
+        | Static::PlanFormation(_)
+        | Static::CreateFormation(_)
+        | Static::UpdateFormation(_) => session.require_locked_plugins().await?,
+        // These call plugins, but neither evaluate the source nor need to write, so nothing else gives the cause.
+        Static::Drift(_) | Static::Extract(_) | Static::Rollback(_) | Static::Rotate(_) => {
+            session.note_unlocked_plugin();
+        }
+        _ => {}
+    }
     // Resolve the names of formations and stacks in the arguments.
     formation_name::resolve(session, &mut command).await?;
     stacks::resolve(session, &mut command).await?;

@@ -57,12 +57,6 @@ pub(crate) enum PluginError {
     /// An archive holds another plugin or version than its name or the lock says.
     #[error("`{url}` holds {found} instead of {}; nothing was installed", clean(expected))]
     OtherPlugin { url: String, expected: String, found: String },
-    /// A project would lock a version that higher installed ones hide.
-    #[error(
-        "the project cannot use version {version} of the plugin `{name}`: this machine also has {}, and uses the highest",
-        higher.join(", ")
-    )]
-    Shadowed { name: String, version: String, higher: Vec<String> },
     /// A plugin's files have errors, so it is not packed.
     #[error("the plugin was not packed: its manifest or its schema has errors")]
     NotPacked { path: PathBuf },
@@ -143,13 +137,6 @@ impl PluginError {
                 return Some(format!(
                     "to turn it off, put `{{\"{name}\": {{\"enabled\": false}}}}` in `~/.config/formwork/plugins.json`"
                 ));
-            }
-            Self::Shadowed { name, higher, .. } => {
-                let commands: Vec<String> = higher
-                    .iter()
-                    .map(|version| format!("`formwork plugin uninstall {name}@{version}`"))
-                    .collect();
-                return Some(format!("run {}, and then this command again", commands.join(" and ")));
             }
             Self::NotPacked { path } => {
                 return Some(format!("to see them, run `formwork plugin verify-schema {}`", path.display()));

@@ -10,6 +10,7 @@ pub(crate) use signals::Stopping;
 
 use crate::args::{self, Global};
 use crate::context::context;
+use crate::error::CommandError;
 use crate::ui::activity::{self, Phase};
 use formwork_api::Client;
 use formwork_client::error::SessionError;
@@ -91,6 +92,18 @@ impl Session {
     /// Makes its plans and operations pass the rules of a project.
     pub(crate) fn send_rules(&mut self, rules: &std::collections::BTreeMap<String, String>) {
         self.inner.send_rules(rules);
+    }
+
+    /// Fails if a server runs another version of a plugin than the project has pinned.
+    pub(crate) async fn require_locked_plugins(&self) -> Result<(), CommandError> {
+        let context = crate::context::context();
+        let refusal = Box::pin(self.inner.refusal_of_server(&context)).await?;
+        refusal.map_or(Ok(()), |refusal| Err(refusal.into()))
+    }
+
+    /// Says why a plugin is not started, if it differs from the lock.
+    pub(crate) fn note_unlocked_plugin(&self) {
+        self.inner.note_unlocked_plugin(&crate::context::context());
     }
 
     /// The value of `--review-source`, unless it is empty.

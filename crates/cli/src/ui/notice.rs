@@ -48,6 +48,7 @@ pub(crate) fn print(notice: Notice<'_>) {
                 "`formwork.json` names {state}, but a variable or a profile overrides it with {used}"
             ));
         }
+        Notice::LockedPlugin(sentence) => return warn(sentence),
         Notice::WithoutState(reason) => {
             return warn(&format!(
                 "checking without the project's state, so its stored stacks and targets are unknown: {reason}"

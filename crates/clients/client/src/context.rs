@@ -277,6 +277,8 @@ pub enum Notice<'a> {
     },
     /// A file is checked without the project's state, for this reason.
     WithoutState(&'a str),
+    /// A sentence on how the project's lock relates to a plugin that is installed, or that the server runs.
+    LockedPlugin(&'a str),
     /// The data directory's admin token had been revoked. This file now has a new one.
     AdminTokenRenewed(&'a Path),
     /// The data directory has a new admin token, so the earlier one with this id was revoked.

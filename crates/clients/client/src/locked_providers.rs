@@ -1,4 +1,4 @@
-//! The parts of `formwork.lock` that choose among a provider's installed versions, or pin a plugin's files. A session needs
+//! The parts of `formwork.lock` that choose among a plugin's installed versions, or pin its files. A session needs
 //! them without the rest of a project.
 
 use formwork_plugin_host::{PluginIndex, PublishedArchives};
@@ -78,6 +78,16 @@ pub(crate) fn versions_near(path: &Path) -> Option<BTreeMap<String, String>> {
             .filter_map(|(name, entry)| Some((name.clone(), entry["version"].as_str()?.to_owned())))
             .collect(),
     )
+}
+
+/// The locked versions of the other plugins of the project in `root`, by their names.
+pub(crate) fn plugin_versions_in(root: &Path) -> BTreeMap<String, String> {
+    let lock = read(root);
+    let plugins = lock["plugins"].as_object().into_iter().flatten();
+    plugins
+        .filter(|(_, entry)| !entry["provider"].is_object())
+        .filter_map(|(name, entry)| Some((name.clone(), entry["version"].as_str()?.to_owned())))
+        .collect()
 }
 
 /// The locked archives of the project in `root`, by the names of their plugins. A lock file that cannot be read names none.

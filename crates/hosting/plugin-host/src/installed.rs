@@ -1,6 +1,5 @@
 //! Finds installed plugins, at `<directory>/<name>/v<version>/<name>`. For each name, the highest version in
-//! the first directory that has the name is used. For an indexed plugin, which is generated for a Terraform provider,
-//! another version can be chosen.
+//! the first directory that has the name is used, unless another version is locked or chosen.
 
 use crate::built_in::BuiltIn;
 use crate::error::InstallError;
@@ -109,14 +108,34 @@ pub(crate) fn find(directories: &[PathBuf]) -> Vec<Located> {
     by_name.into_values().collect()
 }
 
-/// [`find`], with the chosen version of each indexed plugin in place of the highest.
+/// [`find`], with the locked or chosen version of each plugin in place of the highest.
 pub(crate) fn find_chosen(options: &HostOptions) -> Vec<Located> {
     let choose = |highest: Installed| {
+        if let Some(version) = options.locked_versions.get(&highest.name)
+            && !PluginIndex::is_in(&highest.directory)
+        {
+            return in_version(&options.directories, &highest.name, version).unwrap_or(highest);
+        }
         let Some(version) = options.versions.of(&highest.name) else { return highest };
         let mut others = other_versions(&options.directories, &highest).into_iter();
         others.find(|other| other.version == version).unwrap_or(highest)
     };
     find(&options.directories).into_iter().map(|found| found.map(choose)).collect()
+}
+
+/// A version of a plugin, from the first directory that has it.
+fn in_version(directories: &[PathBuf], name: &str, version: &str) -> Option<Installed> {
+    let has_it =
+        |plugins: &&PathBuf| crate::installed_versions(plugins, name).iter().any(|own| own == version);
+    let directory = crate::version_directory(directories.iter().find(has_it)?, name, version);
+    Some(Installed { name: name.to_owned(), version: version.to_owned(), directory, built_in: None })
+}
+
+/// The highest installed version of a plugin, if `version` is installed too and is lower.
+pub fn chosen_below_highest(directories: &[PathBuf], name: &str, version: &str) -> Option<String> {
+    let chosen = Version::parse(&in_version(directories, name, version)?.version)?;
+    let highest = directories.iter().find_map(|plugins| crate::installed_versions(plugins, name).pop())?;
+    Version::parse(&highest)?.precedence(&chosen).is_gt().then_some(highest)
 }
 
 /// The other versions of an indexed plugin, highest first within each directory. Any other plugin has none.
@@ -197,6 +216,22 @@ mod tests {
     fn the_highest_version_is_taken_as_versions_compare() {
         let directory = directory(&["a/v0.9.0", "a/v0.10.0", "a/v0.10.0-rc.1", "a/0.11.0", "a/vnext"]);
         assert_eq!(found(&[&directory]), ["a 0.10.0"]);
+    }
+
+    #[test]
+    fn a_locked_version_is_taken_if_it_is_installed() {
+        let user = directory(&["a/v0.1.0", "a/v0.2.0"]);
+        for (locked, taken, passed_over) in
+            [("0.1.0", "0.1.0", Some("0.2.0")), ("0.2.0", "0.2.0", None), ("0.0.9", "0.2.0", None)]
+        {
+            let options = HostOptions {
+                directories: vec![user.path().to_owned()],
+                locked_versions: [("a".to_owned(), locked.to_owned())].into(),
+                ..HostOptions::new("sockets")
+            };
+            assert_eq!(find_chosen(&options).remove(0).expect("it is found").version, taken);
+            assert_eq!(chosen_below_highest(&options.directories, "a", locked).as_deref(), passed_over);
+        }
     }
 
     #[test]

@@ -64,6 +64,7 @@ pub use install::{
     PLATFORMS, Packed, PackedArchive, PluginOrigin, PreparedPlugin, PublishedArchive, PublishedArchives,
     Release, SetupError, installed_versions, pack, this_platform, uninstall, version_directory,
 };
+pub use installed::chosen_below_highest;
 pub use layout::schema_directory;
 pub use manifest::{Manifest, PluginKind};
 pub use options::{ChosenVersions, Hearing, HostLimits, HostOptions, Overhear, PluginOptions};

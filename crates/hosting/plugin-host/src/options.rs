@@ -45,6 +45,8 @@ pub struct HostOptions {
     pub versions: ChosenVersions,
     /// The archives that a project has locked, by plugin name. A plugin that is from none of its own is never started.
     pub locked: BTreeMap<String, PublishedArchives>,
+    /// The versions that a project has locked of plugins without an index. If one is not installed, the highest is used.
+    pub locked_versions: BTreeMap<String, String>,
 }
 
 /// Says which version of an indexed plugin is to be used. It is asked at each use, so the answer may differ between
@@ -91,6 +93,7 @@ impl HostOptions {
             is_inert: false,
             versions: ChosenVersions::default(),
             locked: BTreeMap::new(),
+            locked_versions: BTreeMap::new(),
         }
     }
 

@@ -177,7 +177,7 @@ impl Plugins {
 impl SchemaPackages {
     /// Finds the packages that have API versions. No process is started and no schema is evaluated.
     pub fn versioned(options: &HostOptions) -> Self {
-        let found: Vec<Installed> = installed::find(&options.directories).into_iter().flatten().collect();
+        let found: Vec<Installed> = installed::find_chosen(options).into_iter().flatten().collect();
         let is_enabled = |name: &str| options.plugins.get(name).is_none_or(|said| !said.disabled);
         let enabled = found.iter().filter(|installed| is_enabled(&installed.name));
         // Indexed plugins, which are generated for Terraform providers, have no API versions.

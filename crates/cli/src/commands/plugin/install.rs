@@ -15,7 +15,6 @@ use formwork_diagnostics::clean;
 use formwork_plugin_host::{
     Overhear, PluginOrigin, PreparedPlugin, PublishedArchives, Release, installed_versions, version_directory,
 };
-use pkl_project::Version;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -91,9 +90,6 @@ async fn install_named(path: &Path, arguments: &PluginInstall) -> Result<(), Com
         pin::check_file(path, prepared.sha256.as_deref(), &locked)?;
     }
     let archives = pin::merged(locked, published.clone())?;
-    if writes_lock && project.is_some() {
-        require_highest(&directory, &name, &version)?;
-    }
     let replaced = PluginOrigin::of(&version_directory(&directory, &name, &version), &name).published();
     let installed = put_in_place(&data_dir, prepared, published, arguments.no_verify).await?;
     let is_same_release = PluginOrigin::of(&installed, &name).satisfies(&replaced);
@@ -126,7 +122,19 @@ async fn install_named(path: &Path, arguments: &PluginInstall) -> Result<(), Com
              locked it refuses; `formwork plugin install` in the project restores it"
         ));
     }
-    if let Some(used) = higher_version(&directory, &name, &version) {
+    let locked_version = match &project {
+        Some(_) if writes_lock => Some(version.as_str()),
+        Some((_, lock)) => lock.version(&name),
+        None => None,
+    };
+    if let Some(locked) = locked_version {
+        if locked != version {
+            say(format_args!(
+                "note: the project has locked version {}; `formwork init --upgrade` locks the highest installed one",
+                clean(locked)
+            ));
+        }
+    } else if let Some(used) = higher_version(&directory, &name, &version) {
         say(format_args!(
             "warning: the higher version {used} is still the one in use; \
              `formwork plugin uninstall {name}@{used}` removes it"
@@ -147,7 +155,6 @@ pub(crate) async fn install_locked(lock: &Lock, no_verify: bool) -> Result<Exit,
                 continue;
             }
             let (data_dir, directory) = writable_directory()?;
-            require_highest(&directory, name, &entry.version)?;
             let release = Release { name: name.to_owned(), version: entry.version.clone() };
             let (prepared, published) =
                 unpack(download::locked(release, &entry.archives).await?, &directory)?;
@@ -161,13 +168,13 @@ pub(crate) async fn install_locked(lock: &Lock, no_verify: bool) -> Result<Exit,
     .await
 }
 
-/// Whether the version in use, which is the highest in the first directory that has one, is the locked one.
+/// Whether the first directory that has the locked version has the locked files.
 fn is_installed(name: &str, entry: &LockedPlugin) -> Result<bool, CommandError> {
     let (_, user, system) = directories()?;
     for directory in std::iter::once(user).chain(system) {
-        if let Some(version) = installed_versions(&directory, name).pop() {
-            let origin = PluginOrigin::of(&version_directory(&directory, name, &version), name);
-            return Ok(version == entry.version && origin.satisfies(&entry.archives));
+        if installed_versions(&directory, name).contains(&entry.version) {
+            let origin = PluginOrigin::of(&version_directory(&directory, name, &entry.version), name);
+            return Ok(origin.satisfies(&entry.archives));
         }
     }
     Ok(false)
@@ -176,19 +183,6 @@ fn is_installed(name: &str, entry: &LockedPlugin) -> Result<bool, CommandError> 
 /// The highest installed version, if it is not this installed one.
 fn higher_version(directory: &Path, name: &str, version: &str) -> Option<String> {
     installed_versions(directory, name).pop().filter(|highest| highest != version)
-}
-
-/// Fails if installed versions are higher than this one, since a project that locks it could then not use it.
-fn require_highest(directory: &Path, name: &str, version: &str) -> Result<(), PluginError> {
-    let is_higher = |other: &String| {
-        let both = Version::parse(other).zip(Version::parse(version));
-        both.is_some_and(|(other, wanted)| other.precedence(&wanted).is_gt())
-    };
-    let higher: Vec<String> = installed_versions(directory, name).into_iter().filter(is_higher).collect();
-    if higher.is_empty() {
-        return Ok(());
-    }
-    Err(PluginError::Shadowed { name: name.to_owned(), version: version.to_owned(), higher })
 }
 
 /// Unpacks a download into a staging directory, and checks that it is the expected plugin.

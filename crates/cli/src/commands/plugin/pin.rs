@@ -1,10 +1,13 @@
 //! Compares a plugin's archives with the lock of the current project, and records them in it.
 
 use crate::commands::project;
+use crate::context::context;
 use crate::error::{CommandError, PluginError};
-use formwork_client::project::definition::nearest_project;
+use formwork_client::project::definition::{imported_copies, nearest_project};
 use formwork_client::project::lock::{FILE, Lock, LockedPlugin};
+use formwork_client::project::schemas;
 use formwork_plugin_host::{PublishedArchives, this_platform};
+use pkl_project::PROJECT_FILE;
 use std::path::{Path, PathBuf};
 
 /// The project that the working directory is in, if there is one, and its lock.
@@ -57,6 +60,22 @@ pub(super) async fn record(root: &Path, name: &str, entry: LockedPlugin) -> Resu
     } else {
         format!("for {}", platforms.join(", "))
     };
-    let advice = project::pin(root, &[(name.to_owned(), entry)]).await?;
+    let old = Lock::read(root)?.unwrap_or_default();
+    let definition = formwork_diagnostics::text::read(root.join(PROJECT_FILE)).unwrap_or_default();
+    let is_used =
+        imported_copies(&definition).contains(name) && old.version(name) == Some(entry.version.as_str());
+    let entries = [(name.to_owned(), entry)];
+    let advice = if is_used {
+        // Only the checksums can change, so the project's other plugins need not be installed yet.
+        let new = old.clone().with(&entries);
+        if new != old {
+            new.write(root)?;
+        }
+        // The next evaluation restores the schemas too, and reports a missing plugin.
+        let _ = schemas::restore(&context(), root);
+        String::new()
+    } else {
+        project::pin(root, &entries).await?
+    };
     Ok(format!("locked it in {FILE} {extent}\n{advice}"))
 }

@@ -88,9 +88,13 @@ fn pull(from: &Home, to: &Home) {
     }
 }
 
-fn entry(home: &Home) -> Value {
+fn read_lock(home: &Home) -> Value {
     let text = fs::read_to_string(home.path().join("shop/formwork.lock")).expect("it is there");
-    serde_json::from_str::<Value>(&text).expect("JSON")["plugins"]["notes"].clone()
+    serde_json::from_str(&text).expect("JSON")
+}
+
+fn entry(home: &Home) -> Value {
+    read_lock(home)["plugins"]["notes"].clone()
 }
 
 fn other_platform() -> &'static str {
@@ -132,10 +136,55 @@ fn a_clone_installs_the_locked_version_only_when_it_is_told_to() {
     in_project(&clone, &["plugin", "install", &newer]).ok();
     assert_eq!(entry(&clone)["version"], "0.2.0");
     pull(&user, &clone);
+    let reverted = in_project(&clone, &["plan"]).ok().stderr;
+    assert!(reverted.contains("runs the locked version 0.1.0 of the plugin `notes`"), "{reverted}");
+    clone.run(&["plugin", "uninstall", "notes@0.1.0"]).ok();
     transcript.push(in_project(&clone, &["plan"]).exits(1));
-    transcript.push(in_project(&clone, &["plugin", "install"]).exits(1));
+    transcript.push(in_project(&clone, &["plugin", "install"]).ok());
+    in_project(&clone, &["apply", "--yes"]).ok();
+    let listed = in_project(&clone, &["plugin", "info", "notes"]).ok().stdout;
+    assert!(listed.contains("0.1.0") && !listed.contains("0.2.0"), "{listed}");
     let transcript: Vec<String> = transcript.iter().map(|ran| shown(ran, &publisher)).collect();
     crate::golden!("plugin_of_a_clone", transcript.concat());
+}
+
+#[test]
+fn the_lock_is_compared_with_the_version_that_a_server_runs() {
+    let publisher = Publisher::new();
+    let user = publisher.user();
+    user.run(&["plugin", "install", &publisher.publish("0.1.0", "first", &[&this_platform()])]).ok();
+    let _server = user.agent();
+    let newer = publisher.publish("0.2.0", "first", &[&this_platform()]);
+    in_project(&user, &["plugin", "install", &newer]).ok();
+    let mismatch = "requires version 0.2.0 of the plugin `notes`, but the server runs 0.1.0";
+    for command in [&["plan"][..], &["apply", "--yes"]] {
+        let refused = in_project(&user, command).exits(1).stderr;
+        assert!(refused.contains(mismatch) && refused.contains("the server's operator"), "{refused}");
+    }
+
+    let mut lock = read_lock(&user);
+    lock["plugins"]["notes"] = json!({ "version": "0.2.0" });
+    user.write("shop/formwork.lock", lock.to_string());
+    let warned = in_project(&user, &["plan"]).ok().stderr;
+    assert!(warned.contains(mismatch), "{warned}");
+}
+
+#[test]
+fn a_clone_installs_one_plugin_while_another_is_missing() {
+    let publisher = Publisher::new();
+    let url = publisher.publish("0.1.0", "first", &[&this_platform()]);
+    let user = publisher.user();
+    in_project(&user, &["plugin", "install", &url]).ok();
+    let definition = fs::read_to_string(user.path().join("shop/PklProject")).expect("it is there");
+    let line = definition.lines().find(|line| line.contains("[\"notes\"]")).expect("it is a dependency");
+    let clone = publisher.machine();
+    pull(&user, &clone);
+    let both = format!("{line}\n{}", line.replace("notes", "other"));
+    clone.write("shop/PklProject", definition.replace(line, &both));
+    in_project(&clone, &["plugin", "install", &url]).ok();
+    assert_eq!(read_lock(&clone), read_lock(&user));
+    let refused = in_project(&clone, &["plan"]).exits(1).stderr;
+    assert!(refused.contains("the plugin `other`, which is not installed"), "{refused}");
 }
 
 #[test]
@@ -195,6 +244,8 @@ fn no_command_of_a_project_starts_a_changed_program() {
     in_project(&user, &["plan"]).exits(1);
     let refused = in_project(&user, &["destroy", "--stack", "shop", "--yes"]).exits(1).stderr;
     assert!(refused.contains("requires other files of the plugin `notes`"), "{refused}");
+    let drift = in_project(&user, &["drift"]).stderr;
+    assert!(drift.contains("requires other files of the plugin `notes`"), "{drift}");
     let listed = in_project(&user, &["plugin", "list"]).shown();
     assert!(listed.contains("broken"), "{listed}");
     assert!(!started.exists());

@@ -1,6 +1,7 @@
 //! Why a project's schemas cannot be restored.
 
 use super::session::SessionError;
+use pkl_project::Version;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -22,6 +23,9 @@ pub enum SchemaError {
         Some(installed) => format!("but {installed} is installed"),
     })]
     ArchiveMismatch { lock: PathBuf, name: String, locked: String, installed: Option<String> },
+    /// The server runs another version of a plugin than the locked one.
+    #[error("`{}` requires version {locked} of the plugin `{name}`, but the server runs {running}", lock.display())]
+    ServerMismatch { lock: PathBuf, name: String, locked: String, running: String },
     /// The locked package of a provider is not the installed one.
     #[error("`{}` requires {provider} {locked}, {}", lock.display(), match installed {
         None => "which is not installed".to_owned(),
@@ -73,6 +77,11 @@ pub enum SchemaError {
     Write { path: PathBuf, source: io::Error },
 }
 
+fn is_higher(version: &str, other: &str) -> bool {
+    let both = Version::parse(version).zip(Version::parse(other));
+    both.is_some_and(|(version, other)| version.precedence(&other).is_gt())
+}
+
 impl SchemaError {
     /// Returns a function that wraps an error in reading this path.
     pub fn reading(path: &Path) -> impl Fn(io::Error) -> Self {
@@ -95,6 +104,14 @@ impl SchemaError {
                 Some("run `formwork plugin install` in the project")
             }
             Self::ArchiveMismatch { .. } => Some(OTHER_ARCHIVE_HINT),
+            Self::ServerMismatch { locked, running, .. } if is_higher(running, locked) => Some(
+                "lock the server's version with `formwork plugin install URL`. Or have its operator install the locked \
+                 one, run `formwork plugin uninstall NAME@VERSION` for each higher one, and restart the server",
+            ),
+            Self::ServerMismatch { .. } => Some(
+                "have the server's operator run `formwork plugin install` there, in a checkout of the project or with \
+                 the plugin's URL, and restart the server",
+            ),
             Self::ProviderMismatch { installed: None, .. } => Some(
                 "run `formwork provider install` in the project, and on each of its servers; without a \
                  registry, add `--mirror DIR`",

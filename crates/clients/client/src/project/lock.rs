@@ -182,6 +182,12 @@ impl Lock {
         providers.map(|(name, entry)| (name.to_owned(), entry.version.clone())).collect()
     }
 
+    /// The locked versions of the other plugins, by their names.
+    pub(super) fn plugin_versions(&self) -> BTreeMap<String, String> {
+        let plugins = self.entries().filter(|(_, entry)| entry.provider.is_none());
+        plugins.map(|(name, entry)| (name.to_owned(), entry.version.clone())).collect()
+    }
+
     /// The locked version of a plugin.
     pub fn version(&self, name: &str) -> Option<&str> {
         self.plugins.get(name).map(|plugin| plugin.version.as_str())

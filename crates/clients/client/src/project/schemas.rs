@@ -15,7 +15,7 @@ use crate::session::plugins;
 use formwork_config::{DataDir, Environment};
 use formwork_files::{DRAFT_PREFIX, Draft, Flush, Mode};
 use formwork_forma::package;
-use formwork_plugin_host::InstalledSchema;
+use formwork_plugin_host::{InstalledSchema, PluginOrigin};
 use pkl_project::{DeclaredDependency, LOCKFILE, PROJECT_FILE};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -119,7 +119,7 @@ pub(crate) fn installed_for(
     schema.ok_or_else(missing).map(Some)
 }
 
-/// This machine's schemas with these names. A provider's is that of the locked version, if that is installed.
+/// This machine's schemas with these names. Each is that of the locked version, if that is installed.
 fn installed(
     context: &Context,
     names: &BTreeSet<String>,
@@ -128,7 +128,13 @@ fn installed(
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let data_dir = DataDir::locate(&Environment::from_process()).map_err(SessionError::Config);
     let found = data_dir.and_then(|data_dir| {
-        plugins::installed_schemas(context, &data_dir, &names, lock.provider_versions())
+        plugins::installed_schemas(
+            context,
+            &data_dir,
+            &names,
+            lock.provider_versions(),
+            lock.plugin_versions(),
+        )
     });
     found.map_err(|error| SchemaError::Lookup(Box::new(error)))
 }
@@ -153,10 +159,14 @@ pub fn select<'a>(
             (Some(schema), _) if entry.is_none_or(|entry| entry.admits_schema(schema)) => Ok(schema),
             (schema, Some(entry)) => {
                 let locked = entry.version.clone();
+                let is_served = schema.is_some_and(|schema| schema.origin == PluginOrigin::Server);
                 let installed = schema.map(|schema| schema.version.clone());
                 Err(match (source, installed) {
                     (Some(provider), installed) => {
                         SchemaError::ProviderMismatch { lock, provider, locked, installed }
+                    }
+                    (None, Some(running)) if is_served => {
+                        SchemaError::ServerMismatch { lock, name, locked, running }
                     }
                     (None, installed) if !entry.archives.is_empty() => {
                         SchemaError::ArchiveMismatch { lock, name, locked, installed }
@@ -343,7 +353,7 @@ mod tests {
                 directory,
                 scratch: Vec::new(),
                 index: None,
-                origin: formwork_plugin_host::PluginOrigin::Unverified,
+                origin: PluginOrigin::Unverified,
             },
         )
     }

@@ -90,7 +90,10 @@ impl Host {
             return Ok(None);
         }
         if matches!(need, Need::Write | Need::Follow) {
-            plugins::require_locked(context, &settings.data_dir)?;
+            super::locked_plugins::require_locked(context, &settings.data_dir)?;
+        }
+        if !need.is_optional() {
+            super::locked_plugins::note_lower_versions(context, &settings.data_dir)?;
         }
         // A command that writes nothing does not create a data directory: an empty store in memory serves it.
         let nothing_stored = !settings.data_dir.exists() && matches!(settings.database, Database::Sqlite(_));

@@ -21,6 +21,7 @@ pub mod keys;
 mod left_behind;
 mod locator;
 mod lock;
+mod locked_plugins;
 mod need;
 mod neighbours;
 mod open_files;

@@ -1,5 +1,6 @@
 //! The plugins of this machine, as configured by the environment and `plugins.json`.
 
+use super::locked_plugins;
 use super::sandbox::ServerSandbox;
 use crate::context::{BoxFuture, Context};
 use crate::error::SessionError;
@@ -93,6 +94,7 @@ pub(super) fn load_on_host<'a>(
         if paths.is_none() || command.is_some() {
             options.locked =
                 context.pkl_project().map(|root| locked_providers::archives_in(&root)).unwrap_or_default();
+            options.locked_versions = locked_plugins::versions_of(context);
         }
         // A preview starts no plugin process and downloads nothing.
         if context.is_preview() {
@@ -101,20 +103,6 @@ pub(super) fn load_on_host<'a>(
         }
         Ok(Plugins::load(options).await)
     })
-}
-
-/// Fails if an installed plugin is not from an archive that the context's project has locked. Such a plugin is never
-/// started, so an operation would fail halfway.
-pub(super) fn require_locked(context: &Context, data_dir: &DataDir) -> Result<(), SessionError> {
-    let Some(root) = context.pkl_project() else { return Ok(()) };
-    for (name, archives) in locked_providers::archives_in(&root) {
-        let installed = installed_schemas(context, data_dir, &[name.as_str()], BTreeMap::new())?;
-        if let Some(other) = installed.into_iter().find(|schema| !schema.origin.satisfies(&archives)) {
-            let lock = root.join(locked_providers::FILE);
-            return Err(SessionError::UnlockedPlugin { lock, name, installed: other.version });
-        }
-    }
-    Ok(())
 }
 
 /// A choice of providers' versions, by plugin name, that is the same for every request.
@@ -309,7 +297,7 @@ fn installed(plugin: &Plugin) -> InstalledPlugin {
     }
 }
 
-/// The installed and built-in schemas with these names that a project can depend on, without starting a plugin. A provider's
+/// The installed and built-in schemas with these names that a project can depend on, without starting a plugin. Each
 /// is that of the locked version, if that is installed.
 ///
 /// # Errors
@@ -318,12 +306,13 @@ pub(crate) fn installed_schemas(
     context: &Context,
     data_dir: &DataDir,
     names: &[&str],
-    locked: BTreeMap<String, String>,
+    providers: BTreeMap<String, String>,
+    locked_versions: BTreeMap<String, String>,
 ) -> Result<Vec<InstalledSchema>, SessionError> {
     let built_in = (context.built_in)(data_dir);
-    let versions = fixed(locked);
+    let versions = fixed(providers);
     Ok(InstalledSchema::named(
-        &HostOptions { built_in, versions, ..host_options(settings(data_dir)?, None) },
+        &HostOptions { built_in, versions, locked_versions, ..host_options(settings(data_dir)?, None) },
         names,
     ))
 }
@@ -339,7 +328,9 @@ pub(crate) fn schemas_where(
     let data_dir = DataDir::locate(&Environment::from_process()).map_err(SessionError::Config)?;
     let built_in = (context.built_in)(&data_dir);
     let versions = fixed(context.provider_versions());
-    let options = HostOptions { built_in, versions, ..host_options(settings(&data_dir)?, None) };
+    let locked_versions = locked_plugins::versions_of(context);
+    let options =
+        HostOptions { built_in, versions, locked_versions, ..host_options(settings(&data_dir)?, None) };
     let names = InstalledSchema::plugin_names(&options);
     let names: Vec<&str> = names.iter().map(String::as_str).filter(|name| is_wanted(name)).collect();
     Ok(InstalledSchema::named(&options, &names))
@@ -354,5 +345,7 @@ pub(crate) fn versioned_schemas(
     data_dir: &DataDir,
 ) -> Result<SchemaPackages, SessionError> {
     let built_in = (context.built_in)(data_dir);
-    Ok(SchemaPackages::versioned(&HostOptions { built_in, ..host_options(settings(data_dir)?, None) }))
+    let locked_versions = locked_plugins::versions_of(context);
+    let options = HostOptions { built_in, locked_versions, ..host_options(settings(data_dir)?, None) };
+    Ok(SchemaPackages::versioned(&options))
 }

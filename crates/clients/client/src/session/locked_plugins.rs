@@ -1,0 +1,104 @@
+//! Compares a project's lock with the plugins that will run: those that this process loads, or the server's.
+
+use super::Session;
+use super::plugins::installed_schemas;
+use crate::context::{Context, Notice};
+use crate::error::{SchemaError, SessionError};
+use crate::locked_providers::{self, FILE};
+use formwork_api::{ClientError, HttpMethod, InstalledPlugin, TransportError};
+use formwork_config::{DataDir, Environment};
+use formwork_plugin_host::chosen_below_highest;
+use std::collections::BTreeMap;
+
+/// Fails if an installed plugin is not from an archive that the context's project has locked. Such a plugin is never
+/// started, so an operation would fail halfway.
+pub(super) fn require_locked(context: &Context, data_dir: &DataDir) -> Result<(), SessionError> {
+    let Some(root) = context.pkl_project() else { return Ok(()) };
+    for (name, archives) in locked_providers::archives_in(&root) {
+        let installed =
+            installed_schemas(context, data_dir, &[name.as_str()], BTreeMap::new(), versions_of(context))?;
+        if let Some(other) = installed.into_iter().find(|schema| !schema.origin.satisfies(&archives)) {
+            return Err(SessionError::UnlockedPlugin {
+                lock: root.join(FILE),
+                name,
+                installed: other.version,
+            });
+        }
+    }
+    Ok(())
+}
+
+/// The locked versions of the plugins of the context's project, apart from providers.
+pub(super) fn versions_of(context: &Context) -> BTreeMap<String, String> {
+    context.pkl_project().map(|root| locked_providers::plugin_versions_in(&root)).unwrap_or_default()
+}
+
+/// Reports each plugin that the lock holds below its highest installed version. Stacks do not record a plugin's
+/// version, so the higher one may have written a stack, or begun an operation, that this command reads or resumes.
+pub(super) fn note_lower_versions(context: &Context, data_dir: &DataDir) -> Result<(), SessionError> {
+    let directories = super::plugins::directories(data_dir)?;
+    for (name, locked) in versions_of(context) {
+        if let Some(highest) = chosen_below_highest(&directories, &name, &locked) {
+            context.notify(Notice::LockedPlugin(&format!(
+                "this command runs the locked version {locked} of the plugin `{name}`, also for stacks and \
+                 interrupted operations that the installed {highest} has written"
+            )));
+        }
+    }
+    Ok(())
+}
+
+impl Session {
+    /// Reports a plugin that this process does not start because it differs from the lock.
+    pub fn note_unlocked_plugin(&self, context: &Context) {
+        let Ok(data_dir) = DataDir::locate(&Environment::from_process()) else { return };
+        if self.is_embedded()
+            && let Err(error) = require_locked(context, &data_dir)
+        {
+            let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
+            context.notify(Notice::LockedPlugin(&format!("{error}{hint}")));
+        }
+    }
+
+    /// The refusal for a server that runs another version of a plugin than the one whose archives are locked. An entry
+    /// with only a version gets a notice instead, since it has never bound a server.
+    ///
+    /// # Errors
+    /// The lock has archives, and the server does not list its plugins.
+    pub async fn refusal_of_server(&self, context: &Context) -> Result<Option<SchemaError>, ClientError> {
+        let Some(root) = context.pkl_project().filter(|_| !self.is_embedded()) else { return Ok(None) };
+        let archives = locked_providers::archives_in(&root);
+        let mut versions = versions_of(context);
+        // Built-in plugins come with each side's own release of Formwork.
+        if let Ok(data_dir) = DataDir::locate(&Environment::from_process()) {
+            let built_in = (context.built_in)(&data_dir).plugins;
+            versions.retain(|name, _| {
+                archives.contains_key(name) || built_in.iter().all(|plugin| plugin.name != name.as_str())
+            });
+        }
+        if versions.is_empty() {
+            return Ok(None);
+        }
+        let served = match self.served_plugins().await {
+            Err(_) if archives.is_empty() => return Ok(None),
+            served => served?,
+        };
+        for InstalledPlugin { name, version: running, .. } in served {
+            let Some(locked) = versions.remove(&name).filter(|locked| *locked != running) else { continue };
+            let is_pinned = archives.contains_key(&name);
+            let mismatch = SchemaError::ServerMismatch { lock: root.join(FILE), name, locked, running };
+            if is_pinned {
+                return Ok(Some(mismatch));
+            }
+            context.notify(Notice::LockedPlugin(&mismatch.to_string()));
+        }
+        Ok(None)
+    }
+
+    async fn served_plugins(&self) -> Result<Vec<InstalledPlugin>, ClientError> {
+        let answer = self.client.request(HttpMethod::Get, "/plugins", &[], None).await?;
+        let status = answer.status;
+        let unexpected = |source| TransportError::Unexpected { status, source: Some(source) };
+        Ok(serde_json::from_value(answer.body.unwrap_or_default()).map_err(unexpected)?)
+    }
+}
