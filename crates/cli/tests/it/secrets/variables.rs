@@ -107,6 +107,7 @@ fn a_pipe_has_any_format_and_its_secret_is_not_stored_in_the_clear() {
         ("/dev/stdin", "KEY=canary-piped"),
         ("-", r#"key = "canary-piped""#),
         ("-", r#"key = "canary-" + "piped""#),
+        ("-", "# format: tfvars\nkey=\"canary\\u002dpiped\""),
     ] {
         home.run_fed(&["plan", "--detailed-exitcode", "--var-file", path], text.as_bytes()).ok();
     }
@@ -124,6 +125,8 @@ fn an_encrypted_file_an_empty_pipe_and_a_missing_confirmation_are_refused() {
         ("copied.env --yes", "", "`KEY` is encrypted with SOPS"),
         ("- --yes", "", "the command that writes it may have failed"),
         ("- --yes", "key = \"canary", "line 1"),
+        ("- --yes", "key=\"canary-$${x}\"", "`key` has one value as env and another as tfvars"),
+        ("- --yes", "key = \"canary-$${x}\"", "`key` has one value as tfvars and another as pkl"),
         ("-", "key: canary", "standard input has the variables"),
     ] {
         let line = format!("apply --var-file {flags}");

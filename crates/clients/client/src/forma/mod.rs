@@ -18,6 +18,7 @@ mod unset;
 mod var_errors;
 mod var_files;
 mod var_formats;
+mod var_readings;
 mod var_syntax;
 
 pub use absorb::{Absorber, conceal_parameters, conceal_secrets, evaluate_edited};

@@ -4,6 +4,7 @@
 //! `{"$number": 1.1, "$text": "1.10"}`, so that a string property gets it as it was written.
 
 use super::host::FormaHost;
+use super::var_readings::{self, Recipient};
 use super::var_syntax::{Format, is_transient};
 use crate::context::{Context, Notice};
 use crate::env_file::EnvFile;
@@ -72,6 +73,15 @@ impl Lines {
 
 /// Reads a file, or its draft, in the format that its name gives. That of a pipe without such a name is told by its text.
 pub(super) fn read(context: &Context, path: &Path, draft: Option<&SourceFile>) -> Result<VarFile, LoadError> {
+    read_for(Recipient::Forma, context, path, draft)
+}
+
+fn read_for(
+    recipient: Recipient,
+    context: &Context,
+    path: &Path,
+    draft: Option<&SourceFile>,
+) -> Result<VarFile, LoadError> {
     let named = Format::of_name(path);
     let is_transient = is_transient(path);
     let unknown_format = || UsageError::VarFileFormat { path: path.to_owned() }.into();
@@ -85,19 +95,26 @@ pub(super) fn read(context: &Context, path: &Path, draft: Option<&SourceFile>) -
     if is_unknown {
         return Err(unknown_format());
     }
-    let format = named.unwrap_or_else(|| Format::of_text(&text));
-    let parsed = match format {
-        Format::Pkl => from_pkl(context, path, &text, draft)?,
-        Format::Json => from_json(&text),
-        Format::Yaml => from_yaml(&text),
-        Format::Tfvars => match from_tfvars(&text) {
-            // Pkl has `name = value` too.
-            Err(problem) if named.is_none() => from_pkl(context, path, &text, draft)?.or(Err(problem)),
-            parsed => parsed,
-        },
-        Format::Env => from_env(context, &text),
+    let parse = |format: Format, text: &str| -> Result<Result<VarFile, String>, LoadError> {
+        let parsed = match format {
+            Format::Pkl => from_pkl(context, path, text, draft)?,
+            Format::Json => from_json(text),
+            Format::Yaml => from_yaml(text),
+            Format::Tfvars => from_tfvars(text),
+            Format::Env => from_env(text),
+        };
+        Ok(parsed.map_err(|problem| with_hint(problem, text, format)))
     };
-    let file = parsed.map_err(|problem| FileError::invalid(path, with_hint(problem, &text, format)))?;
+    let parsed = match named.map(|format| (format, text.as_str())).or_else(|| Format::declared(&text)) {
+        Some((format, text)) => parse(format, text)?,
+        None => var_readings::only_reading(&text, recipient, &parse)?,
+    };
+    let file = parsed.map_err(|problem| FileError::invalid(path, problem))?;
+    if file.is_text {
+        for warning in EnvFile::parse(&text).unwrap_or_default().warnings(|_| true) {
+            context.notify(Notice::SuspectVariable(&warning));
+        }
+    }
     if let Some((name, _)) = file.members.iter().find(|(_, value)| sops::has_stray_ciphertext(value)) {
         let problem = format!(
             "`{name}` is encrypted with SOPS, but the file lacks the metadata that decrypts it. Pass the file that \
@@ -132,7 +149,8 @@ pub fn values_for_root(context: &Context, path: &Path) -> Result<Option<Map<Stri
         return Ok(None);
     }
     // A Pkl file that reads a root would read itself again.
-    let mut members = read(&Context { describe_root: None, ..context.clone() }, path, None)?.members;
+    let context = Context { describe_root: None, ..context.clone() };
+    let mut members = read_for(Recipient::Root, &context, path, None)?.members;
     members.values_mut().for_each(drop_spellings);
     Ok(Some(members))
 }
@@ -269,11 +287,8 @@ fn from_tfvars(text: &str) -> Result<VarFile, String> {
     Ok(VarFile { members, is_text: false, lines: Lines::Parsed(Arc::new(source)) })
 }
 
-fn from_env(context: &Context, text: &str) -> Result<VarFile, String> {
+fn from_env(text: &str) -> Result<VarFile, String> {
     let file = EnvFile::parse(text).map_err(|error| error.to_string())?;
-    for warning in file.warnings(|_| true) {
-        context.notify(Notice::SuspectVariable(&warning));
-    }
     let members = file.variables().map(|(name, value)| (name.to_owned(), value.into())).collect();
     Ok(VarFile { members, is_text: true, lines: Lines::Text(text.into()) })
 }
@@ -326,13 +341,6 @@ fn pkl_problem(path: &Path, error: &pkl_core::DetailedError) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::context::Observer;
-
-    struct Silent;
-
-    impl Observer for Silent {
-        fn notice(&self, _: Notice<'_>) {}
-    }
 
     fn members(file: Result<VarFile, String>) -> Result<Value, String> {
         file.map(|file| Value::Object(file.members))
@@ -349,6 +357,38 @@ mod tests {
         });
         assert_eq!(read, Ok(expected));
         assert_eq!(members(from_yaml("# nothing yet\n")), Ok(json!({})));
+    }
+
+    fn piped(text: &str, recipient: Recipient) -> Result<Value, String> {
+        let parse = |format: Format, text: &str| -> Result<Result<VarFile, String>, LoadError> {
+            Ok(match format {
+                Format::Env => from_env(text),
+                Format::Tfvars => from_tfvars(text),
+                _ => Err("it is malformed".to_owned()),
+            })
+        };
+        members(var_readings::only_reading(text, recipient, &parse).expect("no project is read"))
+    }
+
+    #[test]
+    fn a_text_of_several_formats_is_used_only_if_they_agree() {
+        for (text, in_forma, in_root) in [
+            ("a=x", json!("x"), json!("x")),
+            ("a=2", json!("2"), json!(2)),
+            (r#"a=["x","y"]"#, json!(r#"["x","y"]"#), json!(["x", "y"])),
+            ("a=[\n\"x\",\n\"y\"]", json!(["x", "y"]), json!(["x", "y"])),
+        ] {
+            assert_eq!(piped(text, Recipient::Forma), Ok(json!({ "a": in_forma })), "{text}");
+            assert_eq!(piped(text, Recipient::Root), Ok(json!({ "a": in_root })), "{text}");
+        }
+        for (text, expected) in [
+            (r#"a="canary-$${x}""#, "`a` has one value as env and another as tfvars"),
+            ("a=null", "`a` has one value as env and another as tfvars"),
+            ("a=1\ncanary", "line 2: expected `KEY=value`. It was read as env"),
+        ] {
+            let problem = piped(text, Recipient::Forma).expect_err("it has no single reading");
+            assert!(problem.contains(expected) && !problem.contains("canary"), "{problem}");
+        }
     }
 
     #[test]
@@ -378,7 +418,7 @@ mod tests {
             from_json("{\"a\": 1,\n\"b\": \"canary\" \"c\"}"),
             from_tfvars("a = 1\nb = \"canary\" x\n"),
             from_tfvars("a = 1\nb = canary!\n"),
-            from_env(&Context::new(Arc::new(Silent)), "A=1\ncanary\n"),
+            from_env("A=1\ncanary\n"),
         ] {
             let problem = members(problem).expect_err("it is malformed");
             assert!(problem.contains("line 2") && !problem.contains("canary"), "{problem}");

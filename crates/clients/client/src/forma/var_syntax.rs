@@ -27,8 +27,27 @@ impl Format {
         }
     }
 
-    /// The format that the first line after the comments suggests. `name = value` is taken for `.tfvars`, although it
-    /// may be Pkl.
+    /// Its name in messages and in a first line such as `# format: tfvars`.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Pkl => "pkl",
+            Self::Json => "json",
+            Self::Yaml => "yaml",
+            Self::Tfvars => "tfvars",
+            Self::Env => "env",
+        }
+    }
+
+    /// The format that a first line such as `# format: tfvars` names, and the text with that line left empty.
+    pub(super) fn declared(text: &str) -> Option<(Self, &str)> {
+        let (first, rest) = text.split_at(text.find('\n').unwrap_or(text.len()));
+        let name = first.strip_prefix('#')?.trim_start().strip_prefix("format:")?.trim();
+        let all = [Self::Pkl, Self::Json, Self::Yaml, Self::Tfvars, Self::Env];
+        Some((all.into_iter().find(|format| format.name() == name)?, rest))
+    }
+
+    /// The likeliest format, by the first line after the comments. `name=value` may also be `.tfvars` or Pkl, and
+    /// `name = value` may also be Pkl.
     pub(super) fn of_text(text: &str) -> Self {
         let is_comment = |line: &&str| line.is_empty() || line.starts_with('#') || line.starts_with("//");
         let Some(line) = text.lines().map(str::trim).find(|line| !is_comment(line)) else {
