@@ -21,6 +21,9 @@ pub enum Obstacle {
     /// It is no literal.
     #[error("its value is computed")]
     Computed,
+    /// A literal is repeated in the branches of a condition.
+    #[error("several branches of its `if` have the same value, so the one to edit is unknown")]
+    EqualBranches,
     /// It is given from outside.
     #[error("its value comes from a parameter")]
     Parameter,

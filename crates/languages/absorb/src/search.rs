@@ -201,6 +201,7 @@ impl<'c, S: Source> Search<'c, S> {
                 Obstacle::Shared(_)
                     | Obstacle::OtherStacks(_)
                     | Obstacle::Computed
+                    | Obstacle::EqualBranches
                     | Obstacle::Parameter
                     | Obstacle::File
                     | Obstacle::Generated

@@ -163,6 +163,9 @@ impl Syntax {
         if self.is_literal(value) {
             return Ok(());
         }
+        if self.has_equal_branches(value) {
+            return Err(Obstacle::EqualBranches);
+        }
         let span = self.span(value);
         let text = span.text(&self.text);
         let (tokens, _) = tokenize(text);
@@ -172,6 +175,24 @@ impl Syntax {
             return Err(Obstacle::Parameter);
         }
         Err(if reads { Obstacle::File } else { self.computed(span) })
+    }
+
+    /// Whether a value is an `if` that has the same literal in two of its branches.
+    fn has_equal_branches(&self, value: MemberValue) -> bool {
+        let MemberValue::Expr(start) = value else { return false };
+        let mut open = vec![start];
+        let mut literals = Vec::new();
+        while let Some(expr) = open.pop() {
+            let code = self.ast[expr].span.text(&self.text);
+            match self.ast[expr].kind {
+                ExprKind::Parenthesized(inner) => open.push(inner),
+                ExprKind::If { then, otherwise, .. } => open.extend([then, otherwise]),
+                _ if literals.contains(&code) => return true,
+                _ if self.is_literal(MemberValue::Expr(expr)) => literals.push(code),
+                _ => {}
+            }
+        }
+        false
     }
 
     /// The obstacle for code that is not a literal: `Generated` inside a `for` loop, otherwise `Computed`.

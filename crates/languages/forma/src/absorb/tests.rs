@@ -151,7 +151,7 @@ fn what_is_more_than_data_of_one_property_is_refused() {
         ("text = 1 + 1", "text", Obstacle::Computed),
         (r#"text = read("prop:given")"#, "text", Obstacle::Parameter),
         (r#"text = if (false) read("a.txt").text else 1 + 1"#, "text", Obstacle::File),
-        ("text = if (1 < 2) 1 else 1", "text", Obstacle::Computed),
+        ("text = if (1 < 2) 1 else 1", "text", Obstacle::EqualBranches),
         ("text = if (1 < 2) 2 - 1 else 1", "text", Obstacle::Computed),
         (r#"text = formae.value("x").opaque"#, "text", Obstacle::Secret),
         (r#"text = formae.value("x").setOnce"#, "text", Obstacle::SetOnce),
