@@ -229,8 +229,27 @@ pub(crate) fn print_diagnostics(found: &Diagnostics, map: &SourceMap) {
 fn print_diagnostic(diagnostic: &Diagnostic, source: &SourceMap) {
     let color = if crate::ui::style::stderr_is_coloured() { Color::Always } else { Color::Never };
     let message = without_encoding(&diagnostic.message).into_owned();
-    let diagnostic = &Diagnostic { message, ..diagnostic.clone() };
-    say(format_args!("{}\n", render_human(diagnostic, source, color).trim_end_matches('\n')));
+    let diagnostic = Diagnostic { message, ..diagnostic.clone() };
+    let diagnostic = for_people(diagnostic, source, text::terminal_width(std::io::stderr()));
+    say(format_args!("{}\n", render_human(&diagnostic, source, color).trim_end_matches('\n')));
+}
+
+/// Drops a path that names a flag and no place in the code, and moves a hint that does not fit beside its underline to a
+/// line of its own.
+fn for_people(mut diagnostic: Diagnostic, source: &SourceMap, width: Option<usize>) -> Diagnostic {
+    if diagnostic.code == DiagnosticCode::Drifted && diagnostic.path.to_string() == "Force" {
+        diagnostic.path = Path::root();
+    }
+    // The renderer shortens notes only while there is a hint.
+    let Some(width) = width.filter(|_| diagnostic.notes.is_empty()) else { return diagnostic };
+    let plain = render_human(&diagnostic, source, Color::Never);
+    let is_underline = |line: &str| line.trim_start_matches([' ', '|']).starts_with('^');
+    if plain.lines().any(|line| is_underline(line) && text::columns(line) > width)
+        && let Some(hint) = diagnostic.hint.take()
+    {
+        diagnostic.notes.push(format!("hint: {hint}"));
+    }
+    diagnostic
 }
 
 /// Converts a detail of a server's response to a diagnostic that can be rendered with its source line.
@@ -270,4 +289,26 @@ fn place(location: &SourcePlace, source: Option<&SourceText>) -> Option<SourceRa
     let SourcePlace { ref file, line, column, end_line, end_column } = *location;
     let file = file.as_deref().or(source.map(|source| source.name.as_str()))?;
     Some(SourceRange { file: file.into(), line, column, end_line, end_column })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_path_of_a_flag_is_dropped_and_a_long_hint_gets_its_own_line() {
+        let source = SourceMap { files: vec![SourceFile::new("a.pkl", "a = 1")], ..SourceMap::default() };
+        let shown = |diagnostic: &Diagnostic, width| {
+            render_human(&for_people(diagnostic.clone(), &source, width), &source, Color::Never)
+        };
+        let mut warning =
+            Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["Force"]), "drift".to_owned());
+        assert!(!shown(&warning, None).contains("Force"));
+
+        warning.hint = Some("an edit keeps it".to_owned());
+        warning.place =
+            Some(SourceRange { file: "a.pkl".into(), line: 1, column: 5, end_line: 1, end_column: 6 });
+        assert!(shown(&warning, Some(80)).contains("^ an edit keeps it"));
+        assert!(shown(&warning, Some(20)).contains("^\n  = hint: an edit keeps it"));
+    }
 }

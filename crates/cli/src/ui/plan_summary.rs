@@ -196,6 +196,10 @@ impl<'a> Summary<'a> {
             return text;
         }
         let _ = write!(text, "\n{}", self.line(&self.title("Summary"), style));
+        // The lines of the stacks above count no targets.
+        if !self.planned.parts.is_empty() {
+            text.extend(self.note_on_targets());
+        }
         for line in self.risk_lines() {
             let tone = if line.deletes { style.error } else { style.warning };
             let _ = writeln!(text, "  {}", line.text.style(tone));

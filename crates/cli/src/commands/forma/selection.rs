@@ -6,9 +6,10 @@ use crate::context::context;
 use crate::error::CommandError;
 use crate::ui::text::{lines, shell_word};
 use formwork_api::view::FormaResult;
-use formwork_api::{FormaCommand, KnownRefusal};
+use formwork_api::{ApiError, ErrorDetail, FormaCommand, KnownRefusal};
 use formwork_client::project::Project;
 use formwork_forma::Selection;
+use std::sync::Arc;
 
 /// The members of a selection that no released server knows, each with its flag.
 const NEW_MEMBERS: [(&str, &str); 6] = [
@@ -105,6 +106,12 @@ pub(super) fn is_stopped_by_drift(request: &FormaCommand, planned: &FormaResult)
     !planned.drift.is_empty()
         && !request.force
         && planned.plan.warnings.iter().all(|warning| warning.path != FORCED)
+}
+
+/// The error with which a server refuses to overwrite drift.
+pub(super) fn drift_error(message: String) -> CommandError {
+    let body = ErrorDetail { code: "DRIFTED".to_owned(), message, meta: None };
+    CommandError::Refused { error: Box::new(ApiError { status: 409, body }), map: Arc::default() }
 }
 
 /// Whether the user has forced every overwrite of this plan: with a plain `--force`, or by naming resources.

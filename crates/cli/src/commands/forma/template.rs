@@ -23,8 +23,7 @@ use crate::ui::plan;
 use crate::ui::text::shell_word;
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{
-    ApiError, Client, ErrorDetail, FormaCommand, FormaCommandKind, FormaMode, HttpMethod, OnDependents,
-    OnFailure, OperationAccepted,
+    Client, FormaCommand, FormaCommandKind, FormaMode, HttpMethod, OnDependents, OnFailure, OperationAccepted,
 };
 use formwork_client::forma::request;
 use formwork_client::project::id::Source;
@@ -439,8 +438,7 @@ impl FormationChange {
             labels.join("`, `"),
             selection::force_flags(&labels)
         );
-        let body = ErrorDetail { code: "DRIFTED".to_owned(), message, meta: None };
-        Err(CommandError::Refused { error: Box::new(ApiError { status: 409, body }), map: Arc::default() })
+        Err(selection::drift_error(message))
     }
 }
 

@@ -142,7 +142,8 @@ pub(super) fn accept_forced(answer: &mut Value, forced: &[String]) -> Result<(),
         )));
     }
     if !drifted.is_empty() && drifted.iter().all(|id| forced.contains(id)) {
-        let message = format!("This plan overwrites the drift of {} resource(s)", drifted.len());
+        let noun = if drifted.len() == 1 { "resource" } else { "resources" };
+        let message = format!("This plan overwrites the drift of {} {noun}", drifted.len());
         let mut warnings: Vec<Value> = items(&mut answer["plan"], "warnings").map(Value::take).collect();
         warnings.push(json!({ "path": FORCED, "code": "drifted", "message": message }));
         answer["plan"]["warnings"] = warnings.into();

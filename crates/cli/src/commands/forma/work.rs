@@ -271,6 +271,16 @@ impl PlanWorkflow<'_> {
         if skips_deploy {
             return self.report_undeployed(session, &response).await;
         }
+        // Nobody is asked about a plan that drift will stop. A saved plan has its own consent, and lists such a refusal.
+        if !self.yes && is_attended() && !matches!(self.route, Route::Formation(_)) {
+            if request.plan.is_some() {
+                if planned.plan.refusals.iter().any(|refusal| refusal.code == WireCode::Drifted.as_str()) {
+                    return Ok(Exit::Drifted);
+                }
+            } else if let Some(advice) = self.advice_on_drift(&request, &planned) {
+                return Err(selection::drift_error(format!("Drift stops this plan: {advice}.")));
+            }
+        }
         if !self.yes && matches!(self.route, Route::Commands) && changes_only_descriptions(&planned) {
             // Scripts for the first release change descriptions without `--yes`, and no object is affected.
             crate::ui::notice::warn(
@@ -546,28 +556,29 @@ impl PlanWorkflow<'_> {
         if self.verb == "destroy" && request.query.is_some() {
             note_unmatched_query(planned);
         }
-        if self.simulate && self.verb == "rollback" && selection::is_stopped_by_drift(request, planned) {
-            let names = selection::names_to_force(planned);
-            let labels: Vec<&str> = names.iter().map(String::as_str).collect();
-            say(format_args!(
-                "rollback: would fail with exit code 3 because of drift: keep the changes with `--exclude LABEL`, or pass {} to overwrite them",
-                selection::force_flags(&labels)
-            ));
-        }
-        if self.simulate && self.verb == "rotate" && selection::is_stopped_by_drift(request, planned) {
-            say(format_args!(
-                "rotate: would fail with exit code 3 because of drift: apply the source first, or pass `--force` to overwrite the changes"
-            ));
-        }
-        if self.simulate && self.verb == "apply" && selection::is_stopped_by_drift(request, planned) {
-            let names = selection::names_to_force(planned);
-            let labels: Vec<&str> = names.iter().map(String::as_str).collect();
-            say(format_args!(
-                "apply: would fail with exit code 3 because of drift: update the source, or pass {} to overwrite the changes",
-                selection::force_flags(&labels)
-            ));
+        if self.simulate
+            && let Some(advice) = self.advice_on_drift(request, planned)
+        {
+            say(format_args!("{}: would fail with exit code 3 because of drift: {advice}", self.verb));
         }
         Ok(changed)
+    }
+
+    /// The ways past the drift that would stop this plan; `None` if none would.
+    fn advice_on_drift(&self, request: &FormaCommand, planned: &FormaResult) -> Option<String> {
+        if !selection::is_stopped_by_drift(request, planned) {
+            return None;
+        }
+        let names = selection::names_to_force(planned);
+        let flags = selection::force_flags(&names.iter().map(String::as_str).collect::<Vec<_>>());
+        match self.verb {
+            "apply" => Some(format!("update the source, or pass {flags} to overwrite the changes")),
+            "rollback" => {
+                Some(format!("keep the changes with `--exclude LABEL`, or pass {flags} to overwrite them"))
+            }
+            "rotate" => Some("apply the source first, or pass `--force` to overwrite the changes".to_owned()),
+            _ => None,
+        }
     }
 
     /// Follows a request to its end. A rollback that has left a property as it was is no success.

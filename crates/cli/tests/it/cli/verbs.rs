@@ -44,8 +44,8 @@ fn answering(home: &Home, line: &str, answer: &str, meanwhile: impl FnOnce()) ->
     answering_to(home, line, answer, |_| meanwhile())
 }
 
-/// Like [`answering`], but `meanwhile` gets the text up to the question.
-fn answering_to(home: &Home, line: &str, answer: &str, meanwhile: impl FnOnce(&str)) -> Option<i32> {
+/// Starts a command on a terminal, and returns it with the terminal's other end.
+fn on_terminal(home: &Home, line: &str) -> (std::process::Child, File) {
     let master = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).expect("a terminal");
     grantpt(&master).expect("granted");
     unlockpt(&master).expect("unlocked");
@@ -53,7 +53,12 @@ fn answering_to(home: &Home, line: &str, answer: &str, meanwhile: impl FnOnce(&s
     let slave = || OpenOptions::new().read(true).write(true).open(&name).expect("it opens");
     let words: Vec<_> = line.split(' ').collect();
     let child = home.command(&words).stdin(slave()).stderr(slave()).spawn().expect("it starts");
-    let mut terminal = File::from(master);
+    (child, File::from(master))
+}
+
+/// Like [`answering`], but `meanwhile` gets the text up to the question.
+fn answering_to(home: &Home, line: &str, answer: &str, meanwhile: impl FnOnce(&str)) -> Option<i32> {
+    let (child, mut terminal) = on_terminal(home, line);
     let mut seen = Vec::new();
     while !seen.ends_with(b"[y/N] ") {
         let mut byte = [0];
@@ -157,6 +162,19 @@ forma {{
     declare("two");
     assert_eq!(answering(&home, "apply", "y", || tamper("edited", "by hand")), Some(3));
     assert_eq!(content("edited"), "by hand");
+
+    // Drift that the plan already shows stops it without a question.
+    let (child, mut terminal) = on_terminal(&home, "apply");
+    writeln!(terminal, "n").expect("typed");
+    let mut seen = Vec::new();
+    // Reading ends with an error when the command has left the terminal.
+    let _ = terminal.read_to_end(&mut seen);
+    let seen = String::from_utf8_lossy(&seen);
+    assert!(seen.contains("`--force=edited`") && !seen.contains("[y/N]"), "{seen}");
+    assert_eq!(finish(child).code, Some(3));
+    let warns =
+        |shown: &str| assert!(shown.contains("the drift of 1 resource") && !shown.contains("(s)"), "{shown}");
+    assert_eq!(answering_to(&home, "apply --force=edited", "n", warns), Some(1));
 
     tamper("edited", "one");
     assert_eq!(answering(&home, "apply", "y", || tamper("other", "by hand")), Some(0));

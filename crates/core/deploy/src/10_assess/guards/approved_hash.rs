@@ -13,9 +13,10 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
     };
     // The saved plan only improves the message, so a failure to read it does not replace this error.
     let saved = context.assessor.reader.saved_plan(&approved).await.ok().flatten();
-    let difference = saved
-        .and_then(|saved| first_difference(&saved.plan, context.plan))
-        .unwrap_or_else(|| "The template, its parameters, the ledger or the live state changed.".to_owned());
+    let difference =
+        saved.and_then(|saved| first_difference(&saved.plan, context.plan)).unwrap_or_else(|| {
+            "A live object, the recorded state or an input has changed since it was shown.".to_owned()
+        });
     let message = format!("The plan is not the one that was approved. {difference} Plan again.");
     Err(ControlError::new(WireCode::PlanOutdated, message)
         .with_meta(serde_json::json!({ "approved": approved, "planned": planned })))

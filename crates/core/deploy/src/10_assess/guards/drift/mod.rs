@@ -26,7 +26,8 @@ pub(super) async fn check(
             overwrites.iter().filter_map(|overwrite| unforced_part(consent, overwrite)).collect();
         let unforced: Vec<&Overwrite> = left.iter().collect();
         if unforced.is_empty() {
-            let message = format!("This plan overwrites the drift of {} resource(s)", overwrites.len());
+            let noun = if overwrites.len() == 1 { "resource" } else { "resources" };
+            let message = format!("This plan overwrites the drift of {} {noun}", overwrites.len());
             assessment.warn([Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["Force"]), message)]);
         } else {
             // What looks like drift may be the work of another operation. A run can wait for that one, and plan again.
