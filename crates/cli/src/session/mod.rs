@@ -96,14 +96,14 @@ impl Session {
 
     /// Fails if a server runs another version of a plugin than the project has pinned.
     pub(crate) async fn require_locked_plugins(&self) -> Result<(), CommandError> {
-        let context = crate::context::context();
+        let context = context();
         let refusal = Box::pin(self.inner.refusal_of_server(&context)).await?;
         refusal.map_or(Ok(()), |refusal| Err(refusal.into()))
     }
 
     /// Says why a plugin is not started, if it differs from the lock.
     pub(crate) fn note_unlocked_plugin(&self) {
-        self.inner.note_unlocked_plugin(&crate::context::context());
+        self.inner.note_unlocked_plugin(&context());
     }
 
     /// The value of `--review-source`, unless it is empty.
