@@ -170,6 +170,21 @@ fn the_lock_is_compared_with_the_version_that_a_server_runs() {
 }
 
 #[test]
+fn a_pinned_plugin_that_a_server_has_turned_off_stops_no_other_plan() {
+    let home = Home::new();
+    home.run(&["init", "shop"]).ok();
+    fs::create_dir_all(home.data().join("plugins/notes/v0.1.0")).expect("created");
+    home.write(".config/formwork/plugins.json", r#"{"notes": {"enabled": false}}"#);
+    let archive = json!({ "url": "https://example.com/notes.tar.gz", "sha256": "0".repeat(64) });
+    let mut lock = read_lock(&home);
+    lock["plugins"]["notes"] = json!({ "version": "0.1.0", "archives": { "linux_amd64": archive } });
+    home.write("shop/formwork.lock", lock.to_string());
+    let _server = home.agent();
+    let planned = in_project(&home, &["plan"]).ok().stderr;
+    assert!(!planned.contains("the server runs"), "{planned}");
+}
+
+#[test]
 fn a_clone_installs_one_plugin_while_another_is_missing() {
     let publisher = Publisher::new();
     let url = publisher.publish("0.1.0", "first", &[&this_platform()]);

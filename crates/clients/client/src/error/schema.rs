@@ -105,8 +105,9 @@ impl SchemaError {
             }
             Self::ArchiveMismatch { .. } => Some(OTHER_ARCHIVE_HINT),
             Self::ServerMismatch { locked, running, .. } if is_higher(running, locked) => Some(
-                "lock the server's version with `formwork plugin install URL`. Or have its operator install the locked \
-                 one, run `formwork plugin uninstall NAME@VERSION` for each higher one, and restart the server",
+                "lock the server's version with `formwork plugin install URL`, or with `formwork init --upgrade` if this \
+                 machine lacks the plugin. Or have its operator install the locked one, run `formwork plugin uninstall \
+                 NAME@VERSION` for each higher one, and restart the server",
             ),
             Self::ServerMismatch { .. } => Some(
                 "have the server's operator run `formwork plugin install` there, in a checkout of the project or with \

@@ -83,6 +83,8 @@ impl Session {
             Err(_) if archives.is_empty() => return Ok(None),
             served => served?,
         };
+        // A plugin that is turned off, or has no usable directory, is listed without a version. It never runs.
+        let served = served.into_iter().filter(|plugin| !plugin.version.is_empty());
         for InstalledPlugin { name, version: running, .. } in served {
             let Some(locked) = versions.remove(&name).filter(|locked| *locked != running) else { continue };
             let is_pinned = archives.contains_key(&name);
