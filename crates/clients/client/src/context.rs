@@ -81,7 +81,7 @@ pub struct Context {
     /// The logins that a CI job's token was exchanged for.
     pub(crate) job_logins: crate::job_logins::JobLogins,
     /// The variables that came through pipes.
-    pub(crate) pipes: crate::variable_text::Pipes,
+    pub(crate) pipes: crate::pipes::Pipes,
     /// The source of the answers to lookups.
     pub(crate) lookups: crate::lookups::Lookups,
 }
@@ -111,7 +111,7 @@ impl Context {
             observer,
             downloaded: Arc::default(),
             job_logins: crate::job_logins::JobLogins::default(),
-            pipes: crate::variable_text::Pipes::default(),
+            pipes: crate::pipes::Pipes::default(),
             lookups: crate::lookups::Lookups::default(),
         }
     }

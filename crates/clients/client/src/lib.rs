@@ -36,6 +36,7 @@ mod locked_providers;
 pub mod lookups;
 mod named_state;
 pub mod packages;
+mod pipes;
 pub mod pkl;
 pub mod plan_rules;
 pub mod project;

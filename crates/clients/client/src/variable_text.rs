@@ -1,55 +1,13 @@
-//! Reads the text of variable files, for every reader of them.
-//!
-//! A command needs its variables several times, and a pipe can be read only once. Its text is therefore kept in memory.
+//! Reads the text of variable files and pipes, for every reader of them.
 
 use crate::context::Context;
 use crate::error::FileError;
 use crate::{files, sops};
-use formwork_diagnostics::text::{self, MAX_BYTES};
-use formwork_secret::Secret;
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
-
-/// The text of a pipe, or the reason why it could not be read. A second attempt would get only the rest.
-type PipeText = Result<Secret<String>, String>;
-
-/// The pipes that a context and its clones have read.
-#[derive(Clone, Default)]
-pub(crate) struct Pipes(Arc<Mutex<BTreeMap<PathBuf, PipeText>>>);
-
-impl Pipes {
-    /// The text of a path, if it is a pipe or was one.
-    fn text(&self, path: &Path) -> Option<Result<String, FileError>> {
-        let mut read = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if !read.contains_key(path) && files::is_pipe(path) {
-            let text = if path == Path::new("-") {
-                text::read_from(std::io::stdin(), MAX_BYTES)
-            } else {
-                text::read(path)
-            };
-            read.insert(path.to_owned(), text.map(Secret::new).map_err(|error| error.to_string()));
-        }
-        Some(match read.get(path)? {
-            // An empty file is harmless, but an empty pipe is what a command leaves that has failed.
-            Ok(text) if text.expose().trim().is_empty() => Err(no_variables(path)),
-            Ok(text) => Ok(text.expose().clone()),
-            Err(problem) => Err(FileError::invalid(path, problem.clone())),
-        })
-    }
-}
-
-/// The error for the output of a command that sets no variables.
-pub(crate) fn no_variables(path: &Path) -> FileError {
-    let problem =
-        "it has no variables, so the command that writes it may have failed. If none are meant, write `{}`";
-    FileError::invalid(path, problem.to_owned())
-}
+use std::path::Path;
 
 /// Whether variables have been read from standard input, so that no answer can be.
 pub fn has_used_stdin(context: &Context) -> bool {
-    let read = context.pipes.0.lock().unwrap_or_else(PoisonError::into_inner);
-    ["-", "/dev/stdin"].iter().any(|path| read.contains_key(Path::new(path)))
+    context.pipes.has_stdin()
 }
 
 /// The text of a variable file or a pipe; `-` is standard input.

@@ -9,7 +9,7 @@ use super::var_syntax::{Format, is_transient};
 use crate::context::{Context, Notice};
 use crate::env_file::EnvFile;
 use crate::error::{EvalError, FileError, LoadError, UsageError};
-use crate::{files, sops, variable_text};
+use crate::{files, pipes, sops, variable_text};
 use formwork_api::json::REQUEST_DEPTH;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, DiagnosticDetail, Path as ValuePath, Segment, SourceFile, SourceMap,
@@ -125,7 +125,7 @@ fn read_for(
     // `{}` says that no variables are meant.
     if file.members.is_empty() && !text.lines().any(|line| line.trim_start().starts_with('{')) {
         if is_transient {
-            return Err(variable_text::no_variables(path).into());
+            return Err(pipes::no_variables(path).into());
         }
         context.notify(Notice::EmptyVariables(path));
     }
