@@ -246,7 +246,7 @@ local resources = List(first, new data.File { label = "page"; filename = "missin
 outputs { id = first.res.id }"#;
     let Some(life) = project(&terraform.program(), &[], body) else { return };
     let said = life.run(0, "plan");
-    assert!(said.contains("::File/page.id}"), "{said}");
+    assert!(said.contains("::File/page.id)"), "{said}");
     fails(&life, "apply --yes", "failed: read TFLOCAL::DataSource::File page");
 }
 
