@@ -356,6 +356,14 @@ mod tests {
         }
     }
 
+    /// The tutorial's files have this repository's style, and another name changes the order and length of their lines.
+    #[test]
+    fn a_new_rust_plugin_is_not_checked_for_a_style_that_its_files_lack() {
+        let files = rendered("my-cloud", &Source::Bundled);
+        assert!(!text(&files, ".github/workflows/ci.yml").contains("cargo fmt"));
+        assert!(!text(&files, "Cargo.toml").contains("pedantic"));
+    }
+
     #[test]
     fn the_tutorials_own_name_changes_nothing() {
         let files = rendered("notes", &Source::Bundled);
