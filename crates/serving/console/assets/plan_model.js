@@ -206,11 +206,15 @@ function settingItem(setting, action) {
 /** `aws_subnet` of `module.vpc.aws_subnet.private["a"]`. @param {string} address */
 const innerType = (address) => address.replaceAll(/\[(?:"(?:[^"\\]|\\.)*"|\d+)\]/g, "").split(".").at(-2) ?? "";
 
+/** @param {Change} change */
+function pluginOf(change) {
+  return `plugin ${change.resource_type.split("::")[0]}`;
+}
+
 /** A test of whether a change could be at another target (`crates/cli/src/ui/plan_targets.rs`). @param {Plan} plan */
 function ambiguousTargets(plan) {
   /** The targets of all resources, of each plugin and of each stack. @type {Map<string, Set<string>>} */
   const targets = new Map();
-  const pluginOf = (/** @type {Change} */ change) => `plugin ${change.resource_type.split("::")[0]}`;
   for (const change of plan.changes.filter((it) => it.stack !== "$targets")) {
     for (const group of ["all", pluginOf(change), `stack ${change.stack}`]) {
       const own = targets.get(group) ?? new Set();
