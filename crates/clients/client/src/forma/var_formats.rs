@@ -384,6 +384,7 @@ mod tests {
         for (text, expected) in [
             (r#"a="canary-$${x}""#, "`a` has one value as env and another as tfvars"),
             ("a=null", "`a` has one value as env and another as tfvars"),
+            ("a=15.10", "Begin the text with `# format: env` or `# format: tfvars`"),
             ("a=1\ncanary", "line 2: expected `KEY=value`. It was read as env"),
         ] {
             let problem = piped(text, Recipient::Forma).expect_err("it has no single reading");

@@ -56,8 +56,8 @@ pub(super) fn only_reading(
         if let Some(name) = first_difference(file, other) {
             let (one, another) = (format.name(), other_format.name());
             return Ok(Err(format!(
-                "`{name}` has one value as {one} and another as {another}. Name the format in a first line, as in \
-                 `--var-file <(echo '# format: {another}'; COMMAND)`"
+                "`{name}` has one value as {one} and another as {another}. Begin the text with `# format: {one}` or \
+                 `# format: {another}`, as in `--var-file <(echo '# format: {one}'; COMMAND)`"
             )));
         }
     }
