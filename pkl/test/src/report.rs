@@ -5,7 +5,12 @@
 
 use std::fmt::Write as _;
 
+use pkl_core::Operand;
+
 use crate::results::{Count, Group, ModuleResults};
+
+/// The most characters that are shown of an operand's value.
+const MAX_VALUE: usize = 1_000;
 
 /// The report on all tests of one module.
 pub fn module(results: &ModuleResults) -> String {
@@ -54,7 +59,7 @@ fn push_group(text: &mut String, group: &Group) {
         push_indented(text, &failure.text, 7);
         for value in &failure.values {
             text.push('\n');
-            push_indented(text, value, 9);
+            push_indented(text, &equation(value), 9);
         }
     }
     // The official command puts no line end between failures and errors.
@@ -66,6 +71,15 @@ fn push_group(text: &mut String, group: &Group) {
     }
     if !group.has_passed() {
         text.push('\n');
+    }
+}
+
+/// An operand as `code = value`, on one line.
+fn equation(Operand { source, value }: &Operand) -> String {
+    let code = source.lines().map(str::trim).collect::<Vec<_>>().join(" ");
+    match value.char_indices().nth(MAX_VALUE) {
+        Some((end, _)) => format!("{code} = {}…", &value[..end]),
+        None => format!("{code} = {value}"),
     }
 }
 

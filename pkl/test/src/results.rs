@@ -1,5 +1,7 @@
 //! The results of running a test module.
 
+use pkl_core::Operand;
+
 /// The results of one module's facts and examples.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ModuleResults {
@@ -37,8 +39,8 @@ pub struct Failure {
     pub kind: FailureKind,
     /// Its description and location, as reports show them.
     pub text: String,
-    /// The operands of a fact, each as `code = value`.
-    pub values: Vec<String>,
+    /// The operands of a fact.
+    pub values: Vec<Operand>,
 }
 
 /// The kinds of failure.
@@ -95,11 +97,10 @@ impl ModuleResults {
         self.facts.iter().chain(&self.examples)
     }
 
-    /// Drops the values of failed facts.
-    pub fn drop_values(&mut self) {
-        for failure in self.facts.iter_mut().flat_map(|group| &mut group.failures) {
-            failure.values.clear();
-        }
+    /// Drops the values of failed facts, and returns whether there were any.
+    pub fn drop_values(&mut self) -> bool {
+        let failures = self.facts.iter_mut().flat_map(|group| &mut group.failures);
+        failures.map(|failure| std::mem::take(&mut failure.values).len()).sum::<usize>() > 0
     }
 
     /// Whether the module or any of its groups failed.

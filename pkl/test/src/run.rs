@@ -1,14 +1,11 @@
 //! Runs a test module: evaluates its facts, and compares its examples with the expected output.
 
 use pkl_core::reader::file_path;
-use pkl_core::{Error, Evaluator, Item, ModuleSource, Operand, Session};
+use pkl_core::{Error, Evaluator, Item, ModuleSource, Session};
 use pkl_data::render::pcf;
 use pkl_data::tree::{Member, Tree};
 
 use crate::results::{Failure, FailureKind, Group, ModuleResults, TestError};
-
-/// The most characters that are shown of an operand's value.
-const MAX_VALUE: usize = 1_000;
 
 /// The expected output that a module's examples are compared with.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -140,8 +137,7 @@ fn facts(session: &mut Session<'_, '_>) -> Result<Vec<Group>, Error> {
                         Ok(_) => {
                             let text = format!("{} {}", fact.source, place_of(&fact));
                             // The fact has failed whether or not its operands can be shown.
-                            let values =
-                                session.operands(&fact).unwrap_or_default().iter().map(equation).collect();
+                            let values = session.operands(&fact).unwrap_or_default();
                             group.failures.push(Failure { kind: FailureKind::Fact, text, values });
                         }
                         Err(error) => {
@@ -155,15 +151,6 @@ fn facts(session: &mut Session<'_, '_>) -> Result<Vec<Group>, Error> {
         groups.push(group);
     }
     Ok(groups)
-}
-
-/// An operand as `code = value`, on one line.
-fn equation(Operand { source, value }: &Operand) -> String {
-    let code = source.lines().map(str::trim).collect::<Vec<_>>().join(" ");
-    match value.char_indices().nth(MAX_VALUE) {
-        Some((end, _)) => format!("{code} = {}…", &value[..end]),
-        None => format!("{code} = {value}"),
-    }
 }
 
 /// Evaluates a module's `examples`. Returns the value from which the file of examples is rendered, and the groups with

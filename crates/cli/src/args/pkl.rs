@@ -227,9 +227,9 @@ pub(crate) struct PklHost {
     /// Do not cache packages
     #[arg(long)]
     pub(crate) no_cache: bool,
-    /// Accepted for the official CLI's scripts; this is the default
-    #[arg(long = "power-assertions", hide = true, action = clap::ArgAction::Count)]
-    pub(crate) _power_assertions: u8,
+    /// Show the values of a failed fact even if the tests read a resource, which may be secret
+    #[arg(long, hide = true, action = clap::ArgAction::Count)]
+    pub(crate) power_assertions: u8,
     /// Show a failed fact without its values
     #[arg(long, hide = true, action = clap::ArgAction::Count)]
     pub(crate) no_power_assertions: u8,

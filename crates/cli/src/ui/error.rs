@@ -58,7 +58,19 @@ pub(crate) fn print_pkl(error: &PklError) {
 /// Prints why a module can't be evaluated, in the form that Pkl's users know.
 fn print_evaluation(error: &pkl_core::DetailedError) {
     let heading = "–– Pkl Error ––".style(Styles::new().error);
-    say(format_args!("{heading}\n{}", text::lines(&without_encoding(error.to_string().trim_end()))));
+    let message = without_opaque_text(error.to_string().trim_end());
+    say(format_args!("{heading}\n{}", text::lines(&message)));
+}
+
+/// An evaluation error without the encoded values in its strings, and with each line ended before the text of a
+/// `formae.Value`. Any of those may be opaque, since a long one is printed without its visibility.
+pub(crate) fn without_opaque_text(error: &str) -> String {
+    const LEAD: &str = "Value { $value = ";
+    let cut = |line: &str| match line.split_once(LEAD) {
+        Some((before, _)) => format!("{before}{LEAD}…"),
+        None => line.to_owned(),
+    };
+    without_encoding(error).split('\n').map(cut).collect::<Vec<_>>().join("\n")
 }
 
 /// Prints all syntax errors of a Pkl file, each with its line.

@@ -6,10 +6,11 @@ use super::output::{write_file, write_stdout};
 use crate::args::{PklHost, PklReports, PklTest, TestReporter};
 use crate::error::PklError;
 use crate::exit::Exit;
+use crate::ui::error::without_opaque_text;
 use formwork_client::pkl::Host;
 use formwork_forma::without_encoding;
-use pkl_core::ModuleSource;
 use pkl_core::reader::file_path;
+use pkl_core::{ModuleSource, Operand};
 use pkl_test::{Expected, ModuleResults, RunError, Tested, junit, report};
 use std::collections::BTreeSet;
 use std::fs;
@@ -18,8 +19,8 @@ use std::path::{Path, PathBuf};
 
 /// The default name of the aggregate report.
 const DEFAULT_AGGREGATE_NAME: &str = "pkl-tests";
-/// The signs of a secret of `@formae` in a printed value. A long one is cut before its visibility.
-const SECRET_SIGNS: [&str; 3] = ["new SecretValue {", "new EmbeddedValue {", "$visibility = \"Opaque\""];
+/// The classes whose instances are plain data. Any other may have a secret property, which a fact need not name.
+const DATA_CLASSES: [&str; 3] = ["Dynamic", "Listing", "Mapping"];
 
 /// Runs the named test modules, or else the project's.
 ///
@@ -49,6 +50,7 @@ pub(super) fn run_modules(
     // Whether a module could not be evaluated or reported. That does not stop the others.
     let mut broken = false;
     let mut separator = "";
+    let mut has_withheld = false;
     for module in modules {
         match test(host, module, reports.overwrite) {
             Ok(mut results) => {
@@ -56,6 +58,9 @@ pub(super) fn run_modules(
                     results.drop_values();
                 }
                 hide_secrets(&mut results);
+                if host.has_read_resources() && flags.power_assertions == 0 {
+                    has_withheld |= results.drop_values();
+                }
                 let text = match reports.test_reporter {
                     TestReporter::Spec => report::module(&results),
                     TestReporter::Minimal => report::minimal(&results),
@@ -78,6 +83,12 @@ pub(super) fn run_modules(
         broken |= !write_reports(reports, &host.directory.join(directory), &all)?;
     }
     write_stdout("", format!("\n{}\n", report::summary(&all)).as_bytes())?;
+    if has_withheld {
+        crate::ui::say(format_args!(
+            "The values of failed facts are hidden, because the tests read a variable or a file that may be secret.\n\
+             To show them, pass `--power-assertions`."
+        ));
+    }
     let written: usize = all.iter().map(ModuleResults::written).sum();
     // Examples that were only written have not been compared with anything yet.
     Ok(if all.iter().any(ModuleResults::has_failed) {
@@ -89,14 +100,27 @@ pub(super) fn run_modules(
     })
 }
 
-/// Leaves out the values of failed facts that have a secret, and names the references in the others.
+/// Leaves out the values of failed facts that have an opaque value or a typed object, and names the references in the others.
+/// Errors lose the text of their opaque values.
 fn hide_secrets(results: &mut ModuleResults) {
+    for error in results.facts.iter_mut().chain(&mut results.examples).flat_map(|group| &mut group.errors) {
+        error.message = without_opaque_text(&error.message);
+        error.full = without_opaque_text(&error.full);
+    }
     for failure in results.facts.iter_mut().flat_map(|group| &mut group.failures) {
-        failure.values.retain(|value| !SECRET_SIGNS.iter().any(|sign| value.contains(sign)));
-        for value in &mut failure.values {
-            *value = without_encoding(value).into_owned();
+        failure
+            .values
+            .retain(|Operand { value, .. }| !value.contains("\"Opaque\"") && !has_typed_object(value));
+        for operand in &mut failure.values {
+            operand.value = without_encoding(&operand.value).into_owned();
         }
     }
+}
+
+/// Whether a printed value has `new CLASS {` in it, for a class that is not plain data.
+fn has_typed_object(value: &str) -> bool {
+    let mut classes = value.split("new ").skip(1).filter_map(|rest| Some(rest.split_once(" {")?.0));
+    classes.any(|class| !DATA_CLASSES.contains(&class))
 }
 
 /// The tests that the project names.

@@ -128,6 +128,61 @@ facts { ["f"] { key == null; url == "" } }
 }
 
 #[test]
+fn a_failed_fact_shows_no_typed_object_and_no_long_opaque_value() {
+    let home = Home::new();
+    home.run(&["init", ".", "--include", "local"]).ok();
+    let module = r#"amends "pkl:test"
+import "@formae/formae.pkl"
+import "@local/fs.pkl"
+local key = "canary".repeat(300)
+local files = List(new fs.File { label = "file"; path = "a"; secretContent = key })
+local opaque = new formae.Value { value = key; visibility = "Opaque" }
+local data = new Dynamic { ports = new Listing { 80 } }
+facts { ["f"] { files.every((it) -> it.path == "b"); opaque == null; opaque.toMap().isEmpty; data == null } }
+"#;
+    home.write("t.pkl", module);
+    let report = test(&home, &["t.pkl"]).exits(1).stdout;
+    assert!(report.contains("data = new Dynamic {") && !report.contains("canary"), "{report}");
+}
+
+#[test]
+fn an_error_in_a_test_shows_no_opaque_value() {
+    let home = Home::new();
+    let module = r#"amends "pkl:test"
+import "@formae/formae.pkl"
+local key = formae.value("canary").opaque
+local text: String = key
+local number: Int = "a\(key)"
+facts { ["f"] { text == ""; number == 1 } }
+examples { ["e"] { text } }
+"#;
+    home.write("t.pkl", module);
+    let report = test(&home, &["--junit-reports", "reports", "t.pkl"]).exits(1).stdout;
+    let junit = fs::read_to_string(home.path().join("reports/t.xml")).expect("written");
+    home.write("whole.pkl", module.replace(r#"["f"]"#, "[text]"));
+    for text in [report, junit, test(&home, &["whole.pkl"]).stderr] {
+        assert!(text.contains("new SecretValue { $value = …") && !text.contains("canary"), "{text}");
+        assert!(!text.contains("eyI"), "it has encoded JSON: {text}");
+    }
+}
+
+#[test]
+fn a_failed_fact_shows_values_only_on_request_once_a_resource_was_read() {
+    let home = Home::new();
+    home.write("key.txt", "canary");
+    for source in [r#"read("env:KEY")"#, r#"read("prop:key")"#, r#"read("key.txt").text"#] {
+        let facts = r#"facts { ["f"] { key.base64 == ""; key.take(7) == "" } }"#;
+        home.write("t.pkl", format!("amends \"pkl:test\"\nlocal key = {source}\n{facts}\n"));
+        let line = ["t.pkl", "--env-var", "KEY=canary", "--property", "key=canary"];
+        let ran = test(&home, &line).exits(1);
+        assert!(!ran.stdout.contains(" = \""), "{}", ran.stdout);
+        assert!(ran.stderr.contains("pass `--power-assertions`"), "{}", ran.stderr);
+        let report = test(&home, &[&line[..], &["--power-assertions"]].concat()).exits(1).stdout;
+        assert!(report.contains(r#"key.take(7) = "canary""#), "{report}");
+    }
+}
+
+#[test]
 fn a_document_with_references_can_be_parsed_in_a_test() {
     let home = Home::new();
     home.run(&["init", ".", "--include", "local"]).ok();

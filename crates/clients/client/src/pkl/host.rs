@@ -1,6 +1,7 @@
 //! Builds Pkl's evaluator from the caller's options, the project's settings and the user's settings.
 
 use super::loose::WithFormae;
+use super::outside::OutsideReads;
 use super::properties::{RecordingReader, RequestedProperties};
 use super::root_reader::RootReader;
 use super::trees::TreeCache;
@@ -53,6 +54,7 @@ pub struct Host {
     pub(crate) secrecy: Secrecy,
     /// The external properties that modules requested.
     requested: RequestedProperties,
+    outside_reads: OutsideReads,
     /// The edited modules that are read in place of their files.
     pub(crate) drafts: Drafts,
     user_settings: UserSettings,
@@ -271,7 +273,8 @@ impl Host {
         if project.is_none() && settings.mirrors && options.forma_limits.is_none() {
             builder = builder.dependencies(WithFormae(Arc::clone(&dependencies)));
         }
-        let evaluator = secrecy.attach(builder).build();
+        let outside_reads = OutsideReads::default();
+        let evaluator = secrecy.attach(outside_reads.observe(builder)).build();
         Ok(Self {
             evaluator,
             context: context.clone(),
@@ -284,6 +287,7 @@ impl Host {
             lookups,
             roots,
             requested,
+            outside_reads,
             drafts,
             user_settings,
             trees,
@@ -332,6 +336,11 @@ impl Host {
     /// The external properties and environment variables that evaluations have read, by `prop:NAME` and `env:NAME`.
     pub(crate) fn read_values(&self) -> BTreeMap<String, String> {
         self.requested.values()
+    }
+
+    /// Whether an evaluation has read a resource, such as an environment variable or a file.
+    pub fn has_read_resources(&self) -> bool {
+        self.outside_reads.happened()
     }
 
     /// Resolves `@name/path`, given without the `@`, to a URI.

@@ -5,6 +5,7 @@ pub(crate) mod confined;
 mod host;
 pub(crate) mod limits;
 mod loose;
+mod outside;
 mod properties;
 mod readers;
 mod root_reader;
