@@ -11,7 +11,7 @@ use std::fmt;
 pub enum Phase {
     /// The template is deployed.
     Create,
-    /// The live objects have the declared properties.
+    /// The creates return the declared properties.
     Verify,
     /// Deploying the same again would change nothing.
     ReApply,
@@ -47,7 +47,7 @@ impl Phase {
     pub fn sentence(self) -> &'static str {
         match self {
             Self::Create => "the template is deployed",
-            Self::Verify => "the live objects have the declared properties",
+            Self::Verify => "the creates return the declared properties",
             Self::ReApply => "deploying the same again changes nothing",
             Self::Sync => "nothing drifts by itself",
             Self::Discover => "unmanaged objects are discovered, and managed ones are not",

@@ -119,7 +119,7 @@ async fn install_named(path: &Path, arguments: &PluginInstall) -> Result<(), Com
     if !is_same_release && !arguments.relock {
         say(format_args!(
             "warning: this replaced the downloaded {name} {version} with other files, which a project that has \
-             locked it refuses; `formwork plugin install` in the project restores it"
+             locked it refuses, except on a server; `formwork plugin install` in the project restores it"
         ));
     }
     let locked_version = match &project {

@@ -41,7 +41,8 @@ pub(super) fn note_lower_versions(context: &Context, data_dir: &DataDir) -> Resu
         if let Some(highest) = chosen_below_highest(&directories, &name, &locked) {
             context.notify(Notice::LockedPlugin(&format!(
                 "this command runs the locked version {locked} of the plugin `{name}`, also for stacks and \
-                 interrupted operations that the installed {highest} has written"
+                 interrupted operations that the installed {highest} may have written; \
+                 `formwork init --upgrade` locks that version"
             )));
         }
     }
