@@ -36,6 +36,9 @@ class Home:
         """A copy of an example, with the schemas of these plugins."""
         project = self.path / "examples" / name
         shutil.copytree(REPOSITORY / "examples" / name, project, ignore=shutil.ignore_patterns(".formwork-schemas"))
+        if name == "aws-webapp":
+            # It hashes the archive that its README builds.
+            (project / "worker.zip").write_bytes(b"")
         if plugins:
             self.run(project, "init", *(f"--include={plugin}" for plugin in plugins))
         return project

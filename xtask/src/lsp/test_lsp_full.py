@@ -32,8 +32,6 @@ def examples() -> Home:
     plugins = {"aws-webapp": ["tfaws", "tfrandom"], "network": ["tfaws"], "kubernetes": ["k8s"]}
     for example in (REPOSITORY / "examples").iterdir():
         home.example(example.name, *plugins.get(example.name, []))
-    # The example hashes the archive that its README builds.
-    (home.path / "examples/aws-webapp/worker.zip").write_bytes(b"")
     for schema in REPOSITORY.glob("plugins/*/schema"):
         shutil.copytree(schema, home.path / schema.relative_to(REPOSITORY))
     return home

@@ -199,7 +199,8 @@ impl Estate {
 
     /// Applies the stacks without latency, and checks their parameters. That also fills Terragrunt's caches.
     fn create(&self, stacks: &[Stack]) -> Result<(), TaskError> {
-        expect(0, &mut self.command("apply --all --yes", "run --all apply")?)?;
+        // Units that install a provider into the shared cache at the same time can remove each other's copy.
+        expect(0, &mut self.command("apply --all --yes", "run --all --parallelism 1 apply")?)?;
         let declared: HashMap<String, String> = stacks.iter().flat_map(Stack::parameters).collect();
         let found = self.service.values();
         if found != declared {
