@@ -41,6 +41,9 @@ def is_predictable(text: str, name: re.Match[str]) -> bool:
     """Whether a word follows `res.`, or sets a property that a class declares."""
     before, after = text[: name.start()], text[name.end() :]
     is_set = re.search(r"(\n +|[{;] )\Z", before) and re.match(r" =\s| \{", after) and name[0] not in KEYWORDS
+    # The keys of a JSON document have no class.
+    _, call, document = before.rpartition("formae.json(")
+    is_set = is_set and not (call and document.count(")") <= document.count("("))
     return bool(before.endswith(".res.") or is_set and not before.endswith("outputs { ") or name[0] == "forma")
 
 
@@ -126,7 +129,8 @@ async def test_live_state(tmp_path: Path) -> None:
     text = text.replace("  page\n", f"  page\n  {secret}\n  {gone}\n").replace("\n", "\r\n")
     main.write_bytes(text.encode())
     home.run(main.parent, "apply", "--yes")
-    for name, content in [("page.txt", "changed"), ("other.txt", "😀"), ("key.txt", "canary-two")]:
+    # The texts are too short to hold the changed secret, so they are not masked.
+    for name, content in [("page.txt", "new"), ("other.txt", "😀"), ("key.txt", "canary-two")]:
         main.with_name(name).write_text(content)
     main.with_name("gone.txt").unlink()
     async with editor(home, liveState=True) as it:
