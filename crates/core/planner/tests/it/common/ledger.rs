@@ -89,6 +89,10 @@ impl Model<'_> {
             Action::Update => {
                 if self.holds(step, &id) {
                     self.put(step, &id, false);
+                } else {
+                    // The engine records the references of an update that has nothing to send.
+                    let references: Vec<RowId> = step.references.iter().map(|row| self.id(row)).collect();
+                    self.rows.get_mut(&id).expect("steps make their rows").references = references;
                 }
             }
             Action::Record => self.record(step, &id),
