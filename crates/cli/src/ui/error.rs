@@ -65,9 +65,10 @@ fn print_evaluation(error: &pkl_core::DetailedError) {
 /// An evaluation error without the encoded values in its strings, and with each line ended before the text of a
 /// `formae.Value`. Any of those may be opaque, since a long one is printed without its visibility.
 pub(crate) fn without_opaque_text(error: &str) -> String {
-    const LEAD: &str = "Value { $value = ";
-    let cut = |line: &str| match line.split_once(LEAD) {
-        Some((before, _)) => format!("{before}{LEAD}…"),
+    // As an object, also after `toDynamic()`, and after `toMap()`.
+    const LEADS: [&str; 2] = ["{ $value = ", "(\"$value\", "];
+    let cut = |line: &str| match LEADS.iter().filter_map(|lead| Some(line.find(lead)? + lead.len())).min() {
+        Some(end) => format!("{}…", &line[..end]),
         None => line.to_owned(),
     };
     without_encoding(error).split('\n').map(cut).collect::<Vec<_>>().join("\n")

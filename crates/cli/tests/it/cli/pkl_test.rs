@@ -153,7 +153,9 @@ import "@formae/formae.pkl"
 local key = formae.value("canary").opaque
 local text: String = key
 local number: Int = "a\(key)"
-facts { ["f"] { text == ""; number == 1 } }
+local map: String = key.toMap()
+local dynamic: String = key.toDynamic()
+facts { ["f"] { text == ""; number == 1; map == ""; dynamic == "" } }
 examples { ["e"] { text } }
 "#;
     home.write("t.pkl", module);
