@@ -13,8 +13,8 @@ use formwork_commands::forma::state::reaped::ReapedTargets;
 use formwork_commands::forma::state::unmanaged::{UnmanagedDoc, records, withhold_content};
 use formwork_core_model::provider_work::DISCOVERY_ACTOR;
 use formwork_core_model::{
-    Failure, Generation, Json, NativeId, ProjectId, Row, RowId, TargetName, Timestamp, TypeName, WireCode,
-    target_stack,
+    Failure, Generation, Json, NativeId, ProjectId, Row, RowId, Sameness, TargetName, Timestamp, TypeName,
+    WireCode, target_stack,
 };
 use formwork_deploy::authorise::{Effect, Effects, Purpose};
 use formwork_deploy::locate::roots::Root;
@@ -292,6 +292,7 @@ impl Discovery {
                 docs.push(doc);
             }
         }
+        self.drop_found_in_other_regions(project, target, &mut docs, &mut scopes).await?;
         // Listing unmanaged resources calls no plugin, so it needs the scopes used here on record.
         scopes.record().await?;
         keep_default_marks(&mut docs, &earlier);
@@ -300,6 +301,39 @@ impl Discovery {
         all.coverage.push(coverage);
         all.found.extend(docs.iter().map(FoundResource::of));
         self.store_found(project, target, complete, &docs).await
+    }
+
+    /// Takes out the objects of global types that are on record for another target of the same account.
+    async fn drop_found_in_other_regions(
+        &self,
+        project: &ProjectId,
+        target: &Row,
+        docs: &mut Vec<UnmanagedDoc>,
+        scopes: &mut Scopes<'_>,
+    ) -> Result<(), ControlError> {
+        let global = docs.iter().filter(|doc| self.catalog.hints().is_global(doc.type_name.as_str()));
+        let global: BTreeMap<_, _> = global.map(|doc| ((&doc.type_name, &doc.native_id), doc)).collect();
+        if global.is_empty() {
+            return Ok(());
+        }
+        let mut others = self.reader.rows(&target.stack).await?;
+        others.retain(|other| {
+            other.id != target.id && other.as_target().is_discoverable() && !other.is_reaped()
+        });
+        let mut known = BTreeSet::new();
+        for other in &others {
+            for theirs in self.earlier_docs(project, other).await? {
+                let Some(own) = global.get(&(&theirs.type_name, &theirs.native_id)) else { continue };
+                let objects = [own, &theirs].map(|doc| {
+                    (Location { project, stack: &target.stack, target: &doc.target }, Some(&doc.properties))
+                });
+                if scopes.compare(objects, &own.type_name, true).await?.proven() == Sameness::Same {
+                    known.insert((theirs.type_name, theirs.native_id));
+                }
+            }
+        }
+        docs.retain(|doc| !known.contains(&(doc.type_name.clone(), doc.native_id.clone())));
+        Ok(())
     }
 
     /// The results of a target's earlier scans, without the damaged records, which this scan replaces.

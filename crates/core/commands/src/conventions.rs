@@ -9,7 +9,7 @@ use crate::formation::{FormationRecord, FormationStatus, live_formations, live_n
 use async_trait::async_trait;
 use formwork_access::authorise;
 use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId, Step};
-use formwork_deploy::shared::conventions::StackConventions;
+use formwork_deploy::shared::conventions::{StackConventions, StackOrigin};
 use formwork_deploy::shared::stack_users::StackUser;
 use formwork_forma_model::{Annotations, is_forma_stack, stack_id};
 use formwork_identity::Principal;
@@ -44,14 +44,15 @@ impl StackConventions for FrontEndConventions {
         stack_ids(reader, project).await
     }
 
-    /// The environment, such as `prod`, of each forma stack that has one on record.
-    async fn stack_environments(
+    async fn stack_origins(
         &self,
         reader: &dyn Reader,
         project: &ProjectId,
-    ) -> Result<BTreeMap<StackId, EnvironmentName>, ControlError> {
+    ) -> Result<BTreeMap<StackId, StackOrigin>, ControlError> {
         let stacks = all_stacks(reader, project).await?.into_iter();
-        Ok(stacks.filter_map(|record| Some((record.id, record.doc.source_environment?))).collect())
+        let origin =
+            |doc: StackDoc| StackOrigin { project: doc.source_project, environment: doc.source_environment };
+        Ok(stacks.map(|record| (record.id, origin(record.doc))).collect())
     }
 
     async fn environments_by_name(

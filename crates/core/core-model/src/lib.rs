@@ -15,7 +15,6 @@
 //! - A *patch* is a step's list of property changes.
 //! - A *slot* is a named place for one secret of an operation or a row.
 
-mod address;
 mod co_owned;
 mod desired;
 mod diagnostic;
@@ -28,6 +27,7 @@ pub mod group;
 mod handover;
 mod hints;
 mod hooks;
+mod identity;
 mod inputs;
 mod journal;
 mod lifecycle;
@@ -51,10 +51,10 @@ mod stack_order;
 mod step_inputs;
 mod subject;
 pub mod target;
+pub mod target_config;
 mod type_rules;
 mod unknown_type;
 
-pub use address::{TargetAddress, usual_spelling};
 pub use co_owned::CoOwned;
 pub use desired::{Dependency, Desired, PlanOverrides, ResourceDesired, StackDesired};
 pub use diagnostic::{Diagnostic, Diagnostics};
@@ -70,6 +70,7 @@ pub use hints::{
     InlineParts, PartForm, PartHint, PluginHints, SqlFact, StatedLink, link_of_parent, link_of_part,
 };
 pub use hooks::{Hook, HookQuery, StepHooks};
+pub use identity::{Comparison, Evidence, Place, Sameness, Setting, TargetAddress, usual_spelling};
 pub use inputs::{BoundRef, InputLeaf, InputPart, Inputs};
 pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use lifecycle::Lifecycle;

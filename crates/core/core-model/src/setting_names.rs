@@ -195,6 +195,11 @@ pub(crate) enum AddressPart {
 }
 
 impl AddressPart {
+    /// Whether it says which server to connect to.
+    pub(crate) fn is_of_server(self) -> bool {
+        matches!(self, Self::Host | Self::Port | Self::Context)
+    }
+
     /// Frozen: the part that a setting or variable of this name holds.
     pub(crate) fn named(name: &str) -> Option<Self> {
         let name = name.to_ascii_lowercase().replace('_', "");
@@ -213,6 +218,11 @@ impl AddressPart {
     }
 }
 
+/// Whether a setting is recognised as a part of a target's address.
+pub fn is_in_address(name: &str) -> bool {
+    AddressPart::named(name).is_some()
+}
+
 /// Whether a provider may connect elsewhere without this setting.
 pub fn selects_server(name: &str) -> bool {
     AddressPart::named(name).is_some() || words(name).iter().any(|word| SERVERS.contains(&word.as_str()))
@@ -228,7 +238,7 @@ pub(crate) fn may_be_address(name: &str) -> bool {
 }
 
 /// Whether many unrelated places have the same value for this part of an address.
-pub fn is_common_in_addresses(name: &str) -> bool {
+pub(crate) fn is_common_in_addresses(name: &str) -> bool {
     matches!(name.to_ascii_lowercase().as_str(), "port" | "region")
 }
 
@@ -290,7 +300,7 @@ fn words(name: &str) -> Vec<String> {
 }
 
 /// A name in lower case and without punctuation.
-fn folded(name: &str) -> String {
+pub(crate) fn folded(name: &str) -> String {
     name.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
 }
 

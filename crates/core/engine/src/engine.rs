@@ -21,7 +21,7 @@ use crate::{
 };
 use formwork_core_model::{
     ActorId, Entry, Failure, InstanceKey, NativeId, Observation, OperationId, OperationRecord,
-    OperationStatus, OwnerId, Plan, ProjectId, Row, RowId, StepId, TargetName, TargetRev,
+    OperationStatus, OwnerId, Plan, ProjectId, Row, RowId, StepId, TargetAddress, TargetName, TargetRev,
 };
 use formwork_engine_core::{Input, Operation, OperationSpec, PendingUndo};
 use formwork_plugin::{CallContext, Scope};
@@ -367,7 +367,8 @@ impl Engine {
     ) -> BoxFuture<'a, Result<Scope, Failure>> {
         Box::pin(async move {
             let scope = self.observer().scope(project, actor, target, Share::Whole).await;
-            scope.unwrap_or_else(|| Ok(Scope::default()))
+            let scope = scope.transpose()?.filter(|scope| TargetAddress::in_scope(scope.as_str()).is_none());
+            Ok(scope.unwrap_or_default())
         })
     }
 

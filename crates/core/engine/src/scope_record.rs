@@ -4,13 +4,17 @@
 //! applied.
 
 use formwork_core_model::target::TargetView;
-use formwork_core_model::{Failure, ProjectId, Row, RowId, Stored, canonical_bytes, sha256_hex};
+use formwork_core_model::{
+    Failure, Place, PluginHints, ProjectId, Row, RowId, StackId, Stored, TargetAddress, canonical_bytes,
+    sha256_hex,
+};
 use formwork_plugin::Scope;
 use formwork_store_core::{
     DomainError, DomainTx, NewObject, ObjectWrite, Original, Reader, Record, StoreError, StoredObject,
     UnreadableRecord,
 };
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The scope that is recorded beside a target's row. The default records nothing.
 #[derive(Clone, Debug, Default, Eq)]
@@ -19,6 +23,8 @@ pub struct ScopeRecord {
     pub scope: Option<Scope>,
     /// Whether a user has accepted credentials with which the plugin cannot tell the scope.
     pub allows_unknown: bool,
+    /// Where a provider has no scope: the address in its variables when each stack was applied.
+    pub variables: BTreeMap<StackId, TargetAddress>,
     next: Option<PendingScope>,
     /// The stored record that it comes from.
     original: Option<Original>,
@@ -27,7 +33,8 @@ pub struct ScopeRecord {
 /// Compares what two records say, wherever they come from.
 impl PartialEq for ScopeRecord {
     fn eq(&self, other: &Self) -> bool {
-        self.scope == other.scope && self.allows_unknown == other.allows_unknown && self.next == other.next
+        (&self.scope, self.allows_unknown, &self.variables, &self.next)
+            == (&other.scope, other.allows_unknown, &other.variables, &other.next)
     }
 }
 
@@ -39,6 +46,8 @@ struct ScopeDoc {
     scope: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     allows_unknown: bool,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    variables: BTreeMap<StackId, TargetAddress>,
     #[serde(skip_serializing_if = "Option::is_none")]
     next: Option<NextDoc>,
 }
@@ -69,7 +78,7 @@ struct PendingScope {
 pub enum Standing {
     /// To the recorded place, or there is nothing to compare.
     Same,
-    /// To this place, and none is recorded.
+    /// To this place, and none is recorded. It may be only an [address](TargetAddress::in_scope).
     Unrecorded(Scope),
     /// To this other place. It is empty if the plugin can no longer tell.
     Elsewhere(Scope),
@@ -140,7 +149,9 @@ impl ScopeRecord {
     /// and otherwise the present one.
     pub(crate) fn for_properties(self, target: &Stored) -> Self {
         match self.next {
-            Some(next) if next.old_config_digest != config_digest(target) => Self::new(next.scope),
+            Some(next) if next.old_config_digest != config_digest(target) => {
+                Self { variables: self.variables, ..Self::new(next.scope) }
+            }
             _ => Self { next: None, ..self },
         }
     }
@@ -157,7 +168,9 @@ impl ScopeRecord {
 
     /// Compares the record with a plugin's answer about a target with these properties.
     pub fn compare(&self, now: Result<Scope, Failure>, target: &Stored) -> Standing {
-        match (&self.scope, now) {
+        let has_lost_scope =
+            |now: &Scope| self.scope.is_some() && TargetAddress::in_scope(now.as_str()).is_some();
+        match (&self.scope, now.map(|now| if has_lost_scope(&now) { Scope::default() } else { now })) {
             (_, Err(failure)) => Standing::Unverified(failure),
             (None, Ok(now)) if now.is_empty() => Standing::Same,
             (None, Ok(now)) => Standing::Unrecorded(now),
@@ -172,6 +185,39 @@ impl ScopeRecord {
                 Standing::Same
             }
             (Some(_), Ok(now)) => Standing::Elsewhere(now),
+        }
+    }
+
+    /// The address in the provider's variables when an object of a stack was written, if that is known.
+    pub fn variables_of(&self, stack: &StackId, echo: &Stored) -> Option<TargetAddress> {
+        self.variables.get(stack).cloned().or_else(|| TargetAddress::reported_in(echo))
+    }
+
+    /// The [addresses](Self::variables_of) of the objects of some rows.
+    pub fn variables_of_rows<'r>(&self, rows: impl IntoIterator<Item = &'r Row>) -> BTreeSet<TargetAddress> {
+        rows.into_iter()
+            .filter_map(|row| self.variables_of(&row.stack, &row.current.as_ref()?.echo))
+            .collect()
+    }
+
+    /// Like [`compare`](Self::compare). Without a scope, the variables must lead where the `written` ones did.
+    pub(crate) fn check(
+        &self,
+        now: Result<Scope, Failure>,
+        target: &Stored,
+        written: &BTreeSet<TargetAddress>,
+        hints: &PluginHints,
+    ) -> Standing {
+        let standing = self.compare(now, target);
+        let Standing::Unrecorded(now) = &standing else { return standing };
+        let here = Place::of_stored(target, hints).with_scope(now.as_str());
+        let has_left = |before: &TargetAddress| {
+            here.has_left(&here.clone().with_variables(before.clone()), &|_, _| false)
+        };
+        if here.scope.is_none() && written.iter().any(has_left) {
+            Standing::Elsewhere(now.clone())
+        } else {
+            standing
         }
     }
 
@@ -196,7 +242,8 @@ impl ScopeRecord {
         self.object(project, target).map_or(Ok(()), |object| tx.insert(object).map(drop))
     }
 
-    /// Records the scope of a target with these properties, unless one is recorded.
+    /// Records the scope of a target with these properties, unless one is recorded. An address is recorded for each of
+    /// `stacks` that has none.
     ///
     /// # Errors
     /// The store fails.
@@ -206,26 +253,32 @@ impl ScopeRecord {
         target: &RowId,
         properties: &Stored,
         scope: Scope,
+        stacks: &[StackId],
     ) -> Result<(), DomainError> {
         let mut record = Self::parse(tx.get(&record_id(target))?)?;
-        let place = match &mut record.next {
-            Some(next) if next.old_config_digest != config_digest(properties) => &mut next.scope,
-            _ => &mut record.scope,
-        };
-        if place.is_some() {
-            return Ok(());
+        if let Some(variables) = TargetAddress::in_scope(scope.as_str()) {
+            for stack in stacks {
+                record.variables.entry(stack.clone()).or_insert_with(|| variables.clone());
+            }
+        } else {
+            match &mut record.next {
+                Some(next) if next.old_config_digest != config_digest(properties) => {
+                    next.scope.get_or_insert(scope)
+                }
+                _ => record.scope.get_or_insert(scope),
+            };
         }
-        *place = Some(scope);
         record.store(tx, project, target)
     }
 
     /// Decodes a stored record; the default if there is none.
     fn parse(stored: Option<StoredObject>) -> Result<Self, UnreadableRecord> {
         let Some(record) = ScopeDoc::decode_found(stored)? else { return Ok(Self::default()) };
-        let ScopeDoc { scope, allows_unknown, next } = record.doc;
+        let ScopeDoc { scope, allows_unknown, variables, next } = record.doc;
         Ok(Self {
             scope: scope.map(Scope::new),
             allows_unknown,
+            variables,
             next: next.map(|next| PendingScope {
                 old_config_digest: next.after,
                 scope: next.scope.map(Scope::new),
@@ -244,7 +297,12 @@ impl ScopeRecord {
             .next
             .as_ref()
             .map(|next| NextDoc { after: next.old_config_digest.clone(), scope: text(&next.scope) });
-        let doc = ScopeDoc { scope: text(&self.scope), allows_unknown: self.allows_unknown, next };
+        let doc = ScopeDoc {
+            scope: text(&self.scope),
+            allows_unknown: self.allows_unknown,
+            variables: self.variables.clone(),
+            next,
+        };
         let mut object = doc.new_object(&record_id(target), Some(project));
         if let Some(original) = &self.original {
             object.doc = original.rewritten(&doc);

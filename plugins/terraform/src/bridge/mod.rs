@@ -20,7 +20,7 @@ mod read_back;
 mod reading;
 mod recent_plans;
 mod report;
-mod scope;
+pub(crate) mod scope;
 mod validation;
 
 use crate::calls::{ProviderSession, Target};

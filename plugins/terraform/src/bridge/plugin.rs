@@ -92,7 +92,9 @@ impl ResourcePlugin for Bridge {
 
     /// Identifies the account or cluster behind a target.
     async fn scope(&self, context: &CallContext, request: ScopeRequest) -> PluginResult<Scope> {
-        Ok(self.caller(context).scope(self.scope_of(&request.target_config)).await?)
+        let config = &request.target_config;
+        let scope = self.caller(context).scope(self.scope_of(config)).await?;
+        Ok(super::scope::or_address(scope, self.settings(), &self.0.options.environment, config))
     }
 
     /// Lists the managed objects inside each deleted container, such as a bucket.

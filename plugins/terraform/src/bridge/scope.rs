@@ -7,12 +7,13 @@
 
 use super::Bridge;
 use crate::failure::Failure;
+use crate::installed::Settings;
 use crate::naming::TypeKind;
 use crate::provider::Process;
 use crate::provider::pool::lock;
 use crate::type_facts::{FACTS, FixedCredentials, ScopeProbe, ScopeRecipe};
 use crate::value::Value;
-use formwork_core_model::TargetAddress;
+use formwork_core_model::{Place, TargetAddress, Tree};
 use formwork_model::module_call::is_state_only;
 use formwork_model::{Json, Secret};
 use formwork_plugin::{DataRequest, Scope};
@@ -84,27 +85,16 @@ impl Bridge {
         Ok(scope)
     }
 
-    /// Whether the provider can say which account or cluster a target leads to.
-    pub(super) fn has_scopes(&self) -> bool {
-        self.scope_recipe().is_some()
-    }
-
     fn scope_recipe(&self) -> Option<&'static ScopeRecipe> {
         FACTS.scopes.of(&format!("{}_", self.settings().provider_name()))
     }
 
-    /// The address in the provider's own variables. It is empty for a provider whose targets have scopes.
+    /// The address that the provider's objects record. It is empty for a provider whose targets have scopes.
     pub(super) fn address_in_variables(&self) -> TargetAddress {
-        let settings = self.settings();
-        if self.has_scopes() {
+        if self.scope_recipe().is_some() {
             return TargetAddress::default();
         }
-        let prefixes = settings.environment.iter().filter_map(|pattern| pattern.strip_suffix('*'));
-        let prefixes: Vec<&str> = prefixes.filter(|prefix| !prefix.is_empty()).collect();
-        TargetAddress::of_variables(self.0.options.environment.iter().filter_map(|(name, value)| {
-            let name = name.to_str()?;
-            Some((prefixes.iter().find_map(|prefix| name.strip_prefix(prefix))?, value.to_str()?))
-        }))
+        address_in(self.settings(), &self.0.options.environment, &Json::Null)
     }
 
     /// Reads a value; `None` if this version of the provider, or the target, does not have it.
@@ -131,6 +121,32 @@ impl Bridge {
         let mut values = probe.value.iter().filter_map(|pointer| properties.pointer(pointer)?.as_str());
         Ok(values.find(|value| !value.is_empty()).map(str::to_owned))
     }
+}
+
+/// A scope or, if it is empty, the address in the provider's variables, which Formwork then checks in its place.
+pub(crate) fn or_address(
+    scope: Scope,
+    settings: &Settings,
+    environment: &[(OsString, OsString)],
+    config: &Secret<Json>,
+) -> Scope {
+    if scope.is_empty() {
+        Scope::new(address_in(settings, environment, config.expose()).to_scope())
+    } else {
+        scope
+    }
+}
+
+/// The address in a provider's own variables, as far as `config` leaves it to them.
+fn address_in(settings: &Settings, environment: &[(OsString, OsString)], config: &Json) -> TargetAddress {
+    let prefixes = settings.environment.iter().filter_map(|pattern| pattern.strip_suffix('*'));
+    let prefixes: Vec<&str> = prefixes.filter(|prefix| !prefix.is_empty()).collect();
+    let variables = environment.iter().filter_map(|(name, value)| {
+        let name = name.to_str()?;
+        let value = value.to_str().filter(|value| !value.is_empty())?;
+        Some((prefixes.iter().find_map(|prefix| name.strip_prefix(prefix))?, value))
+    });
+    TargetAddress::of_variables(variables, &Place::configured(None, &Tree::Plain(config.clone())).address())
 }
 
 /// Whether a provider with this configuration and environment takes its credentials from one of the `sources`.

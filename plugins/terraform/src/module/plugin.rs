@@ -14,6 +14,7 @@ use super::root::{Module, working_directory};
 use super::runner::{LONGEST_CALL, ModulePlan, ResolvedCall, Runner};
 use super::stored::{CallState, public_texts};
 use super::{LONGEST_RUN, TYPE, as_is, edited_files, identity, workspace};
+use crate::bridge::scope::or_address;
 use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::naming::WORKING_DIRECTORY_KEY;
@@ -285,16 +286,19 @@ impl ResourcePlugin for Runner {
     /// there from that provider's own target.
     async fn scope(&self, context: &CallContext, request: ScopeRequest) -> PluginResult<Scope> {
         let targets = self.0.providers.configured(request.target_config.expose(), &self.0.directory)?;
-        match targets.first() {
-            Some(only) if only.is_borrowed => Ok(only.scope_once(&self.0.directory).await?),
-            Some(first) => {
-                let common = self.0.journal.get().map(|journal| CommonDirectory::above(journal.directory()));
-                Ok(Caller::of(context, common).scope(first.scope(&self.0.directory)).await?)
-            }
+        let Some(first) = targets.first() else {
             // Only the program knows where a root's providers lead.
-            None if request.target_config.expose()[WORKING_DIRECTORY_KEY].is_string() => Ok(Scope::default()),
-            None => Ok(Scope::only_place("terraform")),
-        }
+            let is_root = request.target_config.expose()[WORKING_DIRECTORY_KEY].is_string();
+            return Ok(if is_root { Scope::default() } else { Scope::only_place("terraform") });
+        };
+        let scope = if first.is_borrowed {
+            first.scope_once(&self.0.directory).await?
+        } else {
+            let common = self.0.journal.get().map(|journal| CommonDirectory::above(journal.directory()));
+            Caller::of(context, common).scope(first.scope(&self.0.directory)).await?
+        };
+        let provider = &first.provider;
+        Ok(or_address(scope, &provider.installed.settings, &provider.environment, &first.declared))
     }
 
     async fn create(&self, context: &CallContext, request: CreateRequest) -> PluginResult<ProgressResult> {

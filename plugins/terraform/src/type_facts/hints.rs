@@ -25,6 +25,11 @@ pub(super) struct SecretHolder {
     creates_first: bool,
 }
 
+#[derive(Deserialize)]
+pub(super) struct Global {
+    is_global: bool,
+}
+
 /// Adds the facts about the provider at an address, such as `hashicorp/aws`, whose plugin has this namespace.
 pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
     let prefix = format!("{}_", address.rsplit('/').next().unwrap_or_default());
@@ -72,6 +77,13 @@ pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
             hints.add_content_attribute(type_name, entry.fact.clone());
         }
     }
+    for entry in FACTS.global.entries() {
+        for service in entry.types.iter().filter_map(|pattern| pattern.strip_prefix(&prefix)) {
+            for provider in [namespace, &prefix] {
+                hints.set_global(&format!("{provider}{service}"), entry.fact.is_global);
+            }
+        }
+    }
     if FACTS.many_writes.has(&prefix) {
         hints.allow_many_writes(namespace);
     }
@@ -102,6 +114,28 @@ mod tests {
             let mut hints = PluginHints::default();
             add_hints(&mut hints, &format!("hashicorp/{name}"), "CLOUD");
             assert_eq!(hints.allows_many_writes("CLOUD"), is_allowed, "{name}");
+        }
+    }
+
+    #[test]
+    fn iam_cloudfront_and_route_53_are_global_but_its_resolver_is_not() {
+        let mut hints = PluginHints::default();
+        add_hints(&mut hints, "hashicorp/aws", "TFAWS");
+        for (provider_type, is_global) in [
+            ("aws_iam_user", true),
+            ("aws_cloudfront_distribution", true),
+            ("aws_route53_zone", true),
+            ("aws_route53_record", true),
+            ("aws_route53_resolver_rule", false),
+            ("aws_route53profiles_profile", false),
+            ("aws_sns_topic", false),
+        ] {
+            assert_eq!(hints.is_global(provider_type), is_global, "{provider_type}");
+            assert_eq!(
+                hints.is_global(&resource_type_name("TFAWS", provider_type)),
+                is_global,
+                "{provider_type}"
+            );
         }
     }
 

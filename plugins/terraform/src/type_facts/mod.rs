@@ -81,6 +81,8 @@ pub(crate) struct TypeFacts {
     pub(crate) namespaced: Section,
     /// The providers that can name the account or cluster behind a target.
     pub(crate) scopes: Section<ScopeRecipe>,
+    /// The services whose objects belong to an account, and to none of its regions.
+    global: Section<hints::Global>,
     /// The providers that may get more than ten writes at once, because no rate limit can fail them.
     pub(crate) many_writes: Section,
     /// The attributes that identify an object of a module.

@@ -1,10 +1,14 @@
 //! Terraform providers and modules, and `import terraform`, through the binary.
 
+#[cfg(feature = "terraform")]
+mod addresses;
 mod bridged;
 #[cfg(feature = "terraform")]
 mod credentials;
 #[cfg(feature = "terraform")]
 mod discovery;
+#[cfg(feature = "terraform")]
+mod global_types;
 #[cfg(feature = "terraform")]
 mod local_files;
 mod lookups;

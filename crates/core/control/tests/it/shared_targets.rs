@@ -107,16 +107,16 @@ async fn a_new_scope_is_accepted_by_each_environment_and_a_new_user_needs_no_con
 }
 
 #[tokio::test(start_paused = true)]
-async fn another_stack_of_the_environment_is_refused_only_an_object_that_is_missing() {
+async fn a_setting_that_changes_in_place_changes_for_all_stacks_of_the_environment() {
     let world = World::with(Cloud::default(), json!({})).await;
     for (stack, user) in [("found", "first"), ("lost", "first"), ("other", "second")] {
         world.apply(as_user(stack, user)).await.unwrap();
     }
     world.cloud().objects.retain(|name, _| name.as_str() != "a-lost0");
-    world.destroy(DestroySelector::Stack("a-found".to_owned())).await;
-    let what = DestroySelector::Stack("a-lost".to_owned());
-    let request = DestroyForma { project_id: None, what, simulate: true, options: RequestOptions::default() };
-    assert_displaced(world.control.formae().destroy(&world.admin, &request).await, "a-lost/a-lost0");
+    for stack in ["a-found", "a-lost"] {
+        world.destroy(DestroySelector::Stack(stack.to_owned())).await;
+    }
+    assert_eq!(world.provider.names(), ["a-other0"]);
 }
 
 #[tokio::test(start_paused = true)]

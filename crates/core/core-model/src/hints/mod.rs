@@ -25,6 +25,7 @@ pub use discovery::{DefaultHint, DiscoveryHints, PartHint, link_of_parent, link_
 pub use extract::{ExtractFact, ExtractHint, InlineParts, PartForm, SqlFact, StatedLink};
 pub use host::{HostCase, HostSetting, HostSettingKind, HostUse};
 
+use crate::setting_names::folded;
 use crate::{Json, ReplaceOrder, TypeName};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,6 +55,8 @@ pub struct PluginHints {
     secret_stores: BTreeSet<TypeName>,
     fully_described: BTreeSet<TypeName>,
     replacing_creates: BTreeSet<TypeName>,
+    /// By the start of a type's name, in lower case and without separators.
+    global: BTreeMap<String, bool>,
 }
 
 impl PluginHints {
@@ -255,6 +258,21 @@ impl PluginHints {
     pub fn is_fully_described(&self, type_name: &TypeName) -> bool {
         self.fully_described.contains(type_name)
             || self.contents(type_name).iter().any(|content| content.required)
+    }
+
+    /// Records whether the types whose names start in this way are [global](Self::is_global). The longest start wins.
+    pub fn set_global(&mut self, start: &str, is_global: bool) {
+        self.global.insert(folded(start), is_global);
+    }
+
+    /// Whether all regions of an account have the same objects of a type. The name may also be one that a group gives
+    /// the type of an inner object.
+    pub fn is_global(&self, type_name: &str) -> bool {
+        let name = folded(type_name);
+        self.global
+            .iter()
+            .rfind(|(start, _)| name.starts_with(*start))
+            .is_some_and(|(_, is_global)| *is_global)
     }
 
     /// The contents that a type declares.

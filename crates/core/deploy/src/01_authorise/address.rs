@@ -1,161 +1,119 @@
-//! Compares the configurations of targets, to find a new target that leads where another one does.
+//! Finds out whether a new target leads where another one does, without a login of its own.
 //!
 //! No plugin is called, because that call is what the comparison must prevent. It therefore sees only what the
 //! configurations spell out: two names for one server are two addresses. Only the usual spellings of one name, and
 //! links in the file system, are recognised.
 
+use crate::locate::roots::Root;
 use crate::shared::secrets::is_secret;
-use formwork_core_model::target::TargetView;
-use formwork_core_model::{Catalog, Expr, Json, Planned, PlannedLeaf, Segment, Stored, Tree, as_text};
-use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
-
-/// The key that only names the kind of a configuration.
-const KIND: &str = "Type";
-
-/// The namespace of the targets for Terraform code, and their key with the targets of its providers.
-const MODULE_NAMESPACE: &str = "TERRAFORM";
-const NESTED_TARGETS: &str = "Targets";
+use formwork_core_model::setting_names::is_in_address;
+use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
+use formwork_core_model::target_config::{Config, Opaque};
+use formwork_core_model::{Catalog, Evidence, Expr, Place, Planned, Sameness, Setting, Stored, Tree};
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
 
 /// The keys that name the identity with which a target connects.
 const USERS: [&str; 2] = ["User", "Username"];
 
-/// A target's configuration without its secrets.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct TargetAddress {
-    namespace: String,
-    /// The create-only keys, which say where the target leads.
-    place: BTreeMap<String, Setting>,
-    /// The other keys, such as the user.
-    others: BTreeMap<String, Setting>,
+/// Stands for a reference in a declaration. It equals no value, since the plan is checked once it has resolved that.
+const UNRESOLVED: &str = "\0unresolved";
+
+/// Where a target connects, and as whom. A secret in it may have any value.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Connection {
+    place: Place,
+    /// The keys of the settings that say where it leads. The others, such as the user, say how it logs in.
+    address_keys: BTreeSet<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Setting {
-    Text(String),
-    Secret,
-    /// It comes from a reference that is not resolved yet.
-    Unknown,
-    /// It is known only when the plan runs.
-    Any,
-}
-
-impl Setting {
-    /// Classifies a configuration value. Returns `None` for a null, which is the same as no setting.
-    fn of(has_secret: bool, value: Option<&Json>) -> Option<Self> {
-        match value {
-            _ if has_secret => Some(Self::Secret),
-            None => Some(Self::Unknown),
-            Some(Json::Null) => None,
-            Some(value) => Some(Self::Text(as_text(value))),
-        }
-    }
-
-    /// Whether two settings may name one place. A secret may be anything, and a directory includes those in it.
-    fn overlaps(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Unknown, _) | (_, Self::Unknown) => false,
-            (Self::Secret | Self::Any, _) | (_, Self::Secret | Self::Any) => true,
-            (Self::Text(one), Self::Text(other)) => {
-                let left = std::path::Path::new(one);
-                let right = std::path::Path::new(other);
-                let is_nested = left.starts_with(right) || right.starts_with(left);
-                is_spelling_of(one, other) || left.has_root() && right.has_root() && is_nested
-            }
-        }
+/// Any order will do for a set of effects.
+impl Ord for Connection {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let [own, theirs] = [self, other].map(|connection| serde_json::json!(connection.place).to_string());
+        own.cmp(&theirs)
     }
 }
 
-impl TargetAddress {
-    /// The address in a target's declaration.
+impl PartialOrd for Connection {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Connection {
+    /// The connection in a target's declaration.
     pub(super) fn declared(properties: &Expr, catalog: &dyn Catalog) -> Self {
-        Self::of(properties, catalog, |value| Setting::of(has_leaf(value, is_secret), value.as_plain()))
+        let convert = |leaf: &_| {
+            if is_secret(leaf) { Tree::Leaf(Opaque::Secret(None)) } else { Tree::Plain(UNRESOLVED.into()) }
+        };
+        Self::of(&Config::converted(properties, convert), catalog)
     }
 
-    /// The address that a plan gives a target.
+    /// The connection that a plan gives a target. Nothing compares it during the run, so an unknown value may be any.
     pub(super) fn planned(properties: &Planned, catalog: &dyn Catalog) -> Self {
-        let is_secret = |leaf: &PlannedLeaf| !matches!(leaf, PlannedLeaf::Unknown { secret: false, .. });
-        let mut address =
-            Self::of(properties, catalog, |value| Setting::of(has_leaf(value, is_secret), value.as_plain()));
-        // Nothing compares it again during the run, so an unknown value may be any.
-        for setting in address.place.values_mut().chain(address.others.values_mut()) {
-            if *setting == Setting::Unknown {
-                *setting = Setting::Any;
+        Self::of(&Config::planned(properties), catalog)
+    }
+
+    /// The connection of a stored target.
+    pub(super) fn stored(properties: &Stored, catalog: &dyn Catalog) -> Self {
+        Self::of(&Config::stored(properties), catalog)
+    }
+
+    fn of(target: &Config, catalog: &dyn Catalog) -> Self {
+        let namespace = target.text(&[PLUGIN_NAMESPACE]).unwrap_or_default().to_ascii_uppercase();
+        // A root configures its own providers, so its target has no address. Only its label identifies it.
+        let is_root = target.at(&[CONFIG, "Targets"]) == Tree::empty_object();
+        let config = if is_root { Tree::empty_object() } else { target.at(&[CONFIG]) };
+        let mut place = Place::configured(Some(namespace.clone()), &config);
+        let mut address_keys = BTreeSet::new();
+        for (key, setting) in &mut place.settings {
+            if let Setting::Secret(digest) = setting {
+                *digest = None;
+            }
+            let name = key.split('.').next().unwrap_or_default();
+            if is_in_address(name) || !catalog.config_may_change(&namespace, name) {
+                address_keys.insert(key.clone());
             }
         }
-        address
+        Self { place, address_keys }
     }
 
-    /// The address of a stored target.
-    pub(super) fn stored(properties: &Stored, catalog: &dyn Catalog) -> Self {
-        Self::of(properties, catalog, |value| {
-            Setting::of(has_leaf(value, |leaf| leaf.digest().is_some()), Some(&value.masked()))
+    /// The settings that are, or are not, a part of its address.
+    fn settings(&self, of_address: bool) -> impl Iterator<Item = (&String, &Setting)> {
+        self.place.settings.iter().filter(move |(key, _)| self.address_keys.contains(*key) == of_address)
+    }
+
+    /// Whether its address is not known to stay as it was.
+    pub(super) fn may_move_from(&self, before: &Self) -> bool {
+        self.settings(true).ne(before.settings(true))
+    }
+
+    /// Whether it reaches no more than `before` did. A wider directory, another place or another user reaches more.
+    pub(super) fn stays_within(&self, before: &Self) -> bool {
+        let [now, was] = [self, before].map(Self::resolved);
+        let users = now.settings(false).filter(|(key, _)| is_user(key));
+        now.settings(true).chain(users).all(|(key, own)| {
+            let stays = |old: &Setting| own.compare(old) != Sameness::Different || own.is_inside(old);
+            *own != Setting::Unknown && was.place.settings.get(key).is_none_or(stays)
         })
     }
 
-    /// Splits a target's configuration into create-only and other keys. `setting` converts each value.
-    fn of<L: Clone>(
-        properties: &Tree<L>,
-        catalog: &dyn Catalog,
-        setting: impl Fn(&Tree<L>) -> Option<Setting>,
-    ) -> Self {
-        let target = TargetView::of(properties);
-        let namespace = target.namespace().unwrap_or_default().to_ascii_uppercase();
-        // A root configures its own providers, so its target has no address. Only its label identifies it.
-        let config = target.config().filter(|config| namespace != MODULE_NAMESPACE || !is_of_root(config));
-        let members = config.and_then(|config| config.members());
-        let settings = (members.into_iter().flatten())
-            .filter(|(key, _)| &**key != KIND)
-            .filter_map(|(key, value)| Some((key.to_string(), setting(&value)?)));
-        let (others, place) = settings.partition(|(key, _)| catalog.config_may_change(&namespace, key));
-        Self { namespace, place, others }
-    }
-
-    /// Whether a create-only key is not known to stay as it was.
-    pub(super) fn may_move_from(&self, before: &Self) -> bool {
-        self.place != before.place
-    }
-
-    /// Whether this address reaches no more than `before` did. A wider directory, another place or another user
-    /// reaches more.
-    pub(super) fn stays_within(&self, before: &Self) -> bool {
-        let now = self.resolved();
-        let was = before.resolved();
-        let stays = |own: &Setting, old: Option<&Setting>| match (own, old) {
-            (Setting::Any, _) => false,
-            (Setting::Text(own), Some(Setting::Text(old))) => {
-                own.eq_ignore_ascii_case(old)
-                    || old.starts_with('/') && std::path::Path::new(own).starts_with(old)
-            }
-            _ => true,
-        };
-        let mut users =
-            now.others.iter().filter(|(key, _)| USERS.iter().any(|name| key.eq_ignore_ascii_case(name)));
-        now.place.iter().all(|(key, own)| stays(own, was.place.get(key)))
-            && users.all(|(key, own)| stays(own, was.others.get(key)))
-    }
-
-    /// The same address, with the links in its absolute paths resolved.
-    pub(super) fn resolved(&self) -> Self {
+    /// The same connection, with the links in the absolute paths of its address resolved.
+    fn resolved(&self) -> Self {
         let mut resolved = self.clone();
-        for setting in resolved.place.values_mut() {
-            let Setting::Text(text) = setting else { continue };
-            let path = std::path::Path::new(text.as_str());
-            // The last parts may not exist yet.
-            let found = path.ancestors().filter(|ancestor| ancestor.has_root()).find_map(|start| {
-                let rest = path.strip_prefix(start).ok()?;
-                let start = start.canonicalize().ok()?;
-                Some(if rest.as_os_str().is_empty() { start } else { start.join(rest) })
-            });
-            if let Some(found) = found {
-                *text = found.display().to_string();
+        for (key, setting) in &mut resolved.place.settings {
+            if let Setting::Text(path) = setting
+                && path.starts_with('/')
+                && self.address_keys.contains(key)
+            {
+                *path = Root::new(path, &[]).directory.display().to_string();
             }
         }
         resolved
     }
 
-    /// The [resolved](Self::resolved) address, if it is another one.
+    /// The [resolved](Self::resolved) connection, if it is another one.
     pub(super) fn behind_links(&self) -> Option<Self> {
         Some(self.resolved()).filter(|resolved| resolved != self)
     }
@@ -163,53 +121,35 @@ impl TargetAddress {
     /// [`reaches`](Self::reaches), also through links.
     pub(super) fn leads_to(&self, stored: &Self) -> bool {
         self.reaches(stored)
-            || self.namespace == stored.namespace && self.resolved().reaches(&stored.resolved())
+            || self.place.namespace == stored.place.namespace && self.resolved().reaches(&stored.resolved())
     }
 
-    /// Whether a target with this configuration would act at a stored target's place without an identity of its own.
-    /// It has one if it brings a secret and names another user, or differs in another setting where there are no users.
+    /// Whether a target with this configuration would act at a stored target's place without a login of its own. It has
+    /// one if it brings a secret and names another user, or differs in another setting where there are no users.
     pub(super) fn reaches(&self, stored: &Self) -> bool {
-        let has_plain_text = |settings: &BTreeMap<String, Setting>| {
-            settings.values().any(|setting| matches!(setting, Setting::Text(_)))
+        let [here, there] = [&self.place, &stored.place];
+        let places = here.compare(there, &|_, key| stored.address_keys.contains(key));
+        // Whether another login means another account is judged below.
+        let may_be_there =
+            places.may_be_same() || places.evidence == Evidence::Guess && here.address() == there.address();
+        let is_secret = |setting: &Setting| matches!(setting, Setting::Secret(_));
+        let agrees = |key: &String| match (here.settings.get(key), there.settings.get(key)) {
+            (Some(own), Some(theirs)) => own.compare(theirs) != Sameness::Different,
+            (own, theirs) => own.or(theirs).is_some_and(is_secret),
         };
-        let user =
-            stored.others.iter().find(|(key, _)| USERS.iter().any(|name| key.eq_ignore_ascii_case(name)));
-        // Compare only the user if the stored target names one and has a readable place, and otherwise all other keys.
-        let is_alike = match user {
-            Some((key, user)) if has_plain_text(&stored.place) => {
-                self.others.get(key).is_none_or(|own| own.overlaps(user))
-            }
-            _ => overlap(&self.others, &stored.others),
+        let spells = |of_address| stored.settings(of_address).any(|(_, setting)| setting.text().is_some());
+        let is_alike = match stored.settings(false).find(|(key, _)| is_user(key)) {
+            Some((user, _)) if spells(true) => !here.settings.contains_key(user) || agrees(user),
+            _ => self.settings(false).chain(stored.settings(false)).all(|(key, _)| agrees(key)),
         };
-        let has_secret = self.others.values().any(|setting| *setting == Setting::Secret);
-        let lacks_own_identity = if has_plain_text(&stored.place) {
-            is_alike || !has_secret
-        } else {
-            is_alike && has_plain_text(&stored.others)
-        };
-        self.namespace == stored.namespace && overlap(&self.place, &stored.place) && lacks_own_identity
+        let has_secret = self.settings(false).any(|(_, setting)| is_secret(setting));
+        let lacks_own_login = if spells(true) { is_alike || !has_secret } else { is_alike && spells(false) };
+        here.namespace == there.namespace && may_be_there && lacks_own_login
     }
 }
 
-/// Whether a configuration is that of a target for Terraform code which configures no provider.
-fn is_of_root<L: Clone>(config: &Tree<L>) -> bool {
-    let nested = config.child(&Segment::Key(NESTED_TARGETS.into()));
-    nested.and_then(|targets| targets.members()).is_some_and(|targets| targets.is_empty())
-}
-
-/// Whether two texts differ only as `localhost` and `127.0.0.1` do, or in case, a scheme or a final dot.
-fn is_spelling_of(one: &str, other: &str) -> bool {
-    let [one, other] = [one, other].map(|text| serde_json::json!({ "address": text }));
-    !formwork_engine::addresses_differ(&one, &other, false)
-}
-
-/// Whether all settings overlap. A secret that only one side has makes no difference.
-fn overlap(one: &BTreeMap<String, Setting>, other: &BTreeMap<String, Setting>) -> bool {
-    let keys: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
-    keys.into_iter().all(|key| match (one.get(key), other.get(key)) {
-        (Some(one), Some(other)) => one.overlaps(other),
-        (one, other) => one.or(other) == Some(&Setting::Secret),
-    })
+fn is_user(key: &str) -> bool {
+    USERS.iter().any(|name| key.eq_ignore_ascii_case(name))
 }
 
 /// Whether any leaf of a tree satisfies the predicate.
@@ -224,14 +164,17 @@ mod tests {
     use super::*;
 
     /// `place` and `others` are lists of `key=value`, where `!` is a secret.
-    fn address(place: &str, others: &str) -> TargetAddress {
-        let settings = |list: &str| {
-            let setting =
-                |value: &str| if value == "!" { Setting::Secret } else { Setting::Text(value.into()) };
-            let pairs = list.split(' ').filter_map(|pair| pair.split_once('='));
-            pairs.map(|(key, value)| (key.to_owned(), setting(value))).collect()
-        };
-        TargetAddress { namespace: "A".to_owned(), place: settings(place), others: settings(others) }
+    fn address(place: &str, others: &str) -> Connection {
+        let mut connection = Connection::default();
+        connection.place.namespace = Some("A".to_owned());
+        for (list, is_address) in [(place, true), (others, false)] {
+            for (key, value) in list.split(' ').filter_map(|pair| pair.split_once('=')) {
+                let setting = if value == "!" { Setting::Secret(None) } else { Setting::Text(value.into()) };
+                connection.place.settings.insert(key.to_owned(), setting);
+                connection.address_keys.extend(is_address.then(|| key.to_owned()));
+            }
+        }
+        connection
     }
 
     #[test]

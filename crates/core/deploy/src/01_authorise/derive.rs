@@ -3,7 +3,7 @@
 //!
 //! The project's shared targets are the rows of an internal stack, the *target stack*.
 
-use super::address::{TargetAddress, has_leaf};
+use super::address::{Connection, has_leaf};
 use super::list::{Effect, Effects, each_ref};
 use super::targets::configures;
 use crate::authorise::EffectAuthoriser;
@@ -89,8 +89,8 @@ impl EffectAuthoriser {
     ) {
         let label = target.label.to_string();
         let stored = stored_target(rows, stack, &label);
-        let address = TargetAddress::declared(&target.properties, &*self.catalog);
-        let before = stored.map(|sent| TargetAddress::stored(sent, &*self.catalog));
+        let address = Connection::declared(&target.properties, &*self.catalog);
+        let before = stored.map(|sent| Connection::stored(sent, &*self.catalog));
         if is_target_stack(stack) {
             // The request declares the target itself, as opposed to rebuilding it from its row.
             let is_own = target.handling.follows.is_none();
@@ -112,7 +112,11 @@ impl EffectAuthoriser {
             }
         }
         if before.as_ref() != Some(&address) {
-            effects.add(Effect::Place { target: label, address, before });
+            effects.add(Effect::Place {
+                target: label,
+                address: address.into(),
+                before: before.map(Box::new),
+            });
         }
     }
 
@@ -121,9 +125,13 @@ impl EffectAuthoriser {
         let mut effects = Effects::default();
         for row in targets {
             let Some(object) = &row.current else { continue };
-            let address = TargetAddress::stored(&object.sent, &*self.catalog);
+            let address = Connection::stored(&object.sent, &*self.catalog);
             effects.add(Effect::ChangeTarget(row.label.to_string()));
-            effects.add(Effect::Place { target: row.label.to_string(), address, before: None });
+            effects.add(Effect::Place {
+                target: row.label.to_string(),
+                address: address.into(),
+                before: None,
+            });
         }
         effects
     }
@@ -202,9 +210,9 @@ impl EffectAuthoriser {
             effects.add(Effect::ChangeTarget(label.clone()));
         }
         let Some(after) = &step.after else { return };
-        let address = TargetAddress::planned(after, &*self.catalog);
+        let address = Connection::planned(after, &*self.catalog);
         let before =
-            stored_target(rows, &step.stack, &label).map(|sent| TargetAddress::stored(sent, &*self.catalog));
+            stored_target(rows, &step.stack, &label).map(|sent| Connection::stored(sent, &*self.catalog));
         // A plan does not distinguish a kept secret from one that is declared again, so rely on the declared effects.
         let moves = Effect::MoveSecrets(label.clone());
         if before.as_ref().is_some_and(|before| address.may_move_from(before))
@@ -216,7 +224,11 @@ impl EffectAuthoriser {
             effects.add(Effect::AffectGuests(label.clone()));
         }
         if before.as_ref() != Some(&address) {
-            effects.add(Effect::Place { target: label, address, before });
+            effects.add(Effect::Place {
+                target: label,
+                address: address.into(),
+                before: before.map(Box::new),
+            });
         }
     }
 

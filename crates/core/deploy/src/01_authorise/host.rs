@@ -9,6 +9,7 @@ use crate::shared::stand_ins::is_stand_in;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
 use crate::shared::targets::is_target_named;
 use async_trait::async_trait;
+use formwork_core_model::target_config::Config;
 use formwork_core_model::{
     Desired, InstanceKey, Json, OperationId, Plan, PluginHints, ProjectId, ResourceDesired, Row, RowRef,
     StackDesired, StackId, Step, Stored, TargetName, TypeName, WireCode, is_target_stack,
@@ -19,7 +20,6 @@ use formwork_planner::{Move, Question};
 use formwork_plugin::CallContext;
 use formwork_services::error::ControlError;
 use formwork_services::host::host_access::HostAccess;
-use formwork_services::host::host_config::Config;
 use formwork_services::host::{HostDecision, Refusal, TargetChange, is_limited};
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_services::types::target_type::TargetGuard;

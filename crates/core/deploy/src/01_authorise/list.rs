@@ -1,6 +1,6 @@
 //! The effects of a request: everything that it reads, connects to, changes or schedules.
 
-use super::address::TargetAddress;
+use super::address::Connection;
 use super::keeper::TargetOwner;
 use formwork_core_model::{
     Expr, ExprLeaf, Part, Plan, Ref, RefTarget, Row, StackId, StoredLeaf, TARGET_STACK,
@@ -35,8 +35,15 @@ pub enum Effect {
     MoveSecrets(String),
     /// It reconfigures a shared target or points it at another place, also for the stacks that are guests there.
     AffectGuests(String),
-    /// It gives a target an address, which may be that of somebody else's target.
-    Place { target: String, address: TargetAddress, before: Option<TargetAddress> },
+    /// It gives a target an address, which may be that of somebody else's target. A plan file need not keep
+    /// the addresses, since its steps give this effect again.
+    Place {
+        target: String,
+        #[serde(skip)]
+        address: Box<Connection>,
+        #[serde(skip)]
+        before: Option<Box<Connection>>,
+    },
     /// It imports at a target whose configuration is not stored yet, so even planning connects there.
     Import(String),
     /// It creates, changes or deletes a named policy.

@@ -3,7 +3,7 @@
 //! A caller who may act on all stacks that use a target or a policy is implicitly permitted on that target or policy.
 //! Anyone else needs its specific action, such as `targets:UseTarget`. An explicit denial of that action always wins.
 
-use super::address::TargetAddress;
+use super::address::Connection;
 use super::keeper::TargetOwner;
 use super::list::Effect;
 use super::targets::{SharedTarget, TargetUsage};
@@ -185,7 +185,7 @@ impl<'a> EffectChecker<'a> {
             Effect::Place { target, address, before } if self.purpose.changes() => self.missing_for_address(
                 target,
                 address,
-                before.as_ref().filter(|before| address.stays_within(before)),
+                before.as_deref().filter(|before| address.stays_within(before)),
             ),
             Effect::Policy { label, users, keeper, destroys } => {
                 self.missing_on_policy(label, users, keeper.as_ref(), *destroys)
@@ -321,10 +321,10 @@ impl<'a> EffectChecker<'a> {
     fn missing_for_address(
         self,
         target: &str,
-        address: &TargetAddress,
-        before: Option<&TargetAddress>,
+        address: &Connection,
+        before: Option<&Connection>,
     ) -> Option<MissingPermission> {
-        let is_reached = |other: &TargetAddress| {
+        let is_reached = |other: &Connection| {
             address.leads_to(other) && !before.is_some_and(|before| before.reaches(other))
         };
         let reason = |whose: &str| format!("the target `{target}` has the address of {whose}");

@@ -1,7 +1,7 @@
 //! Finds out who a shared target belongs to: the stacks that have resources there or, if there are none, the credential
 //! that last configured it. Guests do not count.
 
-use super::address::TargetAddress;
+use super::address::Connection;
 use super::guests::guests_among;
 use super::keeper::TargetOwner;
 use super::list::Effect;
@@ -29,13 +29,13 @@ pub(super) struct TargetUsage {
     /// For each of them, its guests.
     pub(super) guests: BTreeMap<String, BTreeSet<String>>,
     /// The addresses of the targets that formations declare for themselves, once an address had to be compared.
-    pub(super) of_formations: Option<Vec<(StackId, TargetAddress)>>,
+    pub(super) of_formations: Option<Vec<(StackId, Connection)>>,
 }
 
 /// A stored, shared target.
 #[derive(Debug)]
 pub(super) struct SharedTarget {
-    pub(super) address: TargetAddress,
+    pub(super) address: Connection,
     /// The credential that last configured it. Only looked up if no stack uses it.
     pub(super) keeper: Option<TargetOwner>,
 }
@@ -111,7 +111,7 @@ impl EffectAuthoriser {
     async fn addresses_of_formations(
         &self,
         project: &ProjectId,
-    ) -> Result<Vec<(StackId, TargetAddress)>, ControlError> {
+    ) -> Result<Vec<(StackId, Connection)>, ControlError> {
         let formations = self.conventions.formation_names(&*self.reader, project).await?;
         let mut uses =
             self.reader.target_uses(project, UseFilter::Stacks(formations.into_keys().collect())).await?;
@@ -126,9 +126,9 @@ impl EffectAuthoriser {
     }
 
     /// The label and the address of each stored target among these state records.
-    fn addresses<'r>(&'r self, rows: &'r [Row]) -> impl Iterator<Item = (String, TargetAddress)> + 'r {
+    fn addresses<'r>(&'r self, rows: &'r [Row]) -> impl Iterator<Item = (String, Connection)> + 'r {
         rows.iter().filter(|row| is_target_named(row, row.label.as_str())).filter_map(|row| {
-            Some((row.label.to_string(), TargetAddress::stored(&row.current.as_ref()?.sent, &*self.catalog)))
+            Some((row.label.to_string(), Connection::stored(&row.current.as_ref()?.sent, &*self.catalog)))
         })
     }
 
@@ -162,24 +162,24 @@ impl EffectAuthoriser {
 /// Notes the labels of the targets that an effect names, and the addresses that it compares with those of other targets.
 fn note_subjects(
     effect: &Effect,
-    stored: &BTreeMap<String, TargetAddress>,
+    stored: &BTreeMap<String, Connection>,
     labels: &mut BTreeSet<String>,
-    addresses: &mut Vec<TargetAddress>,
+    addresses: &mut Vec<Connection>,
 ) {
     match effect {
         Effect::UseTarget(label) | Effect::ChangeTarget(label) => {
             labels.insert(label.clone());
-            addresses.extend(stored.get(label).and_then(TargetAddress::behind_links));
+            addresses.extend(stored.get(label).and_then(Connection::behind_links));
         }
         Effect::MoveSecrets(label) | Effect::AffectGuests(label) => _ = labels.insert(label.clone()),
-        Effect::Place { address, .. } => addresses.push(address.clone()),
+        Effect::Place { address, .. } => addresses.push(Connection::clone(address)),
         Effect::Perhaps(effect) => note_subjects(effect, stored, labels, addresses),
         _ => {}
     }
 }
 
 /// Whether the decision on an effect may depend on who configured a stored target.
-fn concerns(effect: &Effect, label: &str, stored: &TargetAddress) -> bool {
+fn concerns(effect: &Effect, label: &str, stored: &Connection) -> bool {
     match effect {
         Effect::UseTarget(name) | Effect::ChangeTarget(name) => name == label,
         Effect::Place { address, .. } => address.leads_to(stored),

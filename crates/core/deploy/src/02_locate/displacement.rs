@@ -16,8 +16,6 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct Displacement {
     pub(crate) rows: BTreeSet<RowId>,
     pub(crate) from: FormerPlace,
-    /// Whether even an object that is found may be another one. If not, only one that is missing is in doubt.
-    pub(crate) is_strict: bool,
 }
 
 /// The place that a target led to before a change.

@@ -1,5 +1,6 @@
 //! Finds the rows of an object or a target, and the cluster, server or account that a target leads to.
 
+mod addresses;
 pub mod displacement;
 pub mod place_records;
 pub mod places;

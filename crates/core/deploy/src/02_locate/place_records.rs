@@ -8,7 +8,7 @@ use super::Locator;
 use super::displacement::Displacements;
 use super::places::{Arrival, PlaceFinding, Places, Reason, known};
 use crate::shared::targets::is_target_named;
-use formwork_core_model::{Action, Json, Plan, ProjectId, Row, RowId};
+use formwork_core_model::{Action, Json, Plan, ProjectId, Row, RowId, TargetAddress, is_target_stack};
 use formwork_engine::{Ending, ScopeRecord};
 use formwork_plugin::Scope;
 use formwork_services::error::ControlError;
@@ -71,7 +71,7 @@ impl Locator {
             let step = plan.steps.iter().find(|step| step.configures_target() && step.label.as_str() == name);
             if let Some(target) = rows.iter().find(|row| is_target_named(row, name)) {
                 let before = ScopeRecord::read_for_replacement(&*self.reader, target).await?;
-                let (mut after, next) = with_arrival(before.clone(), arrival);
+                let (mut after, next) = with_arrival(before.clone(), arrival, plan);
                 if step.is_some() && (is_released || next.is_some()) {
                     after = after.until_reconfigured(target, next);
                 }
@@ -91,11 +91,20 @@ impl Locator {
 
 /// Applies an arrival to a record, unless the record has changed since. Also returns the new scope if that takes effect
 /// only once the target is reconfigured.
-fn with_arrival(mut record: ScopeRecord, arrival: Option<&Arrival>) -> (ScopeRecord, Option<Scope>) {
+fn with_arrival(
+    mut record: ScopeRecord,
+    arrival: Option<&Arrival>,
+    plan: &Plan,
+) -> (ScopeRecord, Option<Scope>) {
     let Some(arrival) = arrival.filter(|arrival| arrival.from == record.scope.as_ref().and_then(known))
     else {
         return (record, None);
     };
+    if let Some(variables) = arrival.to.as_deref().and_then(TargetAddress::in_scope) {
+        let stacks = plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
+        record.variables.extend(stacks.map(|stack| (stack.id.clone(), variables.clone())));
+        return (record, None);
+    }
     match arrival.to.clone().map(Scope::new) {
         // The scope stays on record for the credentials that can read it.
         None if matches!(arrival.reason, Reason::TakenOver | Reason::Readdressed) => {

@@ -5,14 +5,15 @@
 //! remaining targets. Each target costs one call, however many resources it has.
 
 use super::Locator;
+use super::addresses::TargetUse;
 use super::relocations::Relocations;
 use super::scopes::ACTOR;
-use crate::shared::targets::endpoints::Endpoints;
+use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
 use crate::shared::targets::is_target_named;
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
     Action, Catalog as _, Desired, Failure, InputLeaf, Mode, Observation, Plan, ProjectId, Row, RowId,
-    Segment, StackId, Step, TypeName, is_target_stack,
+    Segment, StackId, Step, TargetAddress, TypeName, is_target_stack,
 };
 use formwork_engine::progress::{self, Phase};
 use formwork_engine::{Endpoint, ScopeRecord, Share, Standing};
@@ -50,7 +51,7 @@ pub(crate) enum PlaceFinding {
     Unverified(Failure),
     /// To a place that the operation will record.
     Arrived(Arrival),
-    /// To another place, without permission.
+    /// To another place, without permission. `recorded` is empty if only addresses were compared.
     Redirected { recorded: Scope, now: Scope, may_readdress: bool },
 }
 
@@ -59,7 +60,7 @@ pub(crate) enum PlaceFinding {
 pub(crate) struct Arrival {
     /// The recorded scope. The change is void if the record has another by then.
     pub(crate) from: Option<String>,
-    /// The new scope; `None` if it is not known.
+    /// The new scope, or the [address](TargetAddress::in_scope) of the plan's stacks; `None` if it is not known.
     pub(crate) to: Option<String>,
     /// Whether only the target's new configuration leads there.
     pub(super) is_reconfigured: bool,
@@ -103,7 +104,8 @@ impl Places {
     /// Whether a target leads to a place that no read has shown to have its resources.
     pub(crate) fn is_unconfirmed(&self, name: &str) -> bool {
         let Some(PlaceFinding::Arrived(arrival)) = self.found.get(name) else { return false };
-        arrival.reason == Reason::TakenOver || arrival.reason == Reason::First && arrival.to.is_some()
+        let has_scope = arrival.to.as_deref().is_some_and(|to| TargetAddress::in_scope(to).is_none());
+        arrival.reason == Reason::TakenOver || arrival.reason == Reason::First && has_scope
     }
 
     /// The targets that are taken over, each with its recorded scope and its new one.
@@ -205,19 +207,38 @@ impl Locator {
             let arrival = Arrival { from: None, to, is_reconfigured: false, reason: Reason::First };
             return Ok(Some((name.to_owned(), PlaceFinding::Arrived(arrival))));
         };
+        let is_changed = !matches!(endpoints.after_plan(stack, name), NewEndpoint::Stored(_));
+        let in_place = declaration.filter(|declaration| declaration.handling.fixed.is_empty());
         if declared.is_none() && !is_used || declaration.is_none() && target.is_reaped() {
             return Ok(None);
         }
+        let stacks = endpoints.desired.stacks.iter().map(|stack| &stack.id);
+        let moving = moving_rows(state);
+        let staying = endpoints.rows.iter().filter(|row| !moving.contains(&row.id));
+        let used = TargetUse::new(
+            target,
+            stacks,
+            staying,
+            in_place.map(|declaration| self.declared_place(declaration)),
+        );
         let record = self.scope_record(target, state.take_over).await?;
         let borrower = only_borrower(endpoints, name);
-        let mut finding = self.find_through(project, target, &record, declared.as_ref(), borrower).await?;
+        let mut finding =
+            self.find_through(project, target, &record, declared.as_ref(), borrower, &used).await?;
         // Another place is accepted if all objects are found there, or with `--take-over`.
         if let PlaceFinding::Redirected { recorded, now, .. } = &finding {
             let is_readdressed = match &declared {
                 // A create-only key changes, and the objects were read at the new address already.
                 Some(_) if state.readdress.contains(name) && state.checked.contains(&target.id) => true,
                 Some(endpoint) if state.readdress.contains(name) || is_renamed(recorded, now) => {
-                    self.has_all_objects(principal, project, target, endpoint).await?
+                    let rows = self.resources_at(project, target).await?;
+                    self.has_all_objects(principal, project, rows, endpoint).await?
+                }
+                // Only the provider's variables have changed, which concerns no other stack.
+                None if state.readdress.contains(name) && recorded.is_empty() && !is_changed => {
+                    let rows =
+                        used.rows.iter().copied().filter(|row| !self.is_data_source(row)).cloned().collect();
+                    self.has_all_objects(principal, project, rows, &target.clone().into()).await?
                 }
                 _ => false,
             };
@@ -259,7 +280,12 @@ impl Locator {
             let arrival = approved.remove(name);
             let is_used = used.contains(name) && (!target.is_reaped() || step.is_some());
             if !places.found.contains_key(name) && (is_used || arrival.is_some()) {
-                checks.push(self.find_stored(&plan.project, target, take_over, arrival));
+                let declared = step
+                    .filter(|step| step.action == Action::Update)
+                    .and_then(|step| self.planned_place(step));
+                let used =
+                    TargetUse::new(target, plan.stacks.iter().map(|stack| &stack.id), rows.iter(), declared);
+                checks.push(self.find_stored(&plan.project, target, used, take_over, arrival));
             }
         }
         places.found.extend(try_join_all(checks).await?);
@@ -284,6 +310,7 @@ impl Locator {
         &self,
         project: &ProjectId,
         target: &Row,
+        used: TargetUse<'_>,
         take_over: bool,
         approved: Option<Arrival>,
     ) -> Result<(String, PlaceFinding), ControlError> {
@@ -295,8 +322,8 @@ impl Locator {
             Some(arrival) if arrival.is_reconfigured || arrival.from.is_none() => {
                 PlaceFinding::Arrived(arrival)
             }
-            None if record.scope.is_none() => PlaceFinding::Same,
-            approved => match self.find(project, target, &record, None).await? {
+            None if record.scope.is_none() && !used.has_address(&record) => PlaceFinding::Same,
+            approved => match self.find_through(project, target, &record, None, None, &used).await? {
                 PlaceFinding::Redirected { now, .. }
                     if take_over || approved.as_ref().is_some_and(|arrival| arrival.to == known(&now)) =>
                 {
@@ -316,10 +343,10 @@ impl Locator {
         record: &ScopeRecord,
         declared: Option<&Endpoint>,
     ) -> Result<PlaceFinding, ControlError> {
-        self.find_through(project, target, record, declared, None).await
+        self.find_through(project, target, record, declared, None, &TargetUse::default()).await
     }
 
-    /// Like [`find`](Self::find). With a `borrower`, that type's plugin is asked.
+    /// Like [`find`](Self::find), and compares addresses too. With a `borrower`, that type's plugin is asked.
     async fn find_through(
         &self,
         project: &ProjectId,
@@ -327,6 +354,7 @@ impl Locator {
         record: &ScopeRecord,
         declared: Option<&Endpoint>,
         borrower: Option<&TypeName>,
+        used: &TargetUse<'_>,
     ) -> Result<PlaceFinding, ControlError> {
         let stored = Endpoint::from(target.clone());
         let is_reconfigured = declared.is_some();
@@ -335,7 +363,10 @@ impl Locator {
             self.engine.standing(project, &actor, declared.unwrap_or(&stored), record, borrower).await;
         let (recorded, now) = match (&record.scope, standing) {
             (_, Standing::Unrecorded(now)) => {
-                return Ok(arrived(record, known(&now), is_reconfigured, Reason::First));
+                return match TargetAddress::in_scope(now.as_str()) {
+                    Some(variables) => self.find_address(project, target, record, &variables, used).await,
+                    None => Ok(arrived(record, known(&now), is_reconfigured, Reason::First)),
+                };
             }
             (None, _) | (_, Standing::Same) => return Ok(PlaceFinding::Same),
             (Some(recorded), Standing::Elsewhere(now)) => (recorded.clone(), Ok(now)),
@@ -376,16 +407,15 @@ impl Locator {
         Ok(is_rebuilt || self.resources_at(&plan.project, target).await?.is_empty())
     }
 
-    /// Whether every object of a target is found with another configuration.
+    /// Whether the objects of these rows of a target are all found through an endpoint.
     async fn has_all_objects(
         &self,
         principal: &Principal,
         project: &ProjectId,
-        target: &Row,
+        mut rows: Vec<Row>,
         endpoint: &Endpoint,
     ) -> Result<bool, ControlError> {
-        let mut rows = self.resources_at(project, target).await?;
-        rows.retain(|row| row.target().is_some_and(|name| name.as_str() == target.label.as_str()));
+        rows.retain(|row| row.target().is_some_and(|name| name.as_str() == endpoint.row.label.as_str()));
         let request = self.observing(principal, project, rows, &[], Share::Whole);
         // The objects may be of any stack, so their number is not shown to the caller.
         let seen = progress::during(Phase::Checking, self.engine.observe_at(request, endpoint, None)).await;
@@ -447,13 +477,17 @@ fn named_targets<'a>(
             read.insert(&stack.id);
         }
     }
-    let moving: BTreeSet<&RowId> =
-        state.moves.iter().filter(|moved| moved.target.is_some()).map(|moved| &moved.row).collect();
+    let moving = moving_rows(state);
     for row in rows.iter().filter(|row| read.contains(&row.stack) && !moving.contains(&row.id)) {
         named.extend(targets_of(row).map(|name| (name, (&row.stack, true))));
     }
     named.remove("");
     named
+}
+
+/// The rows that move to another target.
+fn moving_rows(state: &Relocations) -> BTreeSet<&RowId> {
+    state.moves.iter().filter(|moved| moved.target.is_some()).map(|moved| &moved.row).collect()
 }
 
 /// The type of a target's resources, if all are of one type that only *borrows* the target (as calls of Terraform
@@ -478,7 +512,12 @@ fn targets_of(row: &Row) -> impl Iterator<Item = &str> {
 }
 
 /// The finding that a target's recorded scope will change to `to`.
-fn arrived(record: &ScopeRecord, to: Option<String>, is_reconfigured: bool, reason: Reason) -> PlaceFinding {
+pub(super) fn arrived(
+    record: &ScopeRecord,
+    to: Option<String>,
+    is_reconfigured: bool,
+    reason: Reason,
+) -> PlaceFinding {
     PlaceFinding::Arrived(Arrival {
         from: record.scope.as_ref().and_then(known),
         to,

@@ -5,6 +5,9 @@ use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path};
 use formwork_engine::Misplaced;
 use formwork_services::error::ControlError;
 
+const ADDRESS_NOTE: &str =
+    "its address has changed, in its settings or in a variable of its provider such as `VAULT_ADDR`";
+
 /// Rejects the targets that lead elsewhere without permission.
 pub(crate) fn check_none_redirected(places: &Places) -> Result<(), ControlError> {
     let mut found = Vec::new();
@@ -13,6 +16,16 @@ pub(crate) fn check_none_redirected(places: &Places) -> Result<(), ControlError>
         let hint = if now.is_empty() {
             "switch back, or grant that permission. If this is the right place, apply once with `--take-over`"
                 .to_owned()
+        } else if recorded.is_empty() {
+            let readdress = if *may_readdress {
+                format!("`--readdress {name}` if the resources are at the new address, or ")
+            } else {
+                String::new()
+            };
+            format!(
+                "switch back, or give the target of the other server its own label. Pass {readdress}`--take-over` to \
+                 leave the resources behind"
+            )
         } else if *may_readdress {
             format!(
                 "check the target's new configuration and the current context. Pass `--readdress {name}` if the \
@@ -24,9 +37,11 @@ pub(crate) fn check_none_redirected(places: &Places) -> Result<(), ControlError>
         };
         let message = format!("The target `{name}` {}", Misplaced::words(now));
         let mut error = Diagnostic::error(DiagnosticCode::AmbiguousName, Path::root(), message).hint(hint);
-        error.notes.push(format!("its resources are in `{recorded}`"));
-        if !now.is_empty() {
-            error.notes.push(format!("it leads to `{now}`"));
+        if recorded.is_empty() {
+            error.notes.push(ADDRESS_NOTE.to_owned());
+        } else {
+            error.notes.push(format!("its resources are in `{recorded}`"));
+            error.notes.extend((!now.is_empty()).then(|| format!("it leads to `{now}`")));
         }
         found.push(error.refined(ErrorCode::WrongCluster));
     }

@@ -2,9 +2,9 @@
 //! same object has a different id under each.
 
 use formwork_core_model::target::PLUGIN_NAMESPACE;
+use formwork_core_model::target_config::{Config, keys_of};
 use formwork_core_model::{PluginHints, Row, TypeName};
 use formwork_rules::Wildcards;
-use formwork_services::host::host_config::{Config, keys_of};
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 

@@ -1,18 +1,18 @@
-//! Compares the scopes of targets. An object's identity is its scope, its type and its native id.
+//! Gathers the facts about the places of objects, to compare them. An object's identity is its place, its type and its
+//! native id.
 //!
 //! A row names its target, and the target has the scope. The scope is recorded beside the target's own row, so it is
-//! known even when the address stops responding. Objects count as different only if both scopes are known and distinct.
+//! known even when the address stops responding.
 
 use super::Locator;
 use super::roots::Root;
 use crate::authorise::Clearance;
 use crate::shared::stand_ins::{is_stand_in, target_stand_in};
 use crate::shared::targets::is_target_named;
-use formwork_core_model::target::TargetView;
 use formwork_core_model::{
-    Action, Catalog as _, DeletionPolicy, Failure, InputLeaf, Json, NativeId, Plan, ProjectId, Row, RowId,
-    SecretSlots, StackId, Step, StepId, Stored, StoredLeaf, TargetAddress, TargetName, TypeName,
-    is_target_stack, target_stack,
+    Action, Catalog as _, Comparison, DeletionPolicy, Evidence, Failure, InputLeaf, Json, NativeId, Place,
+    Plan, ProjectId, Row, RowId, Sameness, SecretSlots, StackId, Step, StepId, Stored, StoredLeaf,
+    TargetAddress, TargetName, TypeName, is_target_stack, target_stack,
 };
 use formwork_engine::{Endpoint, Engine, ScopeRecord};
 use formwork_plugin::Scope;
@@ -143,78 +143,67 @@ impl<'a> Scopes<'a> {
         Ok(owners)
     }
 
-    /// Whether two locations are known to have different scopes.
-    pub(crate) async fn differ(
-        &mut self,
-        one: Location<'_>,
-        other: Location<'_>,
-    ) -> Result<bool, ControlError> {
-        let (Some(first), Some(second)) = (self.target(one).await?, self.target(other).await?) else {
-            return Ok(false);
-        };
-        if first.id == second.id {
-            return Ok(false);
-        }
-        let first = self.scopes(one.project, &first).await?;
-        let second = self.scopes(other.project, &second).await?;
-        let is_apart = |one: &Scope| second.iter().all(|other| one.is_apart_from(other));
-        Ok(!first.is_empty() && !second.is_empty() && first.iter().all(is_apart))
-    }
-
-    /// Whether two locations are known to have the same scope.
-    pub(crate) async fn coincide(
-        &mut self,
-        one: Location<'_>,
-        other: Location<'_>,
-    ) -> Result<bool, ControlError> {
-        let (Some(first), Some(second)) = (self.target(one).await?, self.target(other).await?) else {
-            return Ok(false);
-        };
-        if first.id == second.id {
-            return Ok(true);
-        }
-        let scopes = self.scopes(one.project, &first).await?;
-        Ok(!scopes.is_disjoint(&self.scopes(other.project, &second).await?))
-    }
-
-    /// Whether the targets of two locations differ at most in settings and spellings. `plans` says whether their
-    /// provider plans.
-    pub(crate) async fn are_configured_alike(
-        &mut self,
-        one: Location<'_>,
-        other: Location<'_>,
-        plans: bool,
-    ) -> Result<bool, ControlError> {
-        let config = |target: Option<Row>| Some(TargetView::of(&target?.current?.sent).comparable_config());
-        let configs = config(self.target(one).await?).zip(config(self.target(other).await?));
-        Ok(configs.is_some_and(|(one, other)| !formwork_engine::addresses_differ(&one, &other, plans)))
-    }
-
-    /// Whether two objects, each with the provider's last response, were written at different addresses, and no scope
-    /// says otherwise. With `trusts_source`, different values of `place` count too.
-    pub(crate) async fn are_addressed_apart(
+    /// Compares the places of two objects of a type, each with its provider's last response if there is one. Different
+    /// values of `place` count only with `trusts_source`.
+    pub async fn compare(
         &mut self,
         objects: [(Location<'_>, Option<&Stored>); 2],
+        type_name: &TypeName,
+        trusts_source: bool,
+    ) -> Result<Comparison, ControlError> {
+        let catalog = &*self.locator.catalog;
+        let [(one, echo), (other, their_echo)] = objects;
+        let Some((first, second)) = self.target(one).await?.zip(self.target(other).await?) else {
+            return Ok(Comparison::unknown(Evidence::Guess));
+        };
+        let is_one_target = first.id == second.id;
+        let variables = [echo, their_echo].map(|echo| TargetAddress::reported_in(echo?));
+        if is_one_target && variables[0] == variables[1] {
+            return Ok(Comparison::of(true, Evidence::Scope));
+        }
+        let here = self.places(one.project, &first, type_name, echo).await?;
+        let mut there = self.places(other.project, &second, type_name, their_echo).await?;
+        for place in there.iter_mut().filter(|place| !trusts_source && place.name != here[0].name) {
+            place.name = None;
+        }
+        let plans = catalog.abilities_of(type_name).plans;
+        let is_address = |namespace: &str, key: &str| !plans && !catalog.config_may_change(namespace, key);
+        let all = here.iter().flat_map(|own| there.iter().map(|theirs| own.compare(theirs, &is_address)));
+        let found = all.min().unwrap_or(Comparison::unknown(Evidence::Guess));
+        Ok(if is_one_target && found.proven() != Sameness::Different {
+            Comparison::of(true, Evidence::Scope)
+        } else {
+            found
+        })
+    }
+
+    /// Whether two objects with one id are known to be in different places.
+    pub(crate) async fn are_apart(
+        &mut self,
+        objects: [(Location<'_>, Option<&Stored>); 2],
+        type_name: &TypeName,
         trusts_source: bool,
     ) -> Result<bool, ControlError> {
-        let mut addresses = Vec::new();
-        let mut places = BTreeSet::new();
-        for (location, echo) in objects {
-            let Some(target) = self.target(location).await? else { return Ok(false) };
-            if !self.scopes(location.project, &target).await?.is_empty() {
-                return Ok(false);
-            }
-            let variables = TargetAddress::reported_in(&echo.map(Stored::comparable).unwrap_or_default());
-            addresses.push(TargetAddress::of_config(&target.as_target().comparable_config()).or(variables));
-            places.insert(target.as_target().place().map(str::to_owned));
-        }
-        let are_named = !places.contains(&None);
-        let is_one_target = objects[0].0.target == objects[1].0.target;
-        Ok(match places.len() {
-            1 if are_named && !is_one_target => false,
-            2 if are_named && trusts_source => true,
-            _ => addresses[0].is_apart_from(&addresses[1]),
-        })
+        Ok(self.compare(objects, type_name, trusts_source).await?.proven() == Sameness::Different)
+    }
+
+    /// The place of an object for each [scope](Self::scopes) of its target, or else one without a scope.
+    async fn places(
+        &mut self,
+        project: &ProjectId,
+        target: &Row,
+        type_name: &TypeName,
+        echo: Option<&Stored>,
+    ) -> Result<Vec<Place>, ControlError> {
+        let hints = self.locator.catalog.hints();
+        let mut scopes = self.scopes(project, target).await?;
+        scopes.extend(scopes.is_empty().then(Scope::default));
+        let place =
+            target.current.as_ref().map(|object| Place::of_stored(&object.sent, hints)).unwrap_or_default();
+        let place = place.with_variables(echo.and_then(TargetAddress::reported_in).unwrap_or_default());
+        let places = scopes.iter().map(|scope| place.clone().with_scope(scope.as_str()));
+        let is_global = hints.is_global(type_name.as_str());
+        Ok(places.map(|place| if is_global { place.of_global_object(echo) } else { place }).collect())
     }
 
     /// The recorded scope of a target and, if plugins are asked, its current one. They differ once the server
@@ -262,7 +251,7 @@ impl<'a> Scopes<'a> {
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             for (project, target, scope) in records {
                 if let Some(object) = &target.current {
-                    ScopeRecord::store_first(tx, &project, &target.id, &object.sent, scope)?;
+                    ScopeRecord::store_first(tx, &project, &target.id, &object.sent, scope, &[])?;
                 }
             }
             Ok(Json::Null)
@@ -271,8 +260,7 @@ impl<'a> Scopes<'a> {
         Ok(())
     }
 
-    /// Whether each of a row's objects with this id is in another place than `wanted`: in another scope or, for a provider
-    /// without scopes, at another address.
+    /// Whether each of a row's objects with this id is in another place than `wanted`.
     async fn is_elsewhere(
         &mut self,
         wanted: (Location<'_>, Option<&Stored>),
@@ -302,26 +290,14 @@ impl<'a> Scopes<'a> {
             let Some(target) = self.target(theirs).await?.filter(|target| !is_stand_in(target)) else {
                 return Ok(false);
             };
-            let plans = self.locator.catalog.abilities_of(&row.type_name).plans;
-            if plans {
+            if self.locator.catalog.abilities_of(&row.type_name).plans {
                 self.prefer_record(&target).await?;
             }
-            if !self.are_apart([wanted, (theirs, echo)], plans, trusts_source).await? {
+            if !self.are_apart([wanted, (theirs, echo)], &row.type_name, trusts_source).await? {
                 return Ok(false);
             }
         }
         Ok(true)
-    }
-
-    /// Whether two objects with one id are known to be in different places. `plans` says whether their provider plans.
-    pub(crate) async fn are_apart(
-        &mut self,
-        objects: [(Location<'_>, Option<&Stored>); 2],
-        plans: bool,
-        trusts_source: bool,
-    ) -> Result<bool, ControlError> {
-        Ok(self.differ(objects[0].0, objects[1].0).await?
-            || plans && self.are_addressed_apart(objects, trusts_source).await?)
     }
 
     /// Uses only the recorded scope of a provider's target, if it has one. The target may lead wherever this process's variables
@@ -438,7 +414,7 @@ impl Locator {
                 // The plan itself may adopt the same id in another place.
                 for other in steps {
                     let objects = [wanted, (location(plan, other), other.before.as_ref())];
-                    if scopes.are_apart(objects, plan.abilities(type_name).plans, true).await? {
+                    if scopes.are_apart(objects, type_name, true).await? {
                         rows.extend(other.row.id(minted).cloned());
                     }
                 }

@@ -4,13 +4,15 @@
 //! has an object there too, and needed no approval to get there. Every arrival at a guarded target needs one and is
 //! recorded, so no request can make such a target shared.
 
-use super::{PlaceDescription, Requirements};
+use super::Requirements;
 use crate::approval::Approvals;
 use crate::shared::targets::is_target_named;
-use formwork_core_model::{Catalog as _, ProjectId, ResourceKind, Row, StackId, TargetName, target_stack};
+use formwork_core_model::target_config::Config;
+use formwork_core_model::{
+    Catalog as _, Place, ProjectId, ResourceKind, Row, StackId, TargetName, target_stack,
+};
 use formwork_engine::ScopeRecord;
 use formwork_services::error::ControlError;
-use formwork_services::host::host_config::Config;
 use formwork_store_core::{TargetUse, TypeAtTarget, UseFilter};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,7 +55,7 @@ impl PlaceRecord {
 pub(crate) struct StackTarget {
     /// Its label, unless it is a formation's own.
     pub(crate) label: Option<String>,
-    pub(crate) place: PlaceDescription,
+    pub(crate) place: Place,
 }
 
 /// A place that a stack guards, unless its target is shared.
@@ -205,16 +207,16 @@ impl Approvals {
     }
 
     /// The place of a stored target, with its recorded scope.
-    pub(crate) async fn stored_place(&self, target: &Row) -> Result<PlaceDescription, ControlError> {
+    pub(crate) async fn stored_place(&self, target: &Row) -> Result<Place, ControlError> {
         let record = ScopeRecord::read_several(&*self.reader, &[target]).await?.pop();
         Ok(self.place_of(target, record.and_then(Result::ok)))
     }
 
     /// The place of a stored target. `record` is `None` if it is damaged, which must not block the takeover that repairs it.
     /// The address is still compared.
-    fn place_of(&self, target: &Row, record: Option<ScopeRecord>) -> PlaceDescription {
-        let Some(object) = &target.current else { return PlaceDescription::default() };
-        let mut place = PlaceDescription::of(&Config::stored(&object.sent), self.locator.catalog.hints());
+    fn place_of(&self, target: &Row, record: Option<ScopeRecord>) -> Place {
+        let Some(object) = &target.current else { return Place::default() };
+        let mut place = Place::of(&Config::stored(&object.sent), self.locator.catalog.hints());
         place.scope =
             record.and_then(|record| record.resolve_pending(target).scope).map(|scope| scope.to_string());
         place

@@ -12,7 +12,8 @@ mod tally;
 
 pub(crate) use guarded_places::{GuardedPlace, PlaceInventory, PlaceRecord, SharedTargets, Sharers};
 pub use objects::RefusedChange;
-pub(crate) use place::{PlaceDescription, Roots};
+use place::overlaps;
+pub(crate) use place::{Roots, distinguishing_scope, leads_to};
 pub use requirements::{Coverage, Requirement, Requirements};
 pub use review::{Decision, Generations, NewResources, Participant, ReviewDoc, ReviewRecord, RootObjects};
 pub use tally::Triggerer;
@@ -148,12 +149,11 @@ impl Approvals {
             let Some(target) = inventory.targets.iter().find(|row| is_target_named(row, label)) else {
                 continue;
             };
-            let mut place = self.stored_place(target).await?;
-            place.scope = scope.map(str::to_owned);
+            let place = self.stored_place(target).await?.with_scope(scope.unwrap_or_default());
             if inventory
                 .places
                 .iter()
-                .any(|guarded| place.overlaps(&guarded.target.place, &self.locator.catalog))
+                .any(|guarded| overlaps(&place, &guarded.target.place, &self.locator.catalog))
             {
                 return Ok(true);
             }

@@ -8,12 +8,12 @@ use crate::sent_code::SentCode;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::TARGET_SRN_TYPE;
 use formwork_core_model::target::PLUGIN_NAMESPACE;
+use formwork_core_model::target_config::Config;
 use formwork_core_model::{Desired, Row, StackId};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::host::host_access::HostAccess;
-use formwork_services::host::host_config::Config;
 use formwork_services::host::{HostDecision, TargetChange};
 
 /// A call to the provider of a target, for a plan or a lookup.

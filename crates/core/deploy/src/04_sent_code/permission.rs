@@ -7,12 +7,12 @@
 use super::CodeUse;
 use super::packages::PackageDoc;
 use super::uses::{root_checksum, stored_checksums};
-use crate::approval::{PlaceDescription, Requirements};
+use crate::approval::{Requirements, leads_to};
 use crate::sent_code::SentCode;
 use crate::shared::targets::is_target_named;
 use formwork_access::authorise::{AccessRequest, Permit, audit_record, forbidden_all};
 use formwork_access::stacks::TARGET_SRN_TYPE;
-use formwork_core_model::{Expr, ProjectId, Row, WireCode};
+use formwork_core_model::{Expr, Place, ProjectId, Row, WireCode};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -220,8 +220,8 @@ impl SentCode {
         }
         let catalog = &self.approvals.locator.catalog;
         let inventory = self.approvals.place_inventory(project, &required).await?;
-        let mut places: Vec<PlaceDescription> =
-            code.declared.iter().map(|config| PlaceDescription::of(config, catalog.hints())).collect();
+        let mut places: Vec<Place> =
+            code.declared.iter().map(|config| Place::of(config, catalog.hints())).collect();
         if let Some(row) =
             inventory.targets.iter().find(|row| is_target_named(row, code.target) && row.current.is_some())
         {
@@ -230,7 +230,7 @@ impl SentCode {
         Ok(inventory.places.iter().any(|guarded| {
             guarded.target.label.as_deref() == Some(code.target)
                 || !guarded.is_narrow
-                    && places.iter().any(|place| place.leads_to(&guarded.target.place, catalog))
+                    && places.iter().any(|place| leads_to(place, &guarded.target.place, catalog))
         }))
     }
 }

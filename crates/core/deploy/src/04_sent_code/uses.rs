@@ -3,13 +3,13 @@
 use crate::sent_code::SentCode;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::group::{CallView, is_module_call};
+use formwork_core_model::target_config::Config;
 use formwork_core_model::{Action, Desired, Expr, Plan, ProjectId, Row, StackId, Step, Stored};
 use formwork_engine::ImportQuestion;
 use formwork_identity::Principal;
 use formwork_planner::Question;
 use formwork_plugin::ImportSource;
 use formwork_services::error::ControlError;
-use formwork_services::host::host_config::Config;
 
 /// One call of a module.
 pub(crate) struct CodeUse<'a> {

@@ -5,10 +5,10 @@ use crate::locate::relocations::Relocations;
 use crate::observe::Observer;
 use crate::sent_code::ConfinedCall;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
+use formwork_core_model::target_config::Config;
 use formwork_core_model::{Desired, Row, StoredLeaf, is_target_stack};
 use formwork_engine::Endpoint;
 use formwork_services::error::ControlError;
-use formwork_services::host::host_config::Config;
 
 impl Observer {
     /// Checks the declared targets against the server's machine, and notes those whose new settings a caller who may only plan

@@ -7,11 +7,11 @@ use crate::authorise::{Clearance, Effect};
 use crate::locate::places::{PlaceFinding, Places};
 use crate::observe::Observer;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
+use formwork_core_model::target_config::Config;
 use formwork_core_model::{Desired, Observation, ProjectId, Row, SecretSlots, SlotId, Stored, StoredLeaf};
 use formwork_engine::progress::{self, Phase};
 use formwork_engine::{Endpoint, ScopeRecord, Share};
 use formwork_services::error::ControlError;
-use formwork_services::host::host_config::Config;
 
 /// The most objects that are looked for with the declared credentials.
 const MAX_PROBED: usize = 16;

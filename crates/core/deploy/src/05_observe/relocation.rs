@@ -10,11 +10,12 @@ use crate::locate::scopes::recorded;
 use crate::observe::Observer;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
 use formwork_core_model::{
-    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Observation,
-    OperationKind, ProjectId, ResourceDesired, Row, RowId, StackId, TargetName, is_target_stack, same,
+    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Evidence, Json, Observation,
+    OperationKind, Place, ProjectId, ResourceDesired, Row, RowId, Sameness, StackId, TargetName,
+    is_target_stack, same,
 };
 use formwork_engine::progress::{self, Phase};
-use formwork_engine::{Endpoint, FreshPrivate, Share, addresses_differ};
+use formwork_engine::{Endpoint, FreshPrivate, Share};
 use formwork_planner::{Imports, KnownStacks, MoveFacts, PlanRequest, possible_moves};
 use formwork_plugin::Scope;
 use formwork_services::error::ControlError;
@@ -26,12 +27,8 @@ const MAX_LISTED: usize = 10;
 
 type Observations = BTreeMap<RowId, Observation>;
 
-/// The relation of two addresses that are not known to have different scopes.
-enum ScopeMatch {
-    Same,
-    /// The scopes could not be compared, for this reason.
-    Unknown(String),
-}
+/// Whether two targets that are not known to differ are one place, or else why that is not known.
+type Verified = Result<(), String>;
 
 /// Receives the reads that [`Observer::relocate`] makes at new addresses.
 pub struct RelocationReads<'a> {
@@ -205,20 +202,20 @@ impl RelocationCheck<'_> {
             Some(old_target) => self.compare(old_target, &target, rows).await?,
             // A state edit leaves a row without a target only if its provider has no settings, and so only one place.
             None if old.as_str().is_empty() => {
-                self.connect(&target).await?.map(|endpoint| (endpoint, ScopeMatch::Same))
+                self.connect(&target).await?.map(|endpoint| (endpoint, Ok(())))
             }
             None => None,
         };
-        let Some((endpoint, sameness)) = compared else { return Ok(None) };
+        let Some((endpoint, verified)) = compared else { return Ok(None) };
         let seen = self.read(endpoint, rows).await;
-        let (why, doubtful) = match &sameness {
-            ScopeMatch::Same => ("a read failed", listed(rows, &seen, is_failed)),
-            ScopeMatch::Unknown(why) => {
+        let (why, doubtful) = match &verified {
+            Ok(()) => ("a read failed", listed(rows, &seen, is_failed)),
+            Err(why) => {
                 (why.as_str(), self.doubtful(self.endpoints.stored(stack, old.as_str()), rows, &seen).await)
             }
         };
         if doubtful.is_empty() {
-            return Ok(matches!(sameness, ScopeMatch::Same).then_some(seen));
+            return Ok(verified.is_ok().then_some(seen));
         }
         let message =
             format!("Cannot tell whether the resources of target `{old}` are also on target `{new}`: {why}");
@@ -285,9 +282,9 @@ impl RelocationCheck<'_> {
         if rows.is_empty() {
             return Ok(None);
         }
-        let Some((endpoint, sameness)) = self.compare(old, &target, &rows).await? else { return Ok(None) };
+        let Some((endpoint, verified)) = self.compare(old, &target, &rows).await? else { return Ok(None) };
         let seen = self.read_to_check(endpoint, &rows).await;
-        let ScopeMatch::Unknown(why) = sameness else { return Ok(Some(seen)) };
+        let Err(why) = verified else { return Ok(Some(seen)) };
         let doubtful = self.doubtful(Some(old), &rows, &seen).await;
         if doubtful.is_empty() {
             return Ok(None);
@@ -334,7 +331,7 @@ impl RelocationCheck<'_> {
         old: &Row,
         new: &'e NewEndpoint,
         rows: &[&Row],
-    ) -> Result<Option<(&'e Endpoint, ScopeMatch)>, ControlError> {
+    ) -> Result<Option<(&'e Endpoint, Verified)>, ControlError> {
         let observer = self.observer;
         let old_endpoint = Endpoint::from(old.clone());
         let recorded = recorded(&*observer.reader, &old.id).await?;
@@ -344,51 +341,49 @@ impl RelocationCheck<'_> {
         };
         // Without a scope for the old target, only the configurations can be compared.
         if first.as_ref().map_or(old.is_reaped(), Scope::is_empty) {
-            let Some(sameness) = self.compare_configs(old, new, rows) else { return Ok(None) };
-            return Ok(self.connect(new).await?.map(|endpoint| (endpoint, sameness)));
+            let Some(verified) = self.compare_configs(old, new, rows) else { return Ok(None) };
+            return Ok(self.connect(new).await?.map(|endpoint| (endpoint, verified)));
         }
         let Some(endpoint) = self.connect(new).await? else { return Ok(None) };
-        let sameness = match (first, observer.locator.scope(self.project, endpoint).await) {
+        let verified = match (first, observer.locator.scope(self.project, endpoint).await) {
             (_, Ok(new)) if new.is_empty() => None,
-            (_, Err(failure)) => {
-                Some(ScopeMatch::Unknown(format!("the new address failed: {}", failure.message)))
-            }
-            (Err(failure), Ok(_)) => {
-                Some(ScopeMatch::Unknown(format!("the old address failed: {}", failure.message)))
-            }
-            (Ok(old), Ok(new)) if old == new => Some(ScopeMatch::Same),
+            (_, Err(failure)) => Some(Err(format!("the new address failed: {}", failure.message))),
+            (Err(failure), Ok(_)) => Some(Err(format!("the old address failed: {}", failure.message))),
+            (Ok(old), Ok(new)) if old == new => Some(Ok(())),
             // The user accepts that the server behind the old address was rebuilt since its scope was recorded.
             (Ok(_), Ok(new)) if self.take_over && recorded.is_some() && !old.is_reaped() => {
-                (observer.locator.scope(self.project, &old_endpoint).await == Ok(new))
-                    .then_some(ScopeMatch::Same)
+                (observer.locator.scope(self.project, &old_endpoint).await == Ok(new)).then_some(Ok(()))
             }
             (Ok(_), Ok(_)) => None,
         };
-        Ok(sameness.map(|sameness| (endpoint, sameness)))
+        Ok(verified.map(|verified| (endpoint, verified)))
     }
 
     /// Compares two targets whose plugin reports no scope; `None` if they are different places.
-    fn compare_configs(&self, old: &Row, new: &NewEndpoint, rows: &[&Row]) -> Option<ScopeMatch> {
+    fn compare_configs(&self, old: &Row, new: &NewEndpoint, rows: &[&Row]) -> Option<Verified> {
         let (NewEndpoint::Stored(new) | NewEndpoint::Declared(new)) = new else { return None };
-        let before = old.as_target().comparable_config();
-        let after = new.row.as_target().comparable_config();
-        let rules = |row: &&Row| self.observer.catalog.get(&row.type_name);
-        let plans = rows.iter().filter_map(rules).any(|rules| rules.abilities().plans);
-        let is_other_target = old.label != new.row.label;
-        let old_place = if is_other_target { self.place_of(old) } else { old.as_target().place() };
         // Without reads, a move could not be verified.
         if old.is_reaped() || !rows.iter().any(|row| self.observer.locator.can_be_read(row)) {
-            None
-        } else if let Some((one, other)) = old_place.zip(self.place_of(&new.row))
-            && (is_other_target || one != other)
-        {
-            (one == other).then_some(ScopeMatch::Same)
-        } else if same(&before, &after) {
-            Some(ScopeMatch::Same)
-        } else {
-            let why = "their plugin reports no scope, and two configurations can lead to one place";
+            return None;
+        }
+        let catalog = &self.observer.catalog;
+        let mut before = Place::of_stored(&old.current.as_ref()?.sent, catalog.hints());
+        let mut after = Place::of_stored(&new.row.current.as_ref()?.sent, catalog.hints());
+        after.name = self.place_of(&new.row).map(str::to_owned);
+        if old.label != new.row.label {
+            before.name = self.place_of(old).map(str::to_owned);
+        }
+        let plans = rows.iter().any(|row| catalog.abilities_of(&row.type_name).plans);
+        let found = before.compare(&after, &|_, key| !plans && !key.contains('.'));
+        match (found.proven(), found.evidence) {
+            (Sameness::Same, _) | (_, Evidence::Settings) => Some(Ok(())),
             // A provider's create may overwrite, so a read has to show that another address is another place.
-            (plans || !addresses_differ(&before, &after, false)).then(|| ScopeMatch::Unknown(why.to_owned()))
+            (Sameness::Different, _) | (_, Evidence::Part) if !plans || found.evidence == Evidence::Name => {
+                None
+            }
+            _ => Some(Err(
+                "their plugin reports no scope, and two configurations can lead to one place".to_owned()
+            )),
         }
     }
 

@@ -129,7 +129,7 @@ impl Importer {
                 // here.
                 for twin in twins.iter().filter(|twin| twin.target != wanted.target) {
                     let objects = [(twin.location(project), seen), (wanted.location(project), seen)];
-                    if !scopes.are_apart(objects, self.catalog.abilities_of(type_name).plans, true).await? {
+                    if !scopes.are_apart(objects, type_name, true).await? {
                         why = Some(format!("is declared to be the same object as `{}`", twin.resource.label));
                     }
                 }

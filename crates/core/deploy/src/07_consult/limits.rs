@@ -13,12 +13,12 @@ use crate::shared::targets::adjustment::plans_adjustment;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::reserved::CONFINED;
+use formwork_core_model::target_config::Config;
 use formwork_core_model::{
     Desired, Json, Label, Planned, RefTarget, ResourceKind, Row, RowId, TargetName, is_target_stack,
 };
 use formwork_planner::{Piece, PlanRequest, Question, QuestionValue};
 use formwork_services::error::ControlError;
-use formwork_services::host::host_config::Config;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 

@@ -17,7 +17,7 @@ use formwork_core_model::group::{
 };
 use formwork_core_model::{
     Action, Condition, Digest, Guard, InputLeaf, InstanceKey, Json, Patch, PatchOp, Path, Plan, Row, RowId,
-    RowRef, Step, digest_of, same,
+    RowRef, Setting, Step, digest_of, same,
 };
 use formwork_services::error::ControlError;
 use serde::{Deserialize, Serialize};
@@ -238,8 +238,12 @@ async fn places_of_targets(context: &GuardContext<'_>) -> Result<BTreeMap<String
         let Some(target) = context.prepared.rows.iter().find(|row| is_target_named(row, name)) else {
             continue;
         };
-        let place = context.assessor.approvals.stored_place(target).await?;
-        places.insert(name.to_owned(), json!(place.without_credentials()));
+        let mut place = context.assessor.approvals.stored_place(target).await?;
+        // A new password leaves the place equal. Without a scope the secrets stay, since one of them may be the address.
+        if place.scope.is_some() {
+            place.settings.retain(|_, setting| !matches!(setting, Setting::Secret(_)));
+        }
+        places.insert(name.to_owned(), json!(place));
     }
     Ok(places)
 }

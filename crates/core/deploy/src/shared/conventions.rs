@@ -12,6 +12,14 @@ use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{ObjectWrite, Reader};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Where a stack was last applied from.
+pub struct StackOrigin {
+    /// The id of its project of formae, if that has one.
+    pub project: Option<String>,
+    /// Its environment, such as `prod`.
+    pub environment: Option<EnvironmentName>,
+}
+
 /// Questions about any stack of a project, whichever front end created it.
 #[async_trait]
 pub trait StackConventions: Sync {
@@ -28,12 +36,12 @@ pub trait StackConventions: Sync {
         project: &ProjectId,
     ) -> Result<Vec<StackId>, ControlError>;
 
-    /// The environments of those stacks, as far as they have one.
-    async fn stack_environments(
+    /// The origins of those stacks.
+    async fn stack_origins(
         &self,
         reader: &dyn Reader,
         project: &ProjectId,
-    ) -> Result<BTreeMap<StackId, EnvironmentName>, ControlError>;
+    ) -> Result<BTreeMap<StackId, StackOrigin>, ControlError>;
 
     /// The environments of these stacks and formations, as far as they have one, by name.
     async fn environments_by_name(

@@ -12,11 +12,13 @@ use crate::reads::observe::Observer;
 use crate::reads::scope::{TIMEOUT_MILLIS, ask, plugin_of};
 use crate::targets::{Config, StoredTarget, TargetLocation, target_row};
 use crate::{ClosedScope, ClosedScopes, ObserveRequest, ScopeRecord, Standing};
-use formwork_core_model::{ErrorCode, Failure, Json, OperationErrorCode, RowId, TargetName, WireCode};
+use formwork_core_model::{
+    ErrorCode, Failure, Json, OperationErrorCode, RowId, StackId, TargetAddress, TargetName, WireCode,
+};
 use formwork_plugin::Scope;
 use formwork_rules::Law;
 use formwork_store_core::{AuditRecord, DomainTx};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -177,19 +179,25 @@ impl Calls {
             self.check_not_closed(target, &now).await?;
         }
         // The first scope that is seen becomes the target's recorded one.
-        if record.scope.is_none() && !now.is_empty() {
+        let steps = self.plan.steps.iter().filter(|step| step.target.name == target.name);
+        let stacks: BTreeSet<&StackId> = steps.map(|step| &step.stack).collect();
+        let is_recorded = TargetAddress::in_scope(now.as_str()).is_some()
+            && stacks.iter().all(|stack| record.variables.contains_key(*stack));
+        if record.scope.is_none() && !now.is_empty() && !is_recorded {
+            let stacks: Vec<StackId> = stacks.iter().copied().cloned().collect();
             let project = self.project.clone();
             let target_now = target.clone();
             let scope = now.clone();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
-                ScopeRecord::store_first(tx, &project, &target_now.row, &target_now.sent, scope)?;
+                ScopeRecord::store_first(tx, &project, &target_now.row, &target_now.sent, scope, &stacks)?;
                 Ok(Json::Null)
             });
             self.store.domain(None, None, job).await.map_err(|error| Misplaced::unstored(&error))?;
             // Another operation may have been first.
             record = self.scope_record(target).await?;
         }
-        match record.compare(Ok(now), &target.sent) {
+        let written = stacks.iter().filter_map(|stack| record.variables.get(*stack).cloned()).collect();
+        match record.check(Ok(now), &target.sent, &written, self.registry.hints()) {
             Standing::Elsewhere(now) => Err(Misplaced::elsewhere(target.name.as_str(), &now)),
             _ => Ok(record.scope.is_some()),
         }
@@ -242,7 +250,7 @@ impl Calls {
 }
 
 impl Observer {
-    /// The targets of a request's rows that have a recorded scope and are not known to lead there now.
+    /// The targets of a request's rows that have a recorded scope or address and are not known to lead there now.
     pub(crate) async fn misplaced(&self, request: &ObserveRequest) -> BTreeMap<TargetName, Misplaced> {
         if !Law::Place.is_enforced() {
             return BTreeMap::new();
@@ -259,10 +267,19 @@ impl Observer {
                     Ok(record) => record,
                     Err(error) => return Some((name.clone(), Misplaced::unstored(&error))),
                 };
-                record.scope.as_ref()?;
+                let rows = request.rows.iter().filter(|row| row.target() == Some(name));
+                let written = record.variables_of_rows(rows);
+                if record.scope.is_none() && written.is_empty() {
+                    return None;
+                }
                 let endpoint = target.clone().into();
                 let now = self.scope(&request.project, &request.actor, &endpoint, request.share).await?;
-                let why = match record.compare(now, &target.current.as_ref()?.sent) {
+                let why = match record.check(
+                    now,
+                    &target.current.as_ref()?.sent,
+                    &written,
+                    self.registry.hints(),
+                ) {
                     Standing::Same | Standing::Unrecorded(_) => return None,
                     Standing::Elsewhere(now) => Misplaced::elsewhere(name.as_str(), &now),
                     Standing::Unverified(failure) => Misplaced::Unverified(failure),

@@ -2,24 +2,17 @@
 //!
 //! A provider that *plans*, such as a Terraform provider, computes changes itself, and its ids need not be unique.
 
-use super::addresses_differ;
 use super::parts::{Share, Views, share};
 use formwork_core_model::reserved::{APPLIED_CONTENT, REPLACED, TARGET_ADDRESS};
-use formwork_core_model::{Json, Object, PinnedType, canonical_bytes, same, sha256_hex};
+use formwork_core_model::{
+    Json, Object, PinnedType, Sameness, as_text, canonical_bytes, same, sha256_hex, usual_spelling,
+};
 use formwork_planner::with_plain_path;
 use formwork_plugin::EXISTED;
 use formwork_rules::{is_in_id, is_place_key, without_id_suffix};
 
 /// The shortest id that counts as generated if it has a digit.
 const GENERATED_ID_BYTES: usize = 8;
-
-/// The result of comparing two objects that may be one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Likeness {
-    Alike,
-    Different,
-    Unknown,
-}
 
 /// Whether nothing in two sets of properties tells their objects apart.
 pub(super) fn are_alike(pinned: &PinnedType, one: &Json, other: &Json) -> bool {
@@ -37,24 +30,26 @@ pub(super) fn compare_records(
     one: &Object,
     other: &Object,
     share_place: bool,
-) -> Likeness {
+) -> Sameness {
     let left = one.echo.comparable();
     let right = other.echo.comparable();
     if are_alike(pinned, &left, &right) {
         let is_whole = !pinned.abilities.plans
             || has_identity(one)
             || share(&Views::new(one, left), &Views::new(other, right)) == Share::Whole;
-        return if is_whole { Likeness::Alike } else { Likeness::Unknown };
+        return if is_whole { Sameness::Same } else { Sameness::Unknown };
     }
     let has_other_id = one.native_id != other.native_id && provider_id(one) != provider_id(other);
     let is_elsewhere = !share_place && pinned.abilities.plans && names_other_place(&left, &right);
-    if has_other_id || is_elsewhere { Likeness::Different } else { Likeness::Unknown }
+    if has_other_id || is_elsewhere { Sameness::Different } else { Sameness::Unknown }
 }
 
 /// Whether two objects name different places themselves.
 fn names_other_place(one: &Json, other: &Json) -> bool {
-    let keys = one.as_object().into_iter().flatten().filter(|(key, _)| is_place_key(key));
-    addresses_differ(&keys.map(|(key, value)| (key.clone(), value.clone())).collect(), other, false)
+    let spelled =
+        |value: &Json| (value.is_string() || value.is_number()).then(|| usual_spelling(&as_text(value)));
+    let mut keys = one.as_object().into_iter().flatten().filter(|(key, _)| is_place_key(key));
+    keys.any(|(key, value)| spelled(value).zip(spelled(&other[key])).is_some_and(|(one, other)| one != other))
 }
 
 /// Whether the native id of an object whose provider plans is an identity, which no other object can have.

@@ -24,10 +24,10 @@ use crate::Hooks;
 use crate::reads::observe::Observer;
 use crate::targets::ConfigCache;
 pub(crate) use bystanders::Bystanders;
-use evidence::{Likeness, are_alike, compare_records, has_identity, is_specific, mark, provider_id};
+use evidence::{are_alike, compare_records, has_identity, is_specific, mark, provider_id};
 use formwork_core_model::{
-    ActorId, ErrorCode, Failure, Json, NativeId, Object, Observation, OperationKind, Path, PinnedType, Plan,
-    ResourceKind, Row, RowId, StepId, TypeName, Undo, WireCode, same,
+    ActorId, ErrorCode, Evidence, Failure, Json, NativeId, Object, Observation, OperationKind, Path,
+    PinnedType, Plan, ResourceKind, Row, RowId, Sameness, StepId, TypeName, Undo, WireCode, same,
 };
 use formwork_engine_core::{OtherOwner, namespace_of, object_for_step};
 use formwork_plugin::{CallContext, EXISTED};
@@ -37,10 +37,9 @@ use futures_util::future::BoxFuture;
 use index::{Index, Key};
 use names::NameIndex;
 use namesakes::PlannedChanges;
-pub use namesakes::{DeclaredTargets, Namesake, NamesakeKind, may_take_over};
+pub use namesakes::{DeclaredTargets, Namesake, OwnerFate, may_take_over};
 use parts::{Share, Views, share};
-pub use places::addresses_differ;
-use places::{KnownTargets, PlaceRelation};
+use places::KnownTargets;
 pub use reach::Reach;
 pub(crate) use reach::{Asker, OUTSIDER};
 pub(crate) use side_effects::SideEffects;
@@ -313,42 +312,40 @@ impl OwnerSearch {
             .unwrap_or_else(|| self.plan.project.clone());
         let is_foreign = project != self.plan.project;
         let is_open = !is_foreign && self.reaches(other.row).await?;
-        let relation = self.relation(deleted, other, is_open, &project).await?;
-        let is_one_place = relation == PlaceRelation::Same;
+        let places = self.compare_targets(deleted, other, is_open, &project).await?;
+        let is_one_place = places.proven() == Sameness::Same;
         let has_one_identity = is_one_place && has_same_id && !has_constant_id(deleted, other.object);
         let may_be_part =
             deleted.pinned.kind() == ResourceKind::ProviderPlanned && own.row.id != other.row.id;
         // Equal declarations with one id in one place are one object, as after a new label, even if they are `distinct`.
         let is_repetition =
             is_one_place && same(&own.object.sent.comparable(), &other.object.sent.comparable());
-        let likeness = match relation {
-            PlaceRelation::Apart => Likeness::Different,
-            _ if has_one_identity && !(may_be_part && is_open) => Likeness::Alike,
+        let sameness = match places.proven() {
+            Sameness::Different => Sameness::Different,
+            _ if has_one_identity && !(may_be_part && is_open) => Sameness::Same,
             // Another project's objects are not read, and a doubt about them must not block this one.
-            _ if is_foreign => Likeness::Different,
+            _ if is_foreign => Sameness::Different,
             _ if own.row.id != other.row.id
                 && !is_repetition
                 && self.is_declared_distinct(self.is_distinct(own.row), other).await? =>
             {
-                Likeness::Different
+                Sameness::Different
             }
-            PlaceRelation::Same if !has_one_identity && !deleted.pinned.capabilities.read => {
-                Likeness::Different
-            }
-            _ => self.likeness(deleted, other, is_open, relation, has_one_identity).await?,
+            Sameness::Same if !has_one_identity && !deleted.pinned.capabilities.read => Sameness::Different,
+            _ => self.compare_reads(deleted, other, is_open, is_one_place, has_one_identity).await?,
         };
         // An identity includes the part of the place, if its object has one.
         let is_there = is_one_place
-            || relation == PlaceRelation::Overlapping && plans && !has_synthetic_id(own) && has_same_id;
-        let is_certain = likeness == Likeness::Alike && is_there;
+            || places.evidence == Evidence::Part && plans && !has_synthetic_id(own) && has_same_id;
+        let is_certain = sameness == Sameness::Same && is_there;
         tracing::debug!(
             target: "formwork::inference",
-            deleted = %own.row.label, other = %other.row.label, has_same_id, ?relation, ?likeness, is_certain,
+            deleted = %own.row.label, other = %other.row.label, has_same_id, ?places, ?sameness, is_certain,
             "judged whether another resource has a deleted object"
         );
         let owner =
             || OtherOwner { is_one_place, ..self.other_owner(own, other, record.as_ref(), is_certain) };
-        Ok((likeness != Likeness::Different).then(owner))
+        Ok((sameness != Sameness::Different).then(owner))
     }
 
     /// The row of `other` as an owner of the object of `own`. `record` is that of its stack.
@@ -383,20 +380,20 @@ impl OwnerSearch {
     }
 
     /// Compares two objects. `is_open` says whether the search may connect to the other one's target.
-    async fn likeness(
+    async fn compare_reads(
         &self,
         deleted: &ObjectToDelete<'_>,
         other: RowObject<'_>,
         is_open: bool,
-        relation: PlaceRelation,
+        is_one_place: bool,
         has_one_identity: bool,
-    ) -> Result<Likeness, SearchError> {
+    ) -> Result<Sameness, SearchError> {
         let ObjectToDelete { held: own, pinned, .. } = *deleted;
         if !pinned.capabilities.read {
             return Ok(if has_constant_id(deleted, other.object) {
-                Likeness::Different
+                Sameness::Different
             } else {
-                Likeness::Alike
+                Sameness::Same
             });
         }
         let at = if is_open {
@@ -404,14 +401,14 @@ impl OwnerSearch {
         } else if self.have_one_configuration(own, other).await? {
             own
         } else {
-            return Ok(compare_records(pinned, own.object, other.object, relation == PlaceRelation::Same));
+            return Ok(compare_records(pinned, own.object, other.object, is_one_place));
         };
         match (self.live(deleted).await?, self.read(pinned, other, at).await?) {
             (Ok(Some(left)), Ok(Some(right))) if has_one_identity || are_alike(pinned, &left, &right) => {
                 let share = share(&Views::new(own.object, left), &Views::new(other.object, right));
-                Ok(self.likeness_by_share(deleted, other, share).await?)
+                Ok(self.compare_shares(deleted, other, share).await?)
             }
-            _ if has_one_identity => Ok(Likeness::Alike),
+            _ if has_one_identity => Ok(Sameness::Same),
             (Ok(Some(left)), Ok(Some(right)))
                 if pinned.kind() == ResourceKind::ProviderPlanned
                     && is_specific(&provider_id(own.object), &left)
@@ -422,15 +419,15 @@ impl OwnerSearch {
                     &Views::new(other.object, right),
                 );
                 Ok(if overlaps && !self.changes().creates(own.row) {
-                    Likeness::Unknown
+                    Sameness::Unknown
                 } else {
-                    Likeness::Different
+                    Sameness::Different
                 })
             }
             // One that is gone is not the other.
-            (Ok(_), Ok(_)) | (Ok(None), _) | (_, Ok(None)) => Ok(Likeness::Different),
-            _ if compare_records(pinned, own.object, other.object, true) == Likeness::Alike => {
-                Ok(Likeness::Alike)
+            (Ok(_), Ok(_)) | (Ok(None), _) | (_, Ok(None)) => Ok(Sameness::Different),
+            _ if compare_records(pinned, own.object, other.object, true) == Sameness::Same => {
+                Ok(Sameness::Same)
             }
             (Ok(_), Err(reason)) if !self.may_name(other.row) => {
                 tracing::warn!(row = %other.row.id, reason, "cannot read an object that may be the deleted one");
@@ -441,26 +438,26 @@ impl OwnerSearch {
     }
 
     /// Whether a resource that reads like the deleted one has all of its object.
-    async fn likeness_by_share(
+    async fn compare_shares(
         &self,
         deleted: &ObjectToDelete<'_>,
         other: RowObject<'_>,
         share: Share,
-    ) -> Result<Likeness, StoreError> {
+    ) -> Result<Sameness, StoreError> {
         let own = deleted.held;
         Ok(match share {
-            Share::Whole => Likeness::Alike,
-            _ if deleted.pinned.kind() != ResourceKind::ProviderPlanned => Likeness::Alike,
-            _ if self.is_named_by_plugin(own.object).await => Likeness::Alike,
-            Share::Unknown if has_identity(own.object) => Likeness::Alike,
+            Share::Whole => Sameness::Same,
+            _ if deleted.pinned.kind() != ResourceKind::ProviderPlanned => Sameness::Same,
+            _ if self.is_named_by_plugin(own.object).await => Sameness::Same,
+            Share::Unknown if has_identity(own.object) => Sameness::Same,
             _ if has_identity(own.object)
                 || own.row.id == other.row.id
                 || !self.may_overrule(other).await? =>
             {
-                Likeness::Unknown
+                Sameness::Unknown
             }
-            Share::OtherMembers if !self.may_succeed(own, other) => Likeness::Different,
-            Share::OtherMembers | Share::Unknown => Likeness::Unknown,
+            Share::OtherMembers if !self.may_succeed(own, other) => Sameness::Different,
+            Share::OtherMembers | Share::Unknown => Sameness::Unknown,
         })
     }
 

@@ -8,18 +8,19 @@
 //! A *safeguard* is a deletion policy that retains or protects an object. A *claim* is a planned create, with the name
 //! that it will take.
 
-use super::evidence::{Likeness, has_identity};
+use super::evidence::has_identity;
 use super::names::{
     Name, NameExtent, NamedObject, described, is_named_alike, overlaid, planned_outline, stored_outline,
 };
-use super::places::{ComparedObject, PlaceRelation};
+use super::places::ComparedObject;
 use super::{OUTSIDER, ObjectToDelete, OwnerSearch, RowObject};
 use crate::Endpoint;
 use crate::calls::answer::CallNotMade;
 use crate::run::driver::StartMode;
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, ErrorCode, Failure, Json, Label, Object, Observation, Plan, Planned,
-    ResourceKind, Row, RowId, StackId, Step, StepId, TargetName, TypeName, WireCode, same,
+    Action, Comparison, Condition, DeletionPolicy, ErrorCode, Evidence, Failure, Json, Label, Object,
+    Observation, Plan, Planned, ResourceKind, Row, RowId, Sameness, StackId, Step, StepId, TargetName,
+    TypeName, WireCode, same,
 };
 use formwork_engine_core::{Answer, Call, CallKind, OtherOwner, may_be_shared, namespace_of};
 use formwork_rules::is_place_key;
@@ -37,17 +38,30 @@ pub struct Namesake {
     pub stack: StackId,
     /// Its label.
     pub label: Label,
-    /// Its part in the plan.
-    pub kind: NamesakeKind,
+    /// What the plan does with it.
+    pub fate: OwnerFate,
     /// Whether it has the type of the create.
     pub has_same_type: bool,
-    /// Whether its target is known to lead to the same place.
-    pub is_certain: bool,
+    /// Whether it has the same object, or only may. It may have a [part](Evidence::Part) of it if it is in the stack of
+    /// the create and only an id suggests the name. If that is wrong, the source has the content of both.
+    pub comparison: Comparison,
 }
 
-/// The part of a namesake in the plan of the create.
+impl Namesake {
+    /// Whether it is known to have the object of the create.
+    pub fn is_certain(&self) -> bool {
+        self.comparison.sameness == Sameness::Same
+    }
+
+    /// Whether the create is refused if both are in one place.
+    fn is_conflict(&self) -> bool {
+        self.fate != OwnerFate::Inherited && self.comparison.evidence != Evidence::Part
+    }
+}
+
+/// What the plan of a create does with its namesake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NamesakeKind {
+pub enum OwnerFate {
     /// It keeps its object.
     Remaining,
     /// The plan creates it too.
@@ -56,16 +70,6 @@ pub enum NamesakeKind {
     Retained,
     /// The same, but the create has a safeguard too. It only changes the object, as an update would.
     Inherited,
-    /// It keeps its object, and is in the stack of the create. Only an id suggests the name, so the two may be parts of
-    /// one object. If they are not, the source has the content of both.
-    Sibling,
-}
-
-impl NamesakeKind {
-    /// Whether the create is refused if both are in one place.
-    fn is_conflict(self) -> bool {
-        !matches!(self, Self::Inherited | Self::Sibling)
-    }
 }
 
 /// The targets that a plan creates or changes, as it declares them.
@@ -147,10 +151,10 @@ impl PlannedChanges {
         self.leaving.contains(row) || create.row.existing() == Some(row)
     }
 
-    /// The part that a row has as a namesake of a create; `None` if its object is free.
-    fn kind_of(&self, RowObject { row, object }: RowObject<'_>, create: &Step) -> Option<NamesakeKind> {
+    /// The fate of a row as a namesake of a create; `None` if its object is free.
+    fn fate_of(&self, RowObject { row, object }: RowObject<'_>, create: &Step) -> Option<OwnerFate> {
         if !self.gives_up(&row.id, create) {
-            return Some(NamesakeKind::Remaining);
+            return Some(OwnerFate::Remaining);
         }
         // The objects at a reaped target are left in place too, without a safeguard.
         let has_safeguard =
@@ -158,9 +162,9 @@ impl PlannedChanges {
         if !has_safeguard || !self.left_in_place.contains(&row.id) {
             None
         } else if create.deletion_policy == DeletionPolicy::Delete {
-            Some(NamesakeKind::Retained)
+            Some(OwnerFate::Retained)
         } else {
-            Some(NamesakeKind::Inherited)
+            Some(OwnerFate::Inherited)
         }
     }
 }
@@ -328,7 +332,7 @@ impl OwnerSearch {
             side: ComparedObject { stack: &step.stack, subject, endpoint: None, may_connect: true },
         };
         let found = self.namesakes(namespace_of(&step.type_name), &[claim]).await?;
-        Ok(found.into_iter().find(|namesake| namesake.is_certain && namesake.kind.is_conflict()))
+        Ok(found.into_iter().find(|namesake| namesake.is_certain() && namesake.is_conflict()))
     }
 
     /// The failure of a create that would overwrite a namesake's object. A resource outside the plan's stacks is not
@@ -339,7 +343,7 @@ impl OwnerSearch {
         } else {
             OUTSIDER.to_owned()
         };
-        let object = if namesake.kind == NamesakeKind::Retained { "retained object" } else { "object" };
+        let object = if namesake.fate == OwnerFate::Retained { "retained object" } else { "object" };
         let code = ErrorCode::SharedObject.as_str().to_owned();
         let message = format!(
             "`{}` {consequence}, because it would overwrite the {object} of {owner}. Give it another name, or see \
@@ -382,7 +386,7 @@ impl OwnerSearch {
                 }
             }
             // Report one namesake for each create: a conflict before an inherited object, and a certain one first.
-            let severity_order = |namesake: &Namesake| (!namesake.kind.is_conflict(), !namesake.is_certain);
+            let severity_order = |namesake: &Namesake| (!namesake.is_conflict(), !namesake.is_certain());
             found.extend(namesakes.into_iter().min_by_key(severity_order));
         }
         Ok(found)
@@ -401,7 +405,7 @@ impl OwnerSearch {
         let Some(pinned) = self.plan.types.get(&step.type_name) else { return Ok(None) };
         let other = RowObject { row: &row, object };
         let changes = self.changes();
-        let Some(mut kind) = changes.kind_of(other, step) else { return Ok(None) };
+        let Some(fate) = changes.fate_of(other, step) else { return Ok(None) };
         if self.is_declared_distinct(step.metadata.is_distinct(), other).await? {
             return Ok(None);
         }
@@ -409,8 +413,8 @@ impl OwnerSearch {
         let mut properties = described(object);
         // A create that repeats a resource has the same content and so is harmless, unless that resource's object is
         // retained: the new resource could later delete it.
-        let mut repeats = kind != NamesakeKind::Retained && is_repetition(claim, &row, object);
-        if kind == NamesakeKind::Remaining
+        let mut repeats = fate != OwnerFate::Retained && is_repetition(claim, &row, object);
+        if fate == OwnerFate::Remaining
             && let Some(update) = changes.updates.get(id).and_then(|update| self.plan.step(*update))
             && let Some(after) = &update.after
         {
@@ -423,23 +427,22 @@ impl OwnerSearch {
             return Ok(None);
         }
         let Some(extent) = self.extent_of_name(other, properties, name).await? else { return Ok(None) };
-        let mut likeness = self.compare_places(pinned, side, other, name.extent).await?;
+        let mut sameness = self.compare_places(pinned, side, other, name.extent).await?;
         tracing::debug!(
             target: "formwork::inference",
-            created = %step.label, other = %row.label, ?likeness,
+            created = %step.label, other = %row.label, ?sameness,
             "compared the places of two objects with one name"
         );
         // Another stack's relative path was read in this command's directory. If the plan replaces or deletes a file
         // there, the read has found that one.
-        if likeness == Likeness::Alike
+        if sameness == Sameness::Same
             && extent == NameExtent::Directory
             && !self.has_stack(&row.stack)
             && self.names().rows(name).iter().any(|holder| changes.outgoing.contains(holder))
         {
-            likeness = Likeness::Unknown;
+            sameness = Sameness::Unknown;
         }
-        if likeness == Likeness::Different || kind == NamesakeKind::Inherited && likeness == Likeness::Unknown
-        {
+        if sameness == Sameness::Different || fate == OwnerFate::Inherited && sameness == Sameness::Unknown {
             return Ok(None);
         }
         let is_sibling = name.extent == NameExtent::Derived
@@ -447,21 +450,23 @@ impl OwnerSearch {
             && row.stack == step.stack
             && row.declared_metadata().lifecycle().ignore_changes.is_empty();
         // A plan also forgets a retained object that is gone already.
-        if kind != NamesakeKind::Remaining
+        if fate != OwnerFate::Remaining
             && matches!(self.observe(pinned, other, other).await?, Observation::Gone { .. })
         {
             return Ok(None);
         }
-        if kind == NamesakeKind::Remaining && is_sibling && self.may_overrule(other).await? {
-            kind = NamesakeKind::Sibling;
-        }
+        let comparison = if fate == OwnerFate::Remaining && is_sibling && self.may_overrule(other).await? {
+            Comparison::unknown(Evidence::Part)
+        } else {
+            Comparison { sameness, evidence: Evidence::Name }
+        };
         Ok(Some(Namesake {
             step: step.id,
             stack: row.stack.clone(),
             label: row.label.clone(),
-            kind,
+            fate,
             has_same_type: object.type_name == step.type_name,
-            is_certain: likeness == Likeness::Alike,
+            comparison,
         }))
     }
 
@@ -480,20 +485,20 @@ impl OwnerSearch {
         if claim.step.row == other.step.row || declare_the_same(claim.step, other.step) || is_elsewhere {
             return Ok(None);
         }
-        let targets = claim.side.subject.target.as_ref().zip(other.side.subject.target.as_ref());
-        let is_apart =
-            targets.and_then(|(one, other)| self.declared_relation(one, other)) == Some(PlaceRelation::Apart);
+        let names = [claim, other].map(|claim| self.place_name(claim.side.subject.target.as_ref()?));
+        let is_apart = matches!(names, [Some(one), Some(other)] if one != other);
         let steps = [claim.step, other.step];
         let is_distinct = is_apart || steps.iter().any(|step| step.metadata.is_distinct());
         if is_distinct && steps.iter().all(|step| step.deletion_policy == DeletionPolicy::Delete) {
             return Ok(None);
         }
-        let mut is_certain = true;
+        let mut sameness = Sameness::Same;
         if name.extent == NameExtent::Place && claim.step.target.name != other.step.target.name {
-            let here = self.scope_of_side(&claim.side).await?;
-            let there = self.scope_of_side(&other.side).await?;
-            is_certain = !here.is_empty() && !there.is_empty();
-            if is_certain && here != there {
+            let here = self.place_of_side(&claim.side, &self.scope_of_side(&claim.side).await?);
+            let there = self.place_of_side(&other.side, &self.scope_of_side(&other.side).await?);
+            let places = here.compare(&there, &|_, _| false);
+            sameness = places.proven();
+            if sameness == Sameness::Different || places.evidence == Evidence::Part {
                 return Ok(None);
             }
         }
@@ -501,9 +506,9 @@ impl OwnerSearch {
             step: claim.step.id,
             stack: other.step.stack.clone(),
             label: other.step.label.clone(),
-            kind: NamesakeKind::New,
+            fate: OwnerFate::New,
             has_same_type,
-            is_certain,
+            comparison: Comparison { sameness, evidence: Evidence::Name },
         }))
     }
 
@@ -544,15 +549,15 @@ impl OwnerSearch {
                 {
                     continue;
                 }
-                let likeness = self.compare_places(deleted.pinned, &side, other, name.extent).await?;
+                let sameness = self.compare_places(deleted.pinned, &side, other, name.extent).await?;
                 tracing::debug!(
                     target: "formwork::inference",
-                    deleted = %own.row.label, other = %row.label, ?likeness,
+                    deleted = %own.row.label, other = %row.label, ?sameness,
                     "compared the places of two objects with one name and different types"
                 );
-                if likeness != Likeness::Different {
+                if sameness != Sameness::Different {
                     let record = reader.object(row.stack.as_str()).await?;
-                    owners.push(self.other_owner(own, other, record.as_ref(), likeness == Likeness::Alike));
+                    owners.push(self.other_owner(own, other, record.as_ref(), sameness == Sameness::Same));
                 }
             }
             if owners.len() == earlier {

@@ -3,7 +3,6 @@
 //! They count from the plan that declares them. They never count against a safeguard, or against a stack that the
 //! caller may not plan. Those of one stack alone do not count against another.
 
-use super::places::PlaceRelation;
 use super::{OwnerSearch, RowObject};
 use formwork_core_model::{DeletionPolicy, Label, Plan, Row, RowId, StackId};
 use formwork_store_core::StoreError;
@@ -38,13 +37,10 @@ impl Overrides {
 }
 
 impl OwnerSearch {
-    /// The relation of two targets by their `place`; `None` unless both have one.
-    pub(super) fn declared_relation(&self, one: &Row, other: &Row) -> Option<PlaceRelation> {
-        let [one, other] = [one, other].map(|target| {
-            let planned = self.overrides().places.get(&(target.stack.clone(), target.label.clone()));
-            planned.map_or_else(|| target.as_target().place(), Option::as_deref)
-        });
-        Some(if one? == other? { PlaceRelation::Same } else { PlaceRelation::Apart })
+    /// The `place` of a target.
+    pub(super) fn place_name(&self, target: &Row) -> Option<String> {
+        let planned = self.overrides().places.get(&(target.stack.clone(), target.label.clone()));
+        planned.cloned().unwrap_or_else(|| target.as_target().place().map(str::to_owned))
     }
 
     /// Whether the source says that a resource, which may be `distinct` itself, does not have the object of another.

@@ -1,29 +1,18 @@
 //! Decides whether two objects are in the same place by comparing their targets.
 
-use super::evidence::Likeness;
 use super::names::{NameExtent, NamedObject, described};
 use super::{ObjectToDelete, OwnerSearch, RowObject};
 use crate::calls::rate::Share;
 use crate::targets::target_row;
 use crate::{Endpoint, ScopeRecord};
 use formwork_core_model::{
-    Json, Label, Object, Observation, Path, PinnedType, ProjectId, Row, RowId, StackId, TargetAddress,
-    TargetName, is_digest, same, target_stack, usual_spelling,
+    Comparison, Evidence, Json, Label, Object, Observation, Path, PinnedType, Place, ProjectId, Row, RowId,
+    Sameness, StackId, Stored, TargetAddress, TargetName, TypeName, same, target_stack,
 };
 use formwork_plugin::{EXISTED, Scope};
 use formwork_rules::{is_place_key, without_id_suffix};
 use formwork_store_core::StoreError;
 use std::collections::BTreeMap;
-
-/// The relation of two places.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum PlaceRelation {
-    Same,
-    /// They share some objects, as the regions of an account do.
-    Overlapping,
-    Apart,
-    Unknown,
-}
 
 /// An object that is created or deleted, which is compared with one of the same name.
 pub(super) struct ComparedObject<'a> {
@@ -40,159 +29,129 @@ pub(super) struct ComparedObject<'a> {
 pub(super) struct KnownTargets {
     rows: BTreeMap<(StackId, TargetName), RowId>,
     /// By the target's row and its revision.
-    scopes: BTreeMap<(RowId, u64), Scope>,
+    records: BTreeMap<(RowId, u64), ScopeRecord>,
     /// Those of the targets that are only declared, by label.
     declared_scopes: BTreeMap<Label, Scope>,
 }
 
 impl OwnerSearch {
-    /// The relation of the place of an object being deleted to that of an object of `project`. `is_open` says whether the
+    /// Compares the place of an object being deleted with that of an object of `project`. `is_open` says whether the
     /// search may connect to that one's target.
-    pub(super) async fn relation(
+    pub(super) async fn compare_targets(
         &self,
         deleted: &ObjectToDelete<'_>,
         other: RowObject<'_>,
         is_open: bool,
         project: &ProjectId,
-    ) -> Result<PlaceRelation, StoreError> {
+    ) -> Result<Comparison, StoreError> {
         let own = deleted.held;
         let plans = deleted.pinned.abilities.plans;
         let is_foreign = *project != self.plan.project;
+        let is_one_stack = own.row.stack == other.row.stack;
         let name = &own.object.target.name;
-        let shares_name = *name == other.object.target.name;
-        if !is_foreign && shares_name && (own.row.stack == other.row.stack || name.as_str().is_empty()) {
-            return Ok(PlaceRelation::Same);
+        if !is_foreign && *name == other.object.target.name && (is_one_stack || name.as_str().is_empty()) {
+            return Ok(Comparison::of(true, Evidence::Settings));
         }
         let first = self.target_of(own, &self.plan.project).await?;
         let second = self.target_of(other, project).await?;
-        let (Some(first), Some(second)) = (first, second) else { return Ok(PlaceRelation::Unknown) };
+        let Some((first, second)) = first.zip(second) else {
+            return Ok(Comparison::unknown(Evidence::Guess));
+        };
+        let is_one_target = first.id == second.id;
         // The variables of a provider may lead one target to another place for each stack.
-        if first.id == second.id && !plans {
-            return Ok(PlaceRelation::Same);
+        if is_one_target && !plans {
+            return Ok(Comparison::of(true, Evidence::Settings));
         }
-        // Scopes decide if both are known. Otherwise the targets' configurations are compared.
-        let here = self.scope_of(&first, true).await?;
-        let there = self.scope_of(&second, is_open || first.id == second.id).await?;
-        if !here.is_empty() && !there.is_empty() {
-            return Ok(if here == there {
-                PlaceRelation::Same
-            } else if here.is_apart_from(&there) {
-                PlaceRelation::Apart
-            } else {
-                PlaceRelation::Overlapping
-            });
+        let here = self.place_of(&first, own, true).await?;
+        let mut there = self.place_of(&second, other, is_open || is_one_target).await?;
+        let is_named_apart = matches!((&here.name, &there.name), (Some(one), Some(other)) if one != other);
+        if is_foreign || is_named_apart && !(is_open && self.may_overrule(other).await?) {
+            there.name = None;
         }
-        let configs = [config(&first), config(&second)];
-        let there = address_of(&configs[1], other.object);
-        let written_at = address_of(&configs[0], own.object);
-        let mut here = written_at.clone();
-        // The delete goes where the variables lead now, and an object from an older release has no record of them.
-        if plans
-            && deleted.pinned.capabilities.read
-            && let Ok(Some(live)) = self.live(deleted).await?
-        {
-            here = TargetAddress::of_config(&configs[0]).or(TargetAddress::reported_in(&live));
-        }
-        let is_apart = here.is_apart_from(&there) || addresses_differ(&configs[0], &configs[1], plans);
-        match self.declared_relation(&first, &second) {
-            Some(PlaceRelation::Apart) if is_open && self.may_overrule(other).await? => {
-                return Ok(PlaceRelation::Apart);
+        // Unless their provider plans, each setting counts as a part of the address.
+        let found = here.compare(&there, &|_, key| !plans && !key.contains('.'));
+        Ok(match (found.sameness, found.evidence) {
+            (Sameness::Different, Evidence::Address) => {
+                // One target's variables may only name a tunnel, which is too little to risk a safeguarded object.
+                let is_safeguarded = is_one_target && !self.may_overrule(other).await?;
+                // A new address may be a second name of the old one. A provider's move is checked with a read.
+                let may_have_overwritten = !plans || other.object.echo.comparable()[EXISTED] == true;
+                let is_open = is_safeguarded || may_have_overwritten && self.may_succeed(own, other);
+                if is_open { Comparison::unknown(Evidence::Address) } else { found }
             }
-            Some(PlaceRelation::Apart) if !is_apart => return Ok(PlaceRelation::Unknown),
-            Some(PlaceRelation::Same) if !is_foreign && first.id != second.id => {
-                return Ok(PlaceRelation::Same);
+            (_, Evidence::Address | Evidence::Settings) if is_named_apart => {
+                Comparison::unknown(Evidence::Name)
             }
-            _ => {}
-        }
-        // Equal configurations of a provider are no evidence if they leave the place to files or other variables.
-        let has_credential = configs[0].as_object().is_some_and(|settings| settings.values().any(is_digest));
-        let is_complete = !plans || has_credential || !here.is_empty() || own.row.stack == other.row.stack;
-        let is_configured_alike = here == there
-            && same(&configs[0], &configs[1])
-            && (is_complete || self.is_named_by_plugin(own.object).await);
-        // A new address may be a second name of the old one. The move of a provider's resource is checked with a read.
-        let may_have_overwritten = !plans || other.object.echo.comparable()[EXISTED] == true;
-        Ok(if is_apart {
-            // One target's variables may only name a tunnel, which is too little to risk a safeguarded object.
-            let is_safeguarded = first.id == second.id && !self.may_overrule(other).await?;
-            if is_safeguarded || may_have_overwritten && self.may_succeed(own, other) {
-                PlaceRelation::Unknown
-            } else {
-                PlaceRelation::Apart
+            // Only a provider finds its place in files and variables, and it finds one for all objects of a stack.
+            (Sameness::Unknown, Evidence::Settings)
+                if !plans || is_one_stack || self.is_named_by_plugin(own.object).await =>
+            {
+                Comparison::of(true, Evidence::Settings)
             }
-        } else if !written_at.is_apart_from(&there)
-            && (is_configured_alike || plans && here.is_same_as(&there))
-        {
-            PlaceRelation::Same
-        } else {
-            PlaceRelation::Unknown
+            _ => found,
         })
     }
 
     /// Whether two objects of the plan's project that have the same name are in the same place, and so are one object.
-    /// The evidence is, in order: the places that the objects name themselves, their targets' scopes, the targets'
-    /// addresses, and a read.
+    /// The evidence is, in order: the places that the objects name themselves, their targets, and a read.
     pub(super) async fn compare_places(
         &self,
         pinned: &PinnedType,
         own: &ComparedObject<'_>,
         other: RowObject<'_>,
         extent: NameExtent,
-    ) -> Result<Likeness, StoreError> {
+    ) -> Result<Sameness, StoreError> {
         let is_one_stack = *own.stack == other.row.stack;
         if extent == NameExtent::Everywhere && is_one_stack {
-            return Ok(Likeness::Alike);
+            return Ok(Sameness::Same);
         }
         let theirs = self.target_of(other, &self.plan.project).await?;
         let (Some(first), Some(second)) = (own.subject.target.as_deref(), theirs.as_ref()) else {
-            return Ok(if extent == NameExtent::Everywhere { Likeness::Alike } else { Likeness::Unknown });
+            return Ok(if extent == NameExtent::Everywhere { Sameness::Same } else { Sameness::Unknown });
         };
         // The target is only declared, and this search may not connect to it. A later search may ask for its scope,
         // which is better evidence than a read.
         let is_unasked = own.endpoint.is_some() && !own.may_connect;
         let named_place = match compare_place_keys(&own.subject.properties, &config(first), other.object) {
-            NamedPlace::Compared(likeness) => likeness,
-            NamedPlace::Part(part) => match self.scope_of_side(own).await? {
-                scope if scope.is_empty() && is_unasked => return Ok(Likeness::Unknown),
-                scope if scope.is_empty() => Likeness::Unknown,
-                scope if scope.as_str().ends_with(Scope::default().part(&part).as_str()) => Likeness::Alike,
-                _ => Likeness::Different,
+            NamedPlace::Compared(sameness) => sameness,
+            NamedPlace::Part(part) => match self.place_of_side(own, &self.scope_of_side(own).await?).scope {
+                None if is_unasked => return Ok(Sameness::Unknown),
+                None => Sameness::Unknown,
+                Some(scope) if scope.ends_with(Scope::default().part(&part).as_str()) => Sameness::Same,
+                Some(_) => Sameness::Different,
             },
         };
-        if named_place == Likeness::Different {
-            return Ok(Likeness::Different);
-        }
         let is_one_target = first.id == second.id;
-        if is_one_target && is_one_stack {
-            return Ok(Likeness::Alike);
+        if named_place == Sameness::Different || is_one_target && is_one_stack {
+            return Ok(if named_place == Sameness::Different { named_place } else { Sameness::Same });
         }
         let is_open = self.reaches(other.row).await?;
         let is_path = matches!(extent, NameExtent::Everywhere | NameExtent::Directory);
-        if !is_path {
-            let there = self.scope_of(second, is_open || is_one_target).await?;
-            let here = if is_one_target { there.clone() } else { self.scope_of_side(own).await? };
-            if !here.is_empty() && !there.is_empty() {
-                let is_shared =
-                    here == there || named_place == Likeness::Alike && !here.is_apart_from(&there);
-                return Ok(if is_shared { Likeness::Alike } else { Likeness::Different });
-            }
-            if !there.is_empty() && is_unasked {
-                return Ok(Likeness::Unknown);
-            }
+        let mut there = self.place_of(second, other, !is_path && (is_open || is_one_target)).await?;
+        let scope = match &there.scope {
+            _ if is_path => Scope::default(),
+            Some(scope) if is_one_target => Scope::new(scope),
+            _ => self.scope_of_side(own).await?,
+        };
+        let here = self.place_of_side(own, &scope);
+        if !is_path && is_unasked && here.scope.is_none() && there.scope.is_some() {
+            return Ok(Sameness::Unknown);
         }
-        let here = config(first);
-        let there = config(second);
-        let is_interchangeable = same(&here, &there);
-        let address = TargetAddress::of_config(&here);
-        let their_address = address_of(&there, other.object);
+        if here.name != there.name && !self.may_overrule(other).await? {
+            there.name = None;
+        }
+        let is_interchangeable = same(&config(first), &config(second));
         let is_alike = is_interchangeable || is_one_target || is_path;
-        match self.declared_relation(first, second) {
-            Some(PlaceRelation::Apart) if self.may_overrule(other).await? => return Ok(Likeness::Different),
-            Some(PlaceRelation::Same) if !is_alike => return Ok(Likeness::Alike),
-            _ if !is_alike && address.is_apart_from(&their_address) => return Ok(Likeness::Different),
+        let found = here.compare(&there, &|_, _| false);
+        match (found.proven(), found.evidence) {
+            (_, Evidence::Part) if named_place == Sameness::Same => return Ok(Sameness::Same),
+            (_, Evidence::Part) | (Sameness::Different, Evidence::Name) => return Ok(Sameness::Different),
+            (Sameness::Different, _) if !is_path => return Ok(Sameness::Different),
+            (Sameness::Same, Evidence::Scope) => return Ok(Sameness::Same),
+            (Sameness::Same, Evidence::Name) if !is_alike => return Ok(Sameness::Same),
             _ => {}
         }
-        let is_alike = is_alike || address.is_same_as(&their_address);
+        let is_alike = is_alike || found.sameness == Sameness::Same;
         // The variables, the directory or the machine of each command may still lead elsewhere, so a read decides.
         let reader = match own.endpoint {
             // The path of the other object may start at a directory that only its own target names.
@@ -207,22 +166,58 @@ impl OwnerSearch {
         };
         Ok(match seen {
             Some(Observation::Present { properties, .. }) => {
-                let variables = TargetAddress::reported_in(&properties.comparable());
-                let configured = if is_one_target { TargetAddress::of_config(&there) } else { address };
-                let is_apart = !is_path && configured.or(variables).is_apart_from(&their_address);
-                if is_apart { Likeness::Different } else { Likeness::Alike }
+                let here = here.with_variables(TargetAddress::reported_in(&properties).unwrap_or_default());
+                let is_apart =
+                    !is_path && here.compare(&there, &|_, _| false).proven() == Sameness::Different;
+                if is_apart { Sameness::Different } else { Sameness::Same }
             }
-            Some(Observation::Gone { .. }) => Likeness::Different,
-            _ if is_alike => Likeness::Alike,
-            _ => Likeness::Unknown,
+            Some(Observation::Gone { .. }) => Sameness::Different,
+            _ if is_alike => Sameness::Same,
+            _ => Sameness::Unknown,
         })
+    }
+
+    /// The place of an existing object. Its target's plugin is asked only if no scope is recorded, and `may_ask`.
+    pub(super) async fn place_of(
+        &self,
+        target: &Row,
+        held: RowObject<'_>,
+        may_ask: bool,
+    ) -> Result<Place, StoreError> {
+        let RowObject { row, object } = held;
+        let record = self.record_of(target, may_ask).await?;
+        let variables = record.variables_of(&row.stack, &object.echo).unwrap_or_default();
+        let place = self.place_at(target, &record.scope.unwrap_or_default()).with_variables(variables);
+        Ok(self.of_type(place, &object.type_name, Some(&object.echo)))
+    }
+
+    /// The place of a side whose target has this scope.
+    pub(super) fn place_of_side(&self, side: &ComparedObject<'_>, scope: &Scope) -> Place {
+        let place = side.subject.target.as_ref().map(|target| self.place_at(target, scope));
+        self.of_type(place.unwrap_or_default(), &side.subject.type_name, None)
+    }
+
+    fn place_at(&self, target: &Row, scope: &Scope) -> Place {
+        let hints = self.observer.registry.hints();
+        let mut place =
+            target.current.as_ref().map(|object| Place::of_stored(&object.sent, hints)).unwrap_or_default();
+        place.name = self.place_name(target);
+        place.with_scope(scope.as_str())
+    }
+
+    fn of_type(&self, place: Place, type_name: &TypeName, echo: Option<&Stored>) -> Place {
+        if self.observer.registry.hints().is_global(type_name.as_str()) {
+            place.of_global_object(echo)
+        } else {
+            place
+        }
     }
 
     /// The scope of a side's target; empty if it is not known.
     pub(super) async fn scope_of_side(&self, side: &ComparedObject<'_>) -> Result<Scope, StoreError> {
         let endpoint = match (side.endpoint, &side.subject.target) {
             (Some(endpoint), _) if side.may_connect => endpoint,
-            (None, Some(target)) => return self.scope_of(target, true).await,
+            (None, Some(target)) => return Ok(self.record_of(target, true).await?.scope.unwrap_or_default()),
             _ => return Ok(Scope::default()),
         };
         let mut known = self.targets.lock().await;
@@ -280,35 +275,34 @@ impl OwnerSearch {
         Ok(row)
     }
 
-    /// The recorded scope of a target, or else the one that its plugin reports if `may_ask`; empty if neither is known.
-    pub(super) async fn scope_of(&self, target: &Row, may_ask: bool) -> Result<Scope, StoreError> {
+    /// The record of a target. If that has no scope and `may_ask`, it gets the answer of the plugin.
+    async fn record_of(&self, target: &Row, may_ask: bool) -> Result<ScopeRecord, StoreError> {
         let key = (target.id.clone(), target.revision);
         let mut known = self.targets.lock().await;
-        if let Some(scope) = known.scopes.get(&key) {
-            return Ok(scope.clone());
+        if let Some(record) = known.records.get(&key) {
+            return Ok(record.clone());
         }
-        let reader = self.observer.store.reader();
-        let mut scope = ScopeRecord::read_effective(&*reader, target).await?.scope;
-        if scope.is_none() {
+        let mut record = ScopeRecord::read_effective(&*self.observer.store.reader(), target).await?;
+        if record.scope.is_none() {
             if !may_ask {
                 // Not remembered: another row of that target may be within reach.
-                return Ok(Scope::default());
+                return Ok(record);
             }
             let endpoint = target.clone().into();
             let reported =
                 self.observer.scope(&self.plan.project, &self.actor, &endpoint, Share::Whole).await;
-            scope = reported.and_then(Result::ok);
+            record.scope = reported.and_then(Result::ok);
         }
-        Ok(known.scopes.entry(key).or_insert(scope.unwrap_or_default()).clone())
+        Ok(known.records.entry(key).or_insert(record).clone())
     }
 }
 
 /// The evidence in the places that two objects name themselves, such as their regions.
 #[derive(Debug, PartialEq, Eq)]
 enum NamedPlace {
-    /// They are alike if the parts of a scope make no difference, and unknown if they do.
-    Compared(Likeness),
-    /// Only the other object names its place. They are alike if that is this part of the first one's scope.
+    /// They are the same if the parts of a scope make no difference, and unknown if they do.
+    Compared(Sameness),
+    /// Only the other object names its place. They are the same if that is this part of the first one's scope.
     Part(String),
 }
 
@@ -323,65 +317,16 @@ fn compare_place_keys(own: &Json, config: &Json, other: &Object) -> NamedPlace {
         let is_declared = other.sent.at(&Path::of([key.as_str()])).is_some();
         match own.get(key).or_else(|| config.get(key).filter(|default| is_declared && !default.is_null())) {
             Some(named) if same(named, value) => is_named = true,
-            Some(_) => return NamedPlace::Compared(Likeness::Different),
+            Some(_) => return NamedPlace::Compared(Sameness::Different),
             None if !is_declared => is_left_to_targets = true,
             None => part = Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned)),
         }
     }
-    let likeness = if is_named && !is_left_to_targets { Likeness::Alike } else { Likeness::Unknown };
-    part.map_or(NamedPlace::Compared(likeness), NamedPlace::Part)
+    let sameness = if is_named && !is_left_to_targets { Sameness::Same } else { Sameness::Unknown };
+    part.map_or(NamedPlace::Compared(sameness), NamedPlace::Part)
 }
 
 /// A target's configuration, with its secrets as digests.
 pub(super) fn config(target: &Row) -> Json {
     target.as_target().comparable_config()
-}
-
-/// The address at which an object was last written, through a target with this configuration.
-pub(super) fn address_of(config: &Json, object: &Object) -> TargetAddress {
-    TargetAddress::of_config(config).or(TargetAddress::reported_in(&object.echo.comparable()))
-}
-
-/// Whether two configurations have different addresses. Unless their provider plans, each setting counts as one.
-pub fn addresses_differ(one: &Json, other: &Json, plans: bool) -> bool {
-    let spelled = |value: &Json| match value {
-        Json::String(text) => Some(usual_spelling(text)),
-        Json::Number(number) => Some(number.to_string()),
-        _ => None,
-    };
-    let differs = |(key, value): (&String, &Json)| {
-        spelled(value).zip(spelled(&other[key])).is_some_and(|(one, other)| one != other)
-    };
-    TargetAddress::of_config(one).is_apart_from(&TargetAddress::of_config(other))
-        || !plans && one.as_object().into_iter().flatten().any(differs)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    #[test]
-    fn only_an_address_that_both_set_tells_places_apart() {
-        let differs =
-            |other: Json| addresses_differ(&json!({ "host": "localhost", "user": "a" }), &other, true);
-        assert!(differs(json!({ "host": "db.example" })));
-        assert!(!differs(json!({ "host": "127.0.0.1", "user": "b" })));
-        assert!(!differs(json!({ "port": 5432 })));
-    }
-
-    #[test]
-    fn the_spellings_of_one_address_do_not_tell_places_apart() {
-        let differ = |one, other| addresses_differ(&json!({ "at": one }), &json!({ "at": other }), false);
-        for (one, other) in [
-            ("https://Example.org:443/", "http://example.org."),
-            ("http://[::1]:3000", "127.0.0.1:3000"),
-            ("::1", "localhost"),
-            ("/srv/a/../b//c/.", "/srv/b/c"),
-            ("./out", "out"),
-        ] {
-            assert!(!differ(one, other), "{one}");
-        }
-        assert!(differ("localhost:3000", "localhost:3001") && differ("/srv/a", "/srv/b"));
-    }
 }

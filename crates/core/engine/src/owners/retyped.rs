@@ -3,9 +3,8 @@
 //! It has the object's id, and a type of a similar name. That is no proof, so the delete is only refused.
 
 use super::evidence::provider_id;
-use super::places::{address_of, config};
 use super::{ObjectToDelete, OwnerSearch, RowObject};
-use formwork_core_model::{Object, OperationKind, ResourceKind, TypeName};
+use formwork_core_model::{Evidence, Object, OperationKind, ResourceKind, TypeName};
 use formwork_engine_core::{OtherOwner, namespace_of};
 use formwork_store_core::StoreError;
 
@@ -42,7 +41,7 @@ impl OwnerSearch {
                     && self.may_succeed(own, other)
                     && repeats(object, own.object)
             } else {
-                self.share_server(own, other).await?
+                self.may_share_server(own, other).await?
             };
             if is_near && !self.is_declared_distinct(self.is_distinct(own.row), other).await? {
                 return Ok(Some(OtherOwner {
@@ -64,21 +63,15 @@ impl OwnerSearch {
         id.replace('.', "/")
     }
 
-    /// Whether the targets of two plugins may lead to one server. Each plugin puts its own name before a scope.
-    async fn share_server(&self, own: RowObject<'_>, other: RowObject<'_>) -> Result<bool, StoreError> {
-        let mut scopes = Vec::new();
-        let mut addresses = Vec::new();
+    /// Whether the targets of two plugins may lead to one server.
+    async fn may_share_server(&self, own: RowObject<'_>, other: RowObject<'_>) -> Result<bool, StoreError> {
+        let mut places = Vec::new();
         for held in [own, other] {
             let Some(target) = self.target_of(held, &self.plan.project).await? else { return Ok(false) };
-            let scope = self.scope_of(&target, false).await?;
-            scopes.push(scope.as_str().rsplit(':').next().unwrap_or_default().to_owned());
-            addresses.push(address_of(&config(&target), held.object));
+            places.push(self.place_of(&target, held, false).await?);
         }
-        Ok(if scopes.iter().any(String::is_empty) {
-            !addresses[0].is_empty() && !addresses[1].is_empty() && !addresses[0].is_apart_from(&addresses[1])
-        } else {
-            scopes[0] == scopes[1]
-        })
+        let found = places[0].compare(&places[1], &|_, _| false);
+        Ok(found.may_be_same() && found.evidence != Evidence::Part)
     }
 }
 

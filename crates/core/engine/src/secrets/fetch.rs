@@ -50,7 +50,7 @@ impl SecretFetcher<'_> {
         }
         let location = self.locate(row, object).await?;
         let choice = self.versions().for_reading(&row.stack).await;
-        let properties = choice.scope(self.read_unredacted(&row.id, object, &location, reference)).await?;
+        let properties = choice.scope(self.read_unredacted(&row, object, &location, reference)).await?;
         match path.get(&properties) {
             Some(value) if !value.is_null() => part_of(value.clone(), reference),
             _ => match self.stored_write_only(row, object, &path).await? {
@@ -97,6 +97,7 @@ impl SecretFetcher<'_> {
         plugin: &dyn ResourcePlugin,
         location: &TargetLocation,
         config: &Config,
+        row: &Row,
         reference: &Ref,
     ) -> Result<(), Failure> {
         if !Law::Place.is_enforced() {
@@ -105,13 +106,15 @@ impl SecretFetcher<'_> {
         let TargetLocation::Target(target) = location else { return Ok(()) };
         let record = ScopeRecord::read_stored(&*self.store.reader(), &target.row).await;
         let record = record.map_err(|error| unreadable(&error))?.for_properties(&target.sent);
-        if record.scope.is_none() {
+        let written = record.variables_of_rows([row]);
+        if record.scope.is_none() && written.is_empty() {
             return Ok(());
         }
         let _turn = Requester::turn().await;
         let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
         let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);
-        match record.compare(crate::reads::scope::ask(plugin, &context, config).await, &target.sent) {
+        let now = crate::reads::scope::ask(plugin, &context, config).await;
+        match record.check(now, &target.sent, &written, self.registry.hints()) {
             Standing::Same | Standing::Unrecorded(_) => Ok(()),
             Standing::Elsewhere(now) => Err(Misplaced::elsewhere(target.name.as_str(), &now).into_failure()),
             Standing::Unverified(_) => Err(unavailable(reference, "its provider does not respond")),
@@ -121,7 +124,7 @@ impl SecretFetcher<'_> {
     /// Reads an object's properties, including its secrets.
     pub(super) async fn read_unredacted(
         &self,
-        row: &RowId,
+        row: &Row,
         object: &Object,
         location: &TargetLocation,
         reference: &Ref,
@@ -129,7 +132,7 @@ impl SecretFetcher<'_> {
         let type_name = &object.type_name;
         let plugin = self.registry.plugin(type_name).ok_or_else(|| self.registry.missing(type_name))?;
         let config = location.lenders_config(self).await?;
-        self.ensure_expected_place(&*plugin, location, &config, reference).await?;
+        self.ensure_expected_place(&*plugin, location, &config, row, reference).await?;
         let request = ReadRequest {
             resource_type: type_name.clone(),
             native_id: object.native_id.clone(),
@@ -139,7 +142,7 @@ impl SecretFetcher<'_> {
         };
         let mut private = None;
         if plugin.abilities(type_name).keeps_private() {
-            let stored = crate::private::stored(self.store, self.key, row, type_name, &object.native_id);
+            let stored = crate::private::stored(self.store, self.key, &row.id, type_name, &object.native_id);
             private = stored.await.map_err(|error| error.failure())?;
         }
         let _turn = Requester::turn().await;

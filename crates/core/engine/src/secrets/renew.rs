@@ -171,7 +171,7 @@ impl SecretFetcher<'_> {
         let further = SecretFetcher { depth: self.depth + 1, ..*self };
         let location = self.locate(source, object).await?;
         let config = location.config(&further, &SecretSlots::new()).await?;
-        self.ensure_expected_place(&*plugin, &location, &config, reference).await?;
+        self.ensure_expected_place(&*plugin, &location, &config, source, reference).await?;
         // Its arguments are stored like a target's properties.
         let stored = StoredTarget {
             row: source.id.clone(),

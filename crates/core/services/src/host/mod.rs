@@ -7,11 +7,10 @@
 //! as confined to them, the operator must allow it as a whole too.
 
 pub mod host_access;
-pub mod host_config;
 
 use crate::host::host_access::HostAccess;
-use crate::host::host_config::{Config, Opaque, keys_of};
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
+use formwork_core_model::target_config::{Config, Opaque, keys_of};
 use formwork_core_model::{
     HostCase, HostSetting, HostSettingKind, HostUse, InstanceKey, Json, PluginHints, Tree, TypeName,
 };

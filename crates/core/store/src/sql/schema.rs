@@ -17,13 +17,13 @@ pub(crate) struct Dialect {
 }
 
 /// The statements that lead from each format to the next. One that was released never changes.
-const MIGRATIONS: [&[&str]; 11] = [
+const MIGRATIONS: [&[&str]; 12] = [
     FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10,
-    FORMAT_11,
+    FORMAT_11, FORMAT_12,
 ];
 
 /// The newest format this program knows.
-pub(crate) const KNOWN_FORMAT: u32 = 11;
+pub(crate) const KNOWN_FORMAT: u32 = 12;
 
 const META: &str = "CREATE TABLE IF NOT EXISTS meta (key {text} PRIMARY KEY, value {text} NOT NULL)";
 
@@ -126,6 +126,10 @@ const FORMAT_11: &[&str] = &[
     "CREATE INDEX stack_targets_target ON stack_targets (target)",
     "CREATE INDEX stack_targets_type ON stack_targets (type)",
 ];
+
+/// The tables stay as they are. An older program would ignore the addresses that a target's record keeps for its stacks, and
+/// could then delete the objects of another server.
+const FORMAT_12: &[&str] = &[];
 
 /// The statements that make the empty tables of a format.
 pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = String> {

@@ -83,7 +83,7 @@ pub struct StackDoc {
     pub(super) guest_of: BTreeMap<String, GuestVersion>,
     /// The id of the project of formae that owns it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) source_project: Option<String>,
+    pub(crate) source_project: Option<String>,
     /// The environment of that project which it belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) source_environment: Option<EnvironmentName>,

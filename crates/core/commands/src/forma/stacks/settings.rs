@@ -5,8 +5,8 @@
 
 use super::StackDoc;
 use formwork_core_model::{
-    Inputs, Json, OnFailure, Ownership, Plan, PlannedStack, SourceRange, StackKey, TARGET_STACK, same,
-    target_stack,
+    Inputs, Json, OnFailure, Ownership, Plan, PlannedStack, SourceRange, StackKey, TARGET_STACK,
+    TargetAddress, same, target_stack,
 };
 use formwork_deploy::locate::places::Places;
 use formwork_forma_model::{Forma, Lifetime, Part, PolicyView, stack_id};
@@ -67,6 +67,9 @@ impl SettingChange {
             let stack =
                 first_stack(forma, plan, |part| part.targets.iter().any(|own| own.as_str() == target))
                     .or_else(|| plan.stacks.first().map(|stack| stack.key.name.to_string()));
+            let is_address = scopes[1].and_then(TargetAddress::in_scope).is_some();
+            let scopes =
+                if is_address { [Some("the earlier address"), Some("another address")] } else { scopes };
             let [before, after] = scopes.map(|scope| Some(scope.unwrap_or("unknown").into()));
             let effect = Some("holds for every stack that uses this target".to_owned());
             let name = target.to_owned();

@@ -99,7 +99,10 @@ impl UnmanagedDoc {
         scopes: &mut Scopes<'_>,
     ) -> Result<bool, ControlError> {
         let location = Location { project, stack: &target_stack(project), target: &self.target };
-        Ok(scopes.owners(location, &self.type_name, &self.native_id, None).await?.is_empty())
+        Ok(scopes
+            .owners(location, &self.type_name, &self.native_id, Some(&self.properties))
+            .await?
+            .is_empty())
     }
 
     /// Decodes a record. Pass it to [`withhold_content`] before showing its properties.

@@ -1,11 +1,12 @@
 //! An inference about ids, names and places neither skips work nor overrules the source.
 
+mod addresses;
 mod provider;
 
 use crate::Paused;
 use crate::world::{Cloud, World, open};
 use formwork_control::PluginTypes;
-use formwork_core_model::{Catalog as _, Json};
+use formwork_core_model::{Catalog as _, Json, PluginHints};
 use formwork_scripted_plugin::ScriptedPlugin;
 use formwork_store::{MemOptions, MemStore};
 use provider::{Directory, FIELDS, MEMBERS, Types};
@@ -19,11 +20,16 @@ struct Scene {
 
 impl Scene {
     async fn new() -> Self {
+        Self::with(PluginHints::default()).await
+    }
+
+    async fn with(hints: PluginHints) -> Self {
         let clock = Arc::new(Paused(tokio::time::Instant::now()));
         let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
         let directory = Arc::new(Directory::default());
         let plugins = PluginTypes {
             catalog: Some(Arc::new(Types)),
+            hints: Arc::new(hints),
             served: vec![(directory.clone(), Types.names())],
             ..PluginTypes::default()
         };
@@ -99,6 +105,29 @@ async fn an_equal_address_is_one_place_whatever_the_login_is() {
     scene.apply(shop(&admins())).await;
     let refusal = scene.refusal(site("dev", &json!({ "address": "one", "user": "other" }), &admins())).await;
     assert!(refusal.contains("would overwrite") && refusal.contains("distinct = true"), "{refusal}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_global_object_that_two_regions_own_is_deleted_only_with_the_last() {
+    let mut hints = PluginHints::default();
+    hints.set_global("DIR::Group", true);
+    let scene = Scene::with(hints).await;
+    let in_regions = |stack: &str, regions: &[&str]| {
+        let admins = regions.iter().map(|region| (*region, admins()["admins"].clone())).collect();
+        let mut forma = site(stack, &json!({ "address": "one" }), &admins);
+        for (at, region) in regions.iter().enumerate() {
+            let target = json!({ "Label": region, "Namespace": "DIR", "Config": { "address": "one", "region": region } });
+            forma["Targets"].as_array_mut().unwrap().push(target);
+            forma["Resources"][at]["Target"] = json!(region);
+        }
+        forma
+    };
+    scene.apply(in_regions("shop", &["east", "west"])).await;
+    assert!(scene.refusal(in_regions("other", &["north"])).await.contains("would overwrite"));
+
+    assert_eq!(scene.apply(in_regions("shop", &["east"])).await, [""; 0]);
+    assert_eq!(scene.members(), ["one/admins/a"]);
+    assert_eq!(scene.apply(in_regions("shop", &[])).await, ["delete admins"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,12 +4,13 @@
 use async_trait::async_trait;
 use formwork_core_model::reserved::TARGET_ADDRESS;
 use formwork_core_model::{
-    Catalog, Json, Kind, NativeId, Path, PropertySchema, Schema, Secret, TargetAddress, TypeAbilities,
-    TypeCapabilities, TypeName, TypeRules,
+    Catalog, Json, Kind, NativeId, Path, Place, PropertySchema, Schema, Secret, TargetAddress, Tree,
+    TypeAbilities, TypeCapabilities, TypeName, TypeRules,
 };
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, Operation, OperationErrorCode, Opinion, PlanChangeRequest,
-    PluginError, ProgressResult, PropertyChange, ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,
+    PluginError, ProgressResult, PropertyChange, ReadRequest, ReadResult, ResourcePlugin, Scope,
+    ScopeRequest, UpdateRequest,
 };
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +24,9 @@ pub(super) struct State {
     /// As `SERVER/GROUP/MEMBER`.
     pub(super) members: BTreeSet<String>,
     pub(super) variable: Option<&'static str>,
+    /// Whether it reports no address in place of a scope, as in earlier releases.
+    pub(super) hides_address: bool,
+    pub(super) reads: usize,
     /// The writing calls, each with its group.
     pub(super) calls: Vec<String>,
     /// How many reads after a delete find nothing.
@@ -43,10 +47,16 @@ impl State {
     fn shown(&self, id: &NativeId) -> Json {
         let mut properties = self.made[id].clone();
         if let Some(server) = self.variable {
-            properties[TARGET_ADDRESS] = json!(TargetAddress::of_variables([("ADDR", server)].into_iter()));
+            properties[TARGET_ADDRESS] = json!(address(Some(server), &Json::Null));
         }
         properties
     }
+}
+
+/// The address in the variable, unless the configuration has one.
+fn address(variable: Option<&str>, config: &Json) -> TargetAddress {
+    let configured = Place::configured(None, &Tree::Plain(config.clone())).address();
+    TargetAddress::of_variables(variable.map(|server| ("ADDR", server)).into_iter(), &configured)
 }
 
 #[derive(Default)]
@@ -66,6 +76,12 @@ impl ResourcePlugin for Directory {
 
     fn abilities(&self, _: &TypeName) -> TypeAbilities {
         TypeAbilities::default().with_plans()
+    }
+
+    async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
+        let state = self.state();
+        let reported = address(state.variable, request.target_config.expose()).to_scope();
+        Ok(if state.hides_address { Scope::default() } else { Scope::new(reported) })
     }
 
     async fn plan_change(&self, _: &CallContext, request: PlanChangeRequest) -> Result<Opinion, PluginError> {
@@ -113,6 +129,7 @@ impl ResourcePlugin for Directory {
 
     async fn read(&self, _: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
         let mut state = self.state();
+        state.reads += 1;
         let ReadRequest { resource_type, native_id, target_config, .. } = request;
         let is_stale =
             state.stale_reads > 0 && state.calls.last().is_some_and(|call| call.starts_with("delete"));

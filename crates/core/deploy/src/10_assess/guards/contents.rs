@@ -20,7 +20,8 @@ use crate::locate::places::Places;
 use crate::locate::scopes::{Location, ScopeSource, Scopes};
 use crate::prepare::PreparedPlan;
 use formwork_core_model::{
-    Catalog as _, DeletionPolicy, Diagnostics, Plan, ProjectId, Row, RowId, StackId, TargetName, target_stack,
+    DeletionPolicy, Diagnostics, Evidence, Plan, ProjectId, Row, RowId, Sameness, StackId, TargetName,
+    target_stack,
 };
 use formwork_rules::Law;
 use formwork_services::error::ControlError;
@@ -28,19 +29,10 @@ use formwork_store_core::UseFilter;
 use inventory::{Deletion, ObjectState};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Whether two objects are in the same scope.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum SameScope {
-    Yes,
-    No,
-    /// They have different targets, and the scope of one is not known.
-    Unknown,
-}
-
 /// The deletes of a plan at one target, and the *residents*: the managed objects that could go with them.
 struct DeletionSite<'a> {
     deletions: Vec<&'a Deletion<'a>>,
-    residents: Vec<(&'a ObjectState<'a>, SameScope)>,
+    residents: Vec<(&'a ObjectState<'a>, Sameness)>,
 }
 
 /// A target: its name, and the stack in which that is resolved unless the stack uses the shared targets.
@@ -114,38 +106,28 @@ impl Assessor {
                     resident.stack == objects[1].0.stack && resident.target == objects[1].0.target;
                 let trusts_source =
                     resident.policy == DeletionPolicy::Delete && reach.includes(resident.stack);
-                if plan.abilities(&loss.deletion.object.type_name).plans
-                    && !is_one_target
-                    && (trusts_source || loss.same_scope != SameScope::Yes)
-                    && scopes.are_addressed_apart(objects, trusts_source).await?
-                {
-                    continue;
-                }
+                let type_name = &loss.deletion.object.type_name;
                 // The recorded scopes may not show whether two targets lead to one place. Only then are plugins asked.
-                let same_scope = match loss.same_scope {
-                    SameScope::Unknown => {
-                        let inner = loss.resident.location(project);
-                        let outer = loss.deletion.location(project);
-                        let stack = loss.resident.stack;
-                        // The caller may not connect to that stack's target, so use only its recorded scope.
-                        if !reach.includes(stack) && plan.stacks.iter().all(|planned| planned.id != *stack) {
-                            reported.use_only_record_of(inner).await?;
-                        }
-                        let rules = self.catalog.get(&loss.deletion.object.type_name);
-                        let plans = rules.is_some_and(|rules| rules.abilities().plans);
-                        match compare(&mut reported, inner, outer).await? {
-                            SameScope::Unknown
-                                if reported.are_configured_alike(inner, outer, plans).await? =>
-                            {
-                                SameScope::Yes
-                            }
-                            compared => compared,
-                        }
+                let source = if loss.same_scope == Sameness::Same { &mut scopes } else { &mut reported };
+                // The caller may not connect to that stack's target, so use only its recorded scope.
+                if !reach.includes(resident.stack)
+                    && plan.stacks.iter().all(|planned| planned.id != *resident.stack)
+                {
+                    source.use_only_record_of(objects[0].0).await?;
+                }
+                let places = source.compare(objects, type_name, trusts_source).await?;
+                let same_scope = match (places.proven(), places.evidence) {
+                    _ if is_one_target || loss.same_scope == Sameness::Same && !trusts_source => {
+                        Sameness::Same
                     }
-                    known => known,
+                    (Sameness::Different, Evidence::Address) if !plan.abilities(type_name).plans => {
+                        Sameness::Unknown
+                    }
+                    (Sameness::Different, _) | (_, Evidence::Part) => places.sameness,
+                    _ => Sameness::Same,
                 };
                 match same_scope {
-                    SameScope::No => {}
+                    Sameness::Different => {}
                     _ if hidden.contains(loss.resident.stack) => found.push(loss.concealed(same_scope)),
                     _ => found.push(loss.diagnostic(same_scope, &stack_names)),
                 }
@@ -179,7 +161,7 @@ impl Assessor {
             let mut is_apart = true;
             for site in sites.values() {
                 // A damaged scope fails only the plans that have a resident at its target.
-                is_apart &= matches!(compare(scopes, location, *site).await, Ok(SameScope::No));
+                is_apart &= matches!(compare(scopes, location, *site).await, Ok(Sameness::Different));
             }
             if !is_apart && !target.as_str().is_empty() {
                 near.push(target);
@@ -238,7 +220,7 @@ impl Assessor {
         let Some(&first) = deletions.first() else { return Ok(DeletionSite { deletions, residents }) };
         let plugin = self.plugin_key(&first.object.type_name);
         let own = self.target_key(&first.step.stack, &first.object.target.name);
-        let mut known = BTreeMap::from([(own, SameScope::Yes)]);
+        let mut known = BTreeMap::from([(own, Sameness::Same)]);
         let mut kept = BTreeSet::new();
         for resident in all {
             if self.plugin_key(resident.type_name) != plugin {
@@ -250,10 +232,10 @@ impl Assessor {
                 None => compare(scopes, resident.location(project), first.location(project)).await?,
             };
             known.insert(target, same_scope);
-            if same_scope == SameScope::Yes && resident.is_declared() {
+            if same_scope == Sameness::Same && resident.is_declared() {
                 kept.extend(resident.native_id.map(|id| (resident.type_name, id)));
             }
-            if same_scope != SameScope::No {
+            if same_scope != Sameness::Different {
                 residents.push((resident, same_scope));
             }
         }
@@ -279,12 +261,7 @@ async fn compare(
     scopes: &mut Scopes<'_>,
     one: Location<'_>,
     other: Location<'_>,
-) -> Result<SameScope, ControlError> {
-    Ok(if scopes.coincide(one, other).await? {
-        SameScope::Yes
-    } else if scopes.differ(one, other).await? {
-        SameScope::No
-    } else {
-        SameScope::Unknown
-    })
+) -> Result<Sameness, ControlError> {
+    let found = scopes.compare([(one, None), (other, None)], &"".into(), false).await?;
+    Ok(if found.evidence == Evidence::Scope { found.sameness } else { Sameness::Unknown })
 }

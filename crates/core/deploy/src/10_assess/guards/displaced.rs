@@ -1,5 +1,5 @@
 //! Refuses to delete or forget a *displaced* resource: one whose shared target was pointed at another place for another
-//! stack.
+//! environment or project.
 //!
 //! Suppose that dev points a target at its own directory with `--take-over`. Prod's destroy would then forget the files
 //! that it does not find there, and delete those that have the same names. So the change records prod's resources, and
@@ -9,13 +9,15 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use crate::locate::displacement::{Displacement, Displacements, FormerPlace};
 use crate::locate::places::{PlaceFinding, Places, Reason, known};
+use crate::shared::conventions::StackOrigin;
 use crate::shared::targets::is_target_named;
+use formwork_core_model::setting_names::is_only_credential;
 use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
-    Action, DeletionPolicy, Diagnostic, DiagnosticCode, Digest, ErrorCode, Json, Observation, Path, Row,
-    RowId, Step, Subject, canonical_bytes, is_target_stack, secret_paths_of,
+    Action, DeletionPolicy, Diagnostic, DiagnosticCode, Digest, ErrorCode, Json, Path, Place, Row, Step,
+    Subject, canonical_bytes, is_target_stack, secret_paths_of,
 };
-use formwork_engine::{Endpoint, ScopeRecord, Share};
+use formwork_engine::ScopeRecord;
 use formwork_rules::{Law, shell_word};
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,7 +50,7 @@ pub(super) async fn check(
             || matches!(places.found.get(target.label.as_str()), Some(PlaceFinding::Arrived(_)));
         if is_changed || !record.entries.is_empty() {
             let change = TargetChange::of(context, places, target, step).await?;
-            change.check(&mut record).await?;
+            change.check(&mut record)?;
             change.add_left_behind(&mut record).await?;
         }
         if stored.as_ref() != Some(&record) {
@@ -90,6 +92,8 @@ struct TargetChange<'a> {
     target: &'a Row,
     /// Whether all its objects were found at its new address.
     is_readdressed: bool,
+    /// Whether it gets another scope or, without one, another address.
+    is_redirected: bool,
     /// Whether its plugin tells where it leads, so that its settings do not matter.
     has_scope: bool,
     before: TargetLocation,
@@ -114,7 +118,7 @@ impl<'a> TargetChange<'a> {
             Some(PlaceFinding::Arrived(arrival)) => Some(arrival),
             _ => None,
         };
-        let new_scope = arrival.and_then(|arrival| arrival.to.clone());
+        let new_scope = arrival.and_then(|arrival| arrival.to.clone()).filter(|_| scope.is_some());
         let has_scope =
             scope.is_some() && (new_scope.is_some() || arrival.is_none() && !record.allows_unknown);
 
@@ -129,10 +133,21 @@ impl<'a> TargetChange<'a> {
                 .collect(),
             None => settings.clone(),
         };
+        let addresses =
+            update.and_then(|step| assessor.locator.planned_place(step)).zip(target.current.as_ref());
+        let is_redirected = if has_scope {
+            new_scope.is_some() && new_scope != scope
+        } else {
+            addresses.is_some_and(|(after, before)| {
+                after.has_left(&Place::of_stored(&before.sent, assessor.catalog.hints()), &|_, _| false)
+            })
+        };
         Ok(Self {
             context,
             target,
-            is_readdressed: arrival.is_some_and(|arrival| arrival.reason == Reason::Readdressed),
+            is_redirected,
+            is_readdressed: update.is_some()
+                && arrival.is_some_and(|arrival| arrival.reason == Reason::Readdressed),
             has_scope,
             after: TargetLocation {
                 scope: new_scope.or_else(|| scope.clone()),
@@ -144,7 +159,7 @@ impl<'a> TargetChange<'a> {
     }
 
     /// Refuses the steps on displaced resources, and takes those out of the record that the plan settles.
-    async fn check(&self, record: &mut Displacements) -> Result<(), ControlError> {
+    fn check(&self, record: &mut Displacements) -> Result<(), ControlError> {
         let GuardContext { plan, prepared, .. } = *self.context;
         // Nothing is displaced if the objects were found at the new address, or the target already leads back.
         record.entries.retain(|entry| !self.is_readdressed && !self.before.is_at(&entry.from));
@@ -163,12 +178,8 @@ impl<'a> TargetChange<'a> {
             };
             let steps: Vec<&Step> = plan.steps.iter().filter(is_affected).collect();
             let is_accepted = prepared.target_consent.accepts(self.target.label.as_str(), &entry.from);
-            // A strict entry refuses every step without consent. Otherwise only removals of missing objects are
-            // refused.
-            let refused =
-                if entry.is_strict && !is_accepted { steps.clone() } else { self.missing(&steps).await };
-            if !refused.is_empty() {
-                return Err(self.refusal(entry, &refused));
+            if !is_accepted && !steps.is_empty() {
+                return Err(self.refusal(entry, &steps));
             }
             if is_accepted && self.before.settings == self.after.settings {
                 for row in steps.iter().filter_map(|step| step.row.existing()) {
@@ -180,94 +191,72 @@ impl<'a> TargetChange<'a> {
         Ok(())
     }
 
-    /// The steps that remove a resource whose object is not at the target.
-    async fn missing<'s>(&self, steps: &[&'s Step]) -> Vec<&'s Step> {
-        let GuardContext { plan, prepared, clearance, assessor, .. } = *self.context;
-        let mut removals = steps.to_vec();
-        removals.retain(|step| matches!(step.action, Action::Delete { replacing: false } | Action::Forget));
-        let removed: BTreeSet<&RowId> = removals.iter().filter_map(|step| step.row.existing()).collect();
-        // The plan of a destroy is made without reads.
-        let is_unread = |row: &&Row| {
-            removed.contains(&row.id)
-                && !prepared.observed.contains_key(&row.id)
-                && assessor.locator.can_be_read(row)
-        };
-        let unread: Vec<Row> = prepared.rows.iter().filter(is_unread).cloned().collect();
-        let mut seen = BTreeMap::new();
-        if !unread.is_empty() {
-            let request = assessor.locator.observing(clearance, &plan.project, unread, &[], Share::Whole);
-            seen = assessor.engine.observe_at(request, &Endpoint::from(self.target.clone()), None).await;
-        }
-        let is_gone = |row: &RowId| {
-            matches!(prepared.observed.get(row).or_else(|| seen.get(row)), Some(Observation::Gone { .. }))
-        };
-        removals.retain(|step| step.row.existing().is_some_and(is_gone));
-        removals
-    }
-
-    /// Records the resources that the plan leaves behind in the stacks that it does not change.
+    /// Records the resources of other environments and projects that the plan leaves behind. Any other change is meant
+    /// for all stacks at the target.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` if it redirects the target of another project without `--take-over`.
     async fn add_left_behind(&self, record: &mut Displacements) -> Result<(), ControlError> {
         let GuardContext { plan, options, assessor, .. } = *self.context;
-        let Some((from, may_be_address)) = self.place_left() else { return Ok(()) };
-        let environments = assessor.conventions.stack_environments(&*assessor.reader, &plan.project).await?;
-        let planned = plan.stacks.iter().filter_map(|stack| environments.get(&stack.id));
-        let own: Vec<_> = planned.chain(&options.environment).collect();
-        let mut strict = BTreeSet::new();
-        let mut lenient = BTreeSet::new();
-        for row in assessor.locator.rows_at(&plan.project, self.target).await? {
-            let is_of_other_environment =
-                environments.get(&row.stack).is_some_and(|environment| !own.contains(&environment));
-            let is_strict = is_of_other_environment && may_be_address;
-            // A takeover, or a change of only the credentials, is meant for all stacks of the same environment.
-            let is_meant = !is_of_other_environment && (self.has_scope || !may_be_address);
-            let is_recorded = (record.entries.iter())
-                .any(|entry| entry.rows.contains(&row.id) && (entry.is_strict || !is_strict));
-            let is_planned = plan.stacks.iter().any(|stack| stack.id == row.stack);
-            if is_meant || is_recorded || is_planned || assessor.locator.is_data_source(&row) {
-                continue;
+        let Some(from) = self.place_left() else { return Ok(()) };
+        let origins = assessor.conventions.stack_origins(&*assessor.reader, &plan.project).await?;
+        let planned = || plan.stacks.iter().filter_map(|stack| origins.get(&stack.id));
+        let projects: Vec<_> =
+            planned().map(|origin| &origin.project).chain([&options.source.project]).collect();
+        let environments: Vec<_> =
+            planned().map(|origin| &origin.environment).chain([&options.environment]).collect();
+        let mut rows = BTreeSet::new();
+        for row in assessor.locator.resources_at(&plan.project, self.target).await? {
+            let Some(StackOrigin { project, environment }) = origins.get(&row.stack) else { continue };
+            let is_of_other_project = self.is_redirected && project.is_some() && !projects.contains(&project);
+            if is_of_other_project && !options.take_over {
+                return Err(self.refusal_to_redirect());
             }
-            if is_strict {
-                strict.insert(row.id);
-            } else {
-                lenient.insert(row.id);
+            let is_of_other_environment = environment.is_some() && !environments.contains(&environment);
+            let is_recorded = record.entries.iter().any(|entry| entry.rows.contains(&row.id));
+            if (is_of_other_project || is_of_other_environment) && !is_recorded && !self.is_readdressed {
+                rows.insert(row.id);
             }
         }
-        for (rows, is_strict) in [(strict, true), (lenient, false)] {
-            if !rows.is_empty() {
-                record.entries.push(Displacement { rows, from: from.clone(), is_strict });
-            }
-        }
+        record.entries.extend((!rows.is_empty()).then_some(Displacement { rows, from }));
         Ok(())
     }
 
-    /// The place that the plan points the target away from, if any. The flag is false if only secret settings change.
-    fn place_left(&self) -> Option<(FormerPlace, bool)> {
-        if self.is_readdressed {
-            return None;
-        }
+    /// The place that the plan points the target away from, if any. A new credential is no new place.
+    fn place_left(&self) -> Option<FormerPlace> {
         if self.has_scope {
-            let scope = self.before.scope.clone().filter(|scope| self.after.scope.as_ref() != Some(scope))?;
-            return Some((FormerPlace::Scope(scope), true));
+            return self.before.scope.clone().filter(|_| self.is_redirected).map(FormerPlace::Scope);
         }
         let sent = &self.target.current.as_ref()?.sent;
-        let mut secret = BTreeMap::new();
-        let mut public = BTreeMap::new();
+        let mut changed = BTreeMap::new();
         for key in self.before.settings.keys().chain(self.after.settings.keys()) {
             let earlier = self.before.setting(key)?;
-            if self.after.setting(key) == Some(earlier) {
-                continue;
-            }
             let value = sent.at(&Path::of([CONFIG, key.as_str()]));
-            if value.is_some_and(|value| !secret_paths_of(&value).is_empty()) {
-                secret.insert(key.clone(), earlier);
-            } else {
-                public.insert(key.clone(), earlier);
+            let is_secret = value.is_some_and(|value| !secret_paths_of(&value).is_empty());
+            if self.after.setting(key) != Some(earlier)
+                && (!is_secret || self.is_redirected && !is_only_credential(key))
+            {
+                changed.insert(key.clone(), earlier);
             }
         }
-        if !public.is_empty() {
-            return Some((FormerPlace::Settings(public), true));
-        }
-        (!secret.is_empty()).then_some((FormerPlace::Settings(secret), false))
+        (!changed.is_empty()).then_some(FormerPlace::Settings(changed))
+    }
+
+    fn refusal_to_redirect(&self) -> ControlError {
+        let target = &self.target.label;
+        let message = format!(
+            "The plan points the target `{target}` elsewhere, and another project has resources there"
+        );
+        let error = Diagnostic::error(
+            DiagnosticCode::AmbiguousName,
+            Path::of(["resources", target.as_str()]),
+            message,
+        )
+        .hint(
+            "give this project's target another label, or pass `--take-over` to change the target for both",
+        );
+        ControlError::validation("Nothing was changed.")
+            .with_diagnostics([error.refined(ErrorCode::WrongCluster)])
     }
 
     /// The error for steps on displaced resources, which says how to point the target back or give them up.

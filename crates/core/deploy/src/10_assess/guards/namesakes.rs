@@ -12,9 +12,10 @@ use crate::locate::scopes::declared_target;
 use crate::prepare::PreparedPlan;
 use crate::shared::working_directory::WorkingDirectory;
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Row, Step, TargetName, WireCode,
+    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Evidence, Path, Row, Step, TargetName,
+    WireCode,
 };
-use formwork_engine::{DeclaredTargets, Namesake, NamesakeKind, may_take_over};
+use formwork_engine::{DeclaredTargets, Namesake, OwnerFate, may_take_over};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
 use std::sync::Arc;
@@ -49,7 +50,7 @@ pub(super) async fn check(
     }
     let mut namesakes = search.find_namesakes(&declared).await?;
     // A new target is asked where it leads only if that decides something.
-    let is_open = namesakes.iter().any(|namesake| !namesake.is_certain);
+    let is_open = namesakes.iter().any(|namesake| !namesake.is_certain());
     if is_open && !declared.endpoints.is_empty() && clearance.may_connect() {
         assessor.host.check_host_to_start(clearance, plan, &prepared.rows).await?;
         declared.may_connect = true;
@@ -65,8 +66,8 @@ pub(super) async fn check(
             && plan.steps.iter().any(|step| step.creates_target() && step.label.as_str() == target.as_str())
     };
     namesakes.retain(|namesake| {
-        namesake.is_certain
-            || namesake.kind != NamesakeKind::New
+        namesake.is_certain()
+            || namesake.fate != OwnerFate::New
                 && plan.step(namesake.step).is_some_and(|step| !is_unknown_target(&step.target.name))
     });
     if namesakes.is_empty() && !found.has_errors() {
@@ -78,7 +79,7 @@ pub(super) async fn check(
         let Some(step) = plan.step(namesake.step) else { continue };
         if hidden.contains(&namesake.stack) {
             let hint = "give the object another name, or ask an admin to plan this change";
-            if namesake.is_certain {
+            if namesake.is_certain() {
                 found.push(overwrites(step, namesake, HIDDEN_RESOURCE).hint(hint));
             } else {
                 assessment.warn([may_overwrite(step, HIDDEN_RESOURCE)]);
@@ -94,11 +95,11 @@ pub(super) async fn check(
         } else {
             format!("`{}` in stack `{stack}`", namesake.label)
         };
-        if namesake.kind == NamesakeKind::Inherited {
+        if namesake.fate == OwnerFate::Inherited {
             assessment.warn([inherits(step, &owner)]);
-        } else if namesake.kind == NamesakeKind::Sibling {
+        } else if namesake.comparison.evidence == Evidence::Part {
             assessment.warn([shares_name(step, &owner)]);
-        } else if namesake.is_certain {
+        } else if namesake.is_certain() {
             let renamed = stack_alias_advice(context, step, &namesake.stack, stack);
             found
                 .push(overwrites(step, namesake, &owner).hint(remedy(namesake, stack, are_formae, &renamed)));
@@ -127,7 +128,7 @@ fn declared_targets(prepared: &PreparedPlan) -> DeclaredTargets {
 /// The error for a create that would certainly overwrite the object of `owner`.
 fn overwrites(step: &Step, namesake: &Namesake, owner: &str) -> Diagnostic {
     let label = step.label.as_str();
-    let object = if namesake.kind == NamesakeKind::Retained { "retained object" } else { "object" };
+    let object = if namesake.fate == OwnerFate::Retained { "retained object" } else { "object" };
     let message = format!("Cannot create `{label}`: it would overwrite the {object} of {owner}");
     Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
         .refined(ErrorCode::SharedObject)
@@ -172,13 +173,13 @@ fn inherits(step: &Step, owner: &str) -> Diagnostic {
 fn remedy(namesake: &Namesake, stack: &str, are_formae: [bool; 2], renamed: &str) -> String {
     let address = format!("{stack}/{}", namesake.label);
     let handover = match are_formae {
-        _ if namesake.kind == NamesakeKind::Retained => {
+        _ if namesake.fate == OwnerFate::Retained => {
             return format!(
                 "give the object another name. To overwrite it, first lift `retain` from `{}` in an apply of its own",
                 namesake.label
             );
         }
-        _ if namesake.kind == NamesakeKind::New => {
+        _ if namesake.fate == OwnerFate::New => {
             return "give the objects different names, or declare the object once".to_owned();
         }
         [true, true] if namesake.has_same_type => format!("add `alias = \"{address}\"`{renamed}"),

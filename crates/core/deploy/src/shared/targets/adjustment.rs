@@ -5,8 +5,8 @@
 
 use formwork_core_model::setting_names::is_only_credential;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
+use formwork_core_model::target_config::{Config, Opaque};
 use formwork_core_model::{Action, Json, Planned, Row, Step, Stored, StoredLeaf, Tree, same};
-use formwork_services::host::host_config::{Config, Opaque};
 
 /// The setting of a root's target that names its directory, and the start of a value that has no path of a machine.
 const WORKING_DIRECTORY: &str = "workingDirectory";

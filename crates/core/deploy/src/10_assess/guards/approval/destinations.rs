@@ -3,24 +3,24 @@
 //! The places are compared with those of guarded stacks.
 
 use super::touched::UsedTarget;
-use crate::approval::{PlaceDescription, PlaceInventory};
+use crate::approval::{PlaceInventory, distinguishing_scope};
 use crate::assess::GuardContext;
 use crate::locate::places::{PlaceFinding, Places, known};
 use crate::shared::stand_ins::{is_stand_in, target_stand_in};
 use crate::shared::targets::is_target_named;
+use formwork_core_model::target_config::Config;
 use formwork_core_model::{
-    InputLeaf, Json, PlannedLeaf, Row, SecretSlots, StackId, Step, Stored, StoredLeaf, Tree, digest_of,
-    is_target_stack, target_stack,
+    InputLeaf, Json, Place, PlannedLeaf, Row, SecretSlots, StackId, Step, Stored, StoredLeaf, Tree,
+    digest_of, is_target_stack, target_stack,
 };
 use formwork_engine::Endpoint;
 use formwork_services::error::ControlError;
-use formwork_services::host::host_config::Config;
 use std::collections::BTreeMap;
 
 /// The place that a used target leads to.
 #[derive(Clone)]
 pub(super) struct Destination {
-    pub(super) place: PlaceDescription,
+    pub(super) place: Place,
     /// Whether it is one of the project's targets, and not a formation's own.
     pub(super) is_of_project: bool,
     /// Whether the plan creates the target.
@@ -80,7 +80,7 @@ impl<'a> Destinations<'a> {
         let (mut place, endpoint) = match (step, stored) {
             (Some(step), _) if self.reconfigures(step) => self.planned_place(step, stored).await?,
             (_, Some(row)) => self.stored_place(row).await?,
-            (_, None) => (PlaceDescription::default(), None),
+            (_, None) => (Place::default(), None),
         };
         // Ask the plugin for a missing scope. If that is not possible or fails, the place stays unverified.
         let mut is_unverified = place.scope.is_none() && self.needs_scopes();
@@ -103,16 +103,14 @@ impl<'a> Destinations<'a> {
         let row = self.stored(&step.stack, step.label.as_str()).filter(|row| row.stack == step.stack);
         let before = row.and_then(|row| row.current.as_ref()).map(|object| Config::stored(&object.sent));
         let after = step.after.as_ref().map(Config::planned);
-        before.zip(after).is_none_or(|(before, after)| {
-            PlaceDescription::of(&before, hints) != PlaceDescription::of(&after, hints)
-        })
+        before.zip(after).is_none_or(|(before, after)| Place::of(&before, hints) != Place::of(&after, hints))
     }
 
     /// The place of a stored target, and its endpoint if the caller may ask it.
-    async fn stored_place(&self, target: &Row) -> Result<(PlaceDescription, Option<Endpoint>), ControlError> {
+    async fn stored_place(&self, target: &Row) -> Result<(Place, Option<Endpoint>), ControlError> {
         let mut place = self.context.assessor.approvals.stored_place(target).await?;
         if let Some(PlaceFinding::Arrived(arrival)) = self.places.found.get(target.label.as_str()) {
-            place.scope.clone_from(&arrival.to);
+            place = place.with_scope(arrival.to.as_deref().unwrap_or_default());
         }
         Ok((place, self.context.clearance.may_probe(target).then(|| target.clone().into())))
     }
@@ -123,10 +121,10 @@ impl<'a> Destinations<'a> {
         &self,
         step: &Step,
         stored: Option<&Row>,
-    ) -> Result<(PlaceDescription, Option<Endpoint>), ControlError> {
+    ) -> Result<(Place, Option<Endpoint>), ControlError> {
         let GuardContext { plan, prepared, clearance, assessor, .. } = *self.context;
-        let Some(after) = &step.after else { return Ok((PlaceDescription::default(), None)) };
-        let place = PlaceDescription::of(&Config::planned(after), assessor.catalog.hints());
+        let Some(after) = &step.after else { return Ok((Place::default(), None)) };
+        let place = Place::of(&Config::planned(after), assessor.catalog.hints());
         if !self.needs_scopes() || !clearance.may_connect() {
             return Ok((place, None));
         }
@@ -142,7 +140,7 @@ impl<'a> Destinations<'a> {
                 .inventory
                 .places
                 .iter()
-                .any(|guarded| guarded.target.place.distinguishing_scope().is_some())
+                .any(|guarded| distinguishing_scope(&guarded.target.place).is_some())
     }
 
     /// A target as a step configures it; `None` if that depends on an object which does not exist yet.

@@ -7,12 +7,16 @@ use super::other_types::TypedId;
 use super::places::{LocatedTarget, is_directory};
 use super::properties::UNKNOWN;
 use super::touched::{ObjectId, TouchedObject, TouchedObjects};
-use crate::approval::{GuardedPlace, PlaceDescription, Roots};
+use crate::approval::{GuardedPlace, Roots};
 use crate::assess::Assessor;
 use crate::assess::guards::contents::parents::{Container, containers, dotted};
 use crate::shared::history::leaves;
+use crate::shared::same_object::{compare_objects, has_same_global_id};
 use formwork_core_model::group::module_call_type;
-use formwork_core_model::{ActorId, Catalog as _, Json, Object, Path, ProjectId, Row, TypeName};
+use formwork_core_model::{
+    ActorId, Catalog as _, Comparison, Evidence, Json, Object, Path, Place, ProjectId, Row, Sameness,
+    TypeName,
+};
 use formwork_planner::ObjectName;
 use formwork_plugin::{AttributeRole, ObjectIdentity, ResourceProperties};
 use formwork_services::error::ControlError;
@@ -22,40 +26,34 @@ use std::path::PathBuf;
 /// The caller that plugins see.
 const ACTOR: &str = "agent:plan";
 
-/// How a changed object relates to the guarded ones.
-#[derive(Clone, Copy)]
-enum Contact {
-    Same,
-    Inside,
-    /// It is a directory or a link on the path to one.
-    OnRoute,
-    /// It cannot be told apart from their contents before the run.
-    Open,
-}
+/// The ways in which a changed object reaches the guarded ones.
+const SAME: Comparison = Comparison { sameness: Sameness::Same, evidence: Evidence::Name };
+const INSIDE: Comparison = Comparison { sameness: Sameness::Same, evidence: Evidence::Container };
+const ON_ROUTE: Comparison = Comparison { sameness: Sameness::Same, evidence: Evidence::Route };
+/// It cannot be told apart from their contents before the run.
+const OPEN: Comparison = Comparison { sameness: Sameness::Unknown, evidence: Evidence::Container };
 
-impl Contact {
-    /// The sentence that explains it.
-    fn reason(self, object: &TouchedObject, located: &LocatedTarget<'_>) -> String {
-        let subject = match &object.label {
-            Some(label) => format!("`{label}`"),
-            None => format!("A resource of the target `{}`", located.target.label),
-        };
-        match self {
-            Self::Same => format!("{subject} would change one of its objects."),
-            Self::Inside => format!("{subject} is inside one of its objects."),
-            Self::OnRoute => format!("{subject} is on the path to one of its objects."),
-            Self::Open => format!(
-                "{subject} may be inside one of its objects, which only the run shows. Apply the resources that it \
-                 depends on first."
-            ),
-        }
+/// The sentence that explains how an object reaches the guarded ones.
+fn reason(found: Comparison, object: &TouchedObject, located: &LocatedTarget<'_>) -> String {
+    let subject = match &object.label {
+        Some(label) => format!("`{label}`"),
+        None => format!("A resource of the target `{}`", located.target.label),
+    };
+    match found {
+        SAME => format!("{subject} would change one of its objects."),
+        INSIDE => format!("{subject} is inside one of its objects."),
+        ON_ROUTE => format!("{subject} is on the path to one of its objects."),
+        _ => format!(
+            "{subject} may be inside one of its objects, which only the run shows. Apply the resources that it \
+             depends on first."
+        ),
     }
 }
 
 /// The objects of a guarded stack at one target.
 pub(super) struct OwnObjects<'a> {
     assessor: &'a Assessor,
-    place: &'a PlaceDescription,
+    place: &'a Place,
     roots: Roots<'a>,
     objects: Vec<TouchedObject>,
     /// The properties that name each of `objects`; empty if its provider chose its id.
@@ -69,7 +67,7 @@ impl<'a> OwnObjects<'a> {
     }
 
     /// The objects of some rows at a place.
-    pub(super) fn new(assessor: &'a Assessor, place: &'a PlaceDescription, rows: &[&Row]) -> Self {
+    pub(super) fn new(assessor: &'a Assessor, place: &'a Place, rows: &[&Row]) -> Self {
         let mut objects: Vec<TouchedObject> = Vec::new();
         let mut names = Vec::new();
         for row in rows {
@@ -79,7 +77,7 @@ impl<'a> OwnObjects<'a> {
             let name = row.current.as_ref().map(|object| naming_paths(assessor, object));
             names.resize(objects.len(), name.unwrap_or_default());
         }
-        let roots = place.roots(assessor.catalog.hints());
+        let roots = Roots::of(place, assessor.catalog.hints());
         Self { assessor, place, roots, objects, names }
     }
 
@@ -93,12 +91,12 @@ impl<'a> OwnObjects<'a> {
         if found.is_none() {
             found = self.by_name(project, located).await;
         }
-        found.map(|(object, contact)| contact.reason(object, located))
+        found.map(|(object, contact)| reason(contact, object, located))
     }
 
     /// Whether an object of a target may be one of these, or inside one, provided that the target leads to their place.
     pub(super) async fn contain(&self, project: &ProjectId, located: &LocatedTarget<'_>) -> bool {
-        self.by_path(located, |contact| !matches!(contact, Contact::OnRoute)).is_some()
+        self.by_path(located, |contact| contact != ON_ROUTE).is_some()
             || self.by_name(project, located).await.is_some()
     }
 
@@ -106,8 +104,8 @@ impl<'a> OwnObjects<'a> {
     fn by_path<'t>(
         &self,
         located: &LocatedTarget<'t>,
-        counts: fn(Contact) -> bool,
-    ) -> Option<(&'t TouchedObject, Contact)> {
+        counts: fn(Comparison) -> bool,
+    ) -> Option<(&'t TouchedObject, Comparison)> {
         let mut paths: BTreeMap<PathBuf, &TypeName> = BTreeMap::new();
         let mut directory_types: BTreeSet<&TypeName> = BTreeSet::new();
         let mut route: BTreeSet<PathBuf> = BTreeSet::new();
@@ -121,7 +119,7 @@ impl<'a> OwnObjects<'a> {
         }
         route.extend(paths.keys().flat_map(|path| path.ancestors()).map(PathBuf::from));
         if located.has_open_root && !self.roots.known.is_empty() {
-            return Some((located.objects.first()?, Contact::Open));
+            return Some((located.objects.first()?, OPEN));
         }
         for root in &located.roots.known {
             for object in located.objects {
@@ -134,13 +132,13 @@ impl<'a> OwnObjects<'a> {
                     paths.iter().any(|(own, name)| directory_types.contains(name) && own.starts_with(&path))
                 };
                 let contact = if is_exact && paths.contains_key(&path) {
-                    Contact::Same
+                    SAME
                 } else if path.ancestors().any(|outer| paths.contains_key(outer)) {
-                    Contact::Inside
+                    INSIDE
                 } else if is_exact && route.contains(&path) {
-                    Contact::OnRoute
+                    ON_ROUTE
                 } else if has_path && !is_exact && has_directory_below() {
-                    Contact::Open
+                    OPEN
                 } else {
                     continue;
                 };
@@ -157,11 +155,11 @@ impl<'a> OwnObjects<'a> {
         &self,
         project: &ProjectId,
         located: &LocatedTarget<'t>,
-    ) -> Option<(&'t TouchedObject, Contact)> {
+    ) -> Option<(&'t TouchedObject, Comparison)> {
         let own = identify(self.assessor, project, &self.objects).await;
         let changed = identify(self.assessor, project, located.objects).await;
         let (Some(own), Some(changed)) = (own, changed) else {
-            return Some((located.objects.first()?, Contact::Open));
+            return Some((located.objects.first()?, OPEN));
         };
         let region = self.place.part_apart_from(&located.destination.place);
         let own_containers: BTreeSet<&str> =
@@ -174,17 +172,17 @@ impl<'a> OwnObjects<'a> {
                 continue;
             }
             if object.properties.0 == UNKNOWN {
-                return Some((object, Contact::Open));
+                return Some((object, OPEN));
             }
             if self.has(object, region) {
-                return Some((object, Contact::Same));
+                return Some((object, SAME));
             }
             let property = |name: &str| object.properties.at(&dotted(name)).cloned();
             let parent_of = |name: &TypeName| self.assessor.catalog.get(name)?.parent().cloned();
             for container in containers(&object.type_name, property, parent_of) {
                 if self.may_have(&container, &own_containers) {
                     let is_open = container.identity.iter().any(|(_, value)| *value == UNKNOWN);
-                    return Some((object, if is_open { Contact::Open } else { Contact::Inside }));
+                    return Some((object, if is_open { OPEN } else { INSIDE }));
                 }
             }
         }
@@ -194,7 +192,7 @@ impl<'a> OwnObjects<'a> {
             for id in TypedId::all(located.objects, &changed) {
                 let object = &located.objects[id.resource];
                 if !has_path(object) && own_ids.iter().any(|own| own.is_respelt_as(&id)) {
-                    return Some((object, Contact::Same));
+                    return Some((object, SAME));
                 }
             }
         }
@@ -211,8 +209,8 @@ impl<'a> OwnObjects<'a> {
                         && !object.properties.mention(identity.address.as_deref(), region)
                 })
             };
-            if own.iter().any(|own| is_same(own, identity) && !is_elsewhere(own)) {
-                return Some((object, Contact::Same));
+            if own.iter().any(|own| may_be_same(own, identity) && !is_elsewhere(own)) {
+                return Some((object, SAME));
             }
             let Some(container) = identity.container.as_deref() else { continue };
             if let Some(region) = region
@@ -225,10 +223,10 @@ impl<'a> OwnObjects<'a> {
             if own_containers.contains(container)
                 || self.objects.iter().any(|own| own.known_id() == Some(container))
             {
-                return Some((object, Contact::Inside));
+                return Some((object, INSIDE));
             }
             if container == UNKNOWN && !writes_container {
-                return Some((object, Contact::Open));
+                return Some((object, OPEN));
             }
         }
         None
@@ -318,33 +316,25 @@ async fn identify(
         }
         for mut identity in assessor.engine.identities(project, &actor, &*plugin, resources).await.ok()? {
             identity.resource = indices[identity.resource];
-            all.push(identity);
+            all.push(with_texts_only(identity));
         }
     }
     Some(all)
 }
 
-/// Whether a changed object has the id or the name of a stored one, and no attribute tells them apart.
-fn is_same(stored: &ObjectIdentity, changed: &ObjectIdentity) -> bool {
-    if stored.provider != changed.provider || stored.kind != changed.kind {
-        return false;
-    }
-    let mut shares_key = false;
-    for attribute in &changed.attributes {
-        let own = stored.attributes.iter().find(|own| own.name == attribute.name);
-        let Some((own, value)) = own.and_then(|own| own.value.as_str()).zip(attribute.value.as_str()) else {
-            continue;
-        };
-        match attribute.role {
-            _ if own.is_empty() || value.is_empty() => {}
-            AttributeRole::Id | AttributeRole::OwnName if own == value => shares_key = true,
-            _ if own == value => shares_key |= changed.is_link,
-            AttributeRole::Id if value == UNKNOWN => {}
-            AttributeRole::Id | AttributeRole::Parent if changed.is_identified_by_name => {}
-            _ => return stored.global_id.is_some() && stored.global_id == changed.global_id,
-        }
-    }
-    shares_key
+/// An identity with only the texts that are set. An object that has no id yet may get any.
+fn with_texts_only(mut identity: ObjectIdentity) -> ObjectIdentity {
+    identity.attributes.retain(|attribute| {
+        let text = attribute.value.as_str().unwrap_or_default();
+        !text.is_empty() && (text != UNKNOWN || attribute.role != AttributeRole::Id)
+    });
+    identity
+}
+
+/// Whether a changed object may be a stored one.
+fn may_be_same(stored: &ObjectIdentity, changed: &ObjectIdentity) -> bool {
+    compare_objects(changed, stored).may_be_same()
+        || stored.kind == changed.kind && has_same_global_id(stored, changed)
 }
 
 /// Whether there are containers with a name, and other regions can have it too. A bucket has a region, but its global id
@@ -367,7 +357,7 @@ mod tests {
             IdentifyingAttribute::new("id".to_owned(), id.into(), AttributeRole::Id),
             IdentifyingAttribute::new("network_id".to_owned(), network.into(), AttributeRole::Parent),
         ];
-        identity
+        with_texts_only(identity)
     }
 
     #[test]
@@ -384,9 +374,9 @@ mod tests {
     #[test]
     fn a_new_object_is_a_stored_one_only_with_its_name_and_its_parent() {
         let stored = firewall("web", "1", "prod");
-        assert!(is_same(&stored, &firewall("web", UNKNOWN, "prod")));
+        assert!(may_be_same(&stored, &firewall("web", UNKNOWN, "prod")));
         for (name, network) in [("api", "prod"), ("web", "dev"), ("web", UNKNOWN)] {
-            assert!(!is_same(&stored, &firewall(name, UNKNOWN, network)), "{name} in {network}");
+            assert!(!may_be_same(&stored, &firewall(name, UNKNOWN, network)), "{name} in {network}");
         }
     }
 }

@@ -7,7 +7,7 @@ use super::destinations::Destination;
 use super::own_objects::OwnObjects;
 use super::places::{GuardedChange, LocatedTarget};
 use super::touched::TouchedObjects;
-use crate::approval::{GuardedPlace, PlaceInventory, Requirements};
+use crate::approval::{GuardedPlace, PlaceInventory, Requirements, Roots};
 use crate::assess::GuardContext;
 use crate::assess::comparison::updated_addresses;
 use crate::shared::steps::changes_state;
@@ -151,7 +151,7 @@ async fn use_by_guardian(
             return Ok(Some(format!("`{}`", update.step.label)));
         }
     }
-    let their_roots = guarded.target.place.roots(context.assessor.catalog.hints());
+    let their_roots = Roots::of(&guarded.target.place, context.assessor.catalog.hints());
     let is_on_route = located.objects.iter().any(|object| {
         located
             .roots
@@ -233,7 +233,7 @@ async fn has_objects_in(
             continue;
         }
         let place = guarded.target.place.clone();
-        let roots = place.roots(assessor.catalog.hints());
+        let roots = Roots::of(&place, assessor.catalog.hints());
         let is_of_project = guarded.target.label.is_some();
         let destination = Destination { place, is_of_project, is_new: false, is_unverified: false };
         let contents =

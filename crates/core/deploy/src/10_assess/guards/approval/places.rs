@@ -6,6 +6,7 @@ use super::own_updates;
 use super::touched::{TouchedObject, TouchedObjects, UsedTarget};
 use crate::approval::{
     GuardedPlace, PlaceInventory, RefusedChange, Requirements, Roots, SharedTargets, Sharers,
+    distinguishing_scope, leads_to,
 };
 use crate::assess::assessment::GuardFacts;
 use crate::assess::{Assessor, GuardContext};
@@ -147,7 +148,7 @@ async fn close_other_places(
                 continue;
             }
             if destination.is_unverified
-                && let Some(scope) = guarded.target.place.distinguishing_scope()
+                && let Some(scope) = distinguishing_scope(&guarded.target.place)
             {
                 if !guarded.is_whole(shared) {
                     let own = OwnObjects::of(context.assessor, guarded).await?;
@@ -229,7 +230,7 @@ async fn locate_targets<'a>(
             continue;
         }
         if let Some(destination) = destinations.of(target).await? {
-            let roots = destination.place.roots(context.assessor.catalog.hints());
+            let roots = Roots::of(&destination.place, context.assessor.catalog.hints());
             located_targets.push(LocatedTarget {
                 target,
                 objects,
@@ -255,7 +256,7 @@ pub(super) fn guarded_changes<'a>(
 ) -> Vec<GuardedChange<'a>> {
     let catalog = &*assessor.catalog;
     let guarded_roots: Vec<Roots<'_>> =
-        inventory.places.iter().map(|guarded| guarded.target.place.roots(catalog.hints())).collect();
+        inventory.places.iter().map(|guarded| Roots::of(&guarded.target.place, catalog.hints())).collect();
     let mut changes = Vec::new();
     for located in located_targets {
         let LocatedTarget { target, objects, destination, roots, has_open_root } = located;
@@ -285,7 +286,7 @@ pub(super) fn guarded_changes<'a>(
             };
             let reason = if destination.is_of_project && guarded.target.label.as_deref() == Some(label) {
                 is_at(first)
-            } else if destination.place.leads_to(&guarded.target.place, catalog) {
+            } else if leads_to(&destination.place, &guarded.target.place, catalog) {
                 if destination.place.is_open() { is_open() } else { is_at(first) }
             } else if let Some(object) = objects.iter().find(is_in_their_roots) {
                 is_at(object)

@@ -4,7 +4,7 @@
 use super::destinations::Destination;
 use super::places::{LocatedTarget, covered_changes, guarded_changes};
 use super::touched::TouchedObjects;
-use crate::approval::{Requirements, Sharers};
+use crate::approval::{Requirements, Roots, Sharers};
 use crate::assess::Assessor;
 use formwork_core_model::ProjectId;
 use formwork_services::error::ControlError;
@@ -39,7 +39,7 @@ impl Assessor {
                 let stored =
                     self.approvals.stack_target(target.label.as_str(), &rows, &inventory.targets).await?;
                 let Some(stored) = stored else { continue };
-                let roots = stored.place.roots(self.catalog.hints());
+                let roots = Roots::of(&stored.place, self.catalog.hints());
                 let destination = Destination {
                     is_of_project: stored.label.is_some(),
                     place: stored.place,

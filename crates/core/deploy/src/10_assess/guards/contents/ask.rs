@@ -2,16 +2,16 @@
 //!
 //! A *site* has those deletes, and the residents.
 
+use super::DeletionSite;
 use super::inventory::{Deletion, Lifetime, ObjectState};
 use super::judge::{self, Containment};
-use super::{DeletionSite, SameScope};
 use crate::assess::Assessor;
 use crate::describe::contents::DeletedContents;
 use crate::locate::places::Places;
 use crate::prepare::PreparedPlan;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::restore::RestoreRole;
-use formwork_core_model::{ActorId, Diagnostic, Json, Plan, Row, is_target_stack};
+use formwork_core_model::{ActorId, Diagnostic, Json, Plan, Row, Sameness, is_target_stack};
 use formwork_engine::{Endpoint, Transition};
 use formwork_plugin::{Fate, ManagedObject};
 use std::collections::BTreeSet;
@@ -80,8 +80,8 @@ impl Assessor {
                 }
             }
             Err(failure) => {
-                let is_at_stake = |(resident, scope): &(&ObjectState<'_>, SameScope)| {
-                    resident.remains() && *scope == SameScope::Yes
+                let is_at_stake = |(resident, scope): &(&ObjectState<'_>, Sameness)| {
+                    resident.remains() && *scope == Sameness::Same
                 };
                 let is_at_stake = site.residents.iter().any(is_at_stake);
                 facts.diagnostics.push(judge::unknown(&site.deletions, &failure.message, is_at_stake));

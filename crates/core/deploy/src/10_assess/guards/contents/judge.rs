@@ -1,13 +1,13 @@
 //! Decides which residents a plan would lose with the containers that it deletes, and words the errors and warnings. No
 //! I/O.
 
+use super::DeletionSite;
 use super::inventory::{Deletion, Lifetime, ObjectState};
-use super::{DeletionSite, SameScope};
 use crate::authorise::HIDDEN_RESOURCE;
 use crate::prepare::PreparedPlan;
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Plan, RowId,
-    StackId, Step,
+    Sameness, StackId, Step,
 };
 use formwork_engine_core::namespace_of;
 use formwork_plugin::Contents;
@@ -25,7 +25,7 @@ pub(super) struct Containment {
 pub(super) struct Loss<'a> {
     pub(super) deletion: &'a Deletion<'a>,
     pub(super) resident: &'a ObjectState<'a>,
-    pub(super) same_scope: SameScope,
+    pub(super) same_scope: Sameness,
     relation: &'a str,
 }
 
@@ -37,7 +37,7 @@ pub(super) fn losses<'a>(plan: &Plan, site: &DeletionSite<'a>, inside: &'a [Cont
         let deletion = site.deletions[*deletion];
         let (resident, same_scope) = site.residents[*resident];
         // A container that moves to another target is created there again, and its contents with it.
-        let is_moved = same_scope == SameScope::Unknown
+        let is_moved = same_scope == Sameness::Unknown
             && resident.native_id.is_none()
             && plan.steps.iter().any(|step| {
                 step.row == deletion.step.row
@@ -86,7 +86,7 @@ fn runs_after(plan: &Plan, later: &Step, earlier: &Step) -> bool {
 
 impl Loss<'_> {
     /// An error; only a warning if the two objects may be in different scopes, since nobody could then resolve it.
-    pub(super) fn diagnostic(&self, same_scope: SameScope, stacks: &BTreeMap<StackId, String>) -> Diagnostic {
+    pub(super) fn diagnostic(&self, same_scope: Sameness, stacks: &BTreeMap<StackId, String>) -> Diagnostic {
         let Self { deletion, resident, relation, .. } = *self;
         let step = deletion.step;
         let outer = &deletion.step.label;
@@ -95,7 +95,7 @@ impl Loss<'_> {
         let stack = if *resident.stack == step.stack { None } else { stacks.get(resident.stack) };
         let stack = stack.map(|name| format!(" of the stack `{name}`")).unwrap_or_default();
         let inner = format!("`{label}` ({}{id}){stack}", resident.type_name);
-        if same_scope != SameScope::Yes {
+        if same_scope != Sameness::Same {
             let message = format!(
                 "`{outer}` {relation} {inner} if the targets `{}` and `{}` lead to the same place, which their plugin \
                  does not report",
@@ -119,11 +119,11 @@ impl Loss<'_> {
     }
 
     /// Like [`diagnostic`](Self::diagnostic), but without naming the resource, which the caller may not see.
-    pub(super) fn concealed(&self, same_scope: SameScope) -> Diagnostic {
+    pub(super) fn concealed(&self, same_scope: Sameness) -> Diagnostic {
         let step = self.deletion.step;
         let outer = &self.deletion.step.label;
         let relation = self.relation;
-        if same_scope != SameScope::Yes {
+        if same_scope != Sameness::Same {
             let message =
                 format!("`{outer}` {relation} {HIDDEN_RESOURCE}, if their targets lead to the same place");
             return warning(step, ErrorCode::ContentsUnknown, message);

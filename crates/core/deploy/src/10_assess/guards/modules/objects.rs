@@ -1,9 +1,11 @@
 //! Represents the objects of plain resources and of groups in one form, and tests whether two records describe the same
 //! object. No I/O.
 
+use crate::shared::same_object::compare_objects;
 use formwork_core_model::group::{CallView, GroupChanges, InnerAction, RESOURCES};
 use formwork_core_model::{
-    Action, Json, Observation, Plan, Planned, Row, RowRef, Segment, StackId, Step, Stored, TargetName,
+    Action, Comparison, Json, Observation, Plan, Planned, Row, RowRef, Sameness, Segment, StackId, Step,
+    Stored, TargetName,
 };
 use formwork_plugin::{AttributeRole, IdentifyingAttribute, ObjectIdentity, ResourceProperties};
 use serde_json::Map;
@@ -76,42 +78,19 @@ impl ProviderObject<'_> {
         self.identity.is_link || self.identity.attributes.iter().any(is_shared_name)
     }
 
-    /// Whether no name, id or parent that both have tells the two apart.
-    pub(super) fn agrees_with(&self, other: &Self) -> bool {
-        self.identity.attributes.iter().all(|attribute| {
-            let Some(theirs) = other.value(&attribute.name) else { return true };
-            let is_equal = attribute.value == *theirs;
-            let may_be_equal = is_equal || attribute.value.is_null() || theirs.is_null();
-            match attribute.role {
-                AttributeRole::OwnName | AttributeRole::Name => may_be_equal,
-                // An unknown parent is a new one.
-                AttributeRole::Parent if self.identity.is_link => is_equal,
-                // Each link between the same parents has an id of its own.
-                _ => may_be_equal || self.identity.is_link || self.identity.is_identified_by_name,
-            }
-        })
-    }
-
-    /// Whether both have a globally unique id, and it is the same.
-    pub(super) fn has_same_global_id(&self, other: &Self) -> bool {
-        self.identity.global_id.is_some() && self.identity.global_id == other.identity.global_id
-    }
-
-    /// Whether both have an id that no other object anywhere can have, and it is the same.
-    pub(super) fn is_proven_same(&self, other: &Self) -> bool {
-        let is_proof = |attribute: &IdentifyingAttribute| {
-            attribute.role == AttributeRole::Id
-                && attribute.value.as_str().is_some_and(is_unique_id)
-                && other.value(&attribute.name) == Some(&attribute.value)
-        };
-        self.has_same_global_id(other) || self.identity.attributes.iter().any(is_proof)
+    /// Whether the two are one object; `None` if an attribute tells them apart.
+    pub(super) fn compare(&self, other: &Self) -> Option<Comparison> {
+        Some(compare_objects(&self.identity, &other.identity))
+            .filter(|found| found.proven() != Sameness::Different)
     }
 
     /// Whether both have a globally unique id, and those differ.
     pub(super) fn has_other_global_id(&self, other: &Self) -> bool {
-        self.identity.global_id.is_some()
-            && other.identity.global_id.is_some()
-            && !self.has_same_global_id(other)
+        self.identity
+            .global_id
+            .as_ref()
+            .zip(other.identity.global_id.as_ref())
+            .is_some_and(|(own, theirs)| own != theirs)
     }
 
     /// Its name in messages.
@@ -125,16 +104,6 @@ impl ProviderObject<'_> {
         let attribute = self.identity.attributes.iter().find(|attribute| attribute.name == name)?;
         Some(&attribute.value)
     }
-}
-
-/// Whether an id is random, or includes its account or server: a UUID, an ARN, a URL, or a path of Azure or Google Cloud.
-fn is_unique_id(id: &str) -> bool {
-    let is_uuid = id.split('-').map(str::len).eq([8, 4, 4, 4, 12])
-        && id.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit())
-        // Consul's built-in objects have ids such as this in every cluster.
-        && !id.starts_with("00000000-");
-    is_uuid
-        || ["arn:", "https://", "/subscriptions/", "projects/"].iter().any(|prefix| id.starts_with(prefix))
 }
 
 /// The objects that a row has. The echo of a group whose run failed lacks some, so its observation is preferred.
@@ -280,7 +249,9 @@ mod tests {
             ("shop", false),
         ] {
             let attributes = json!({ "id": id });
-            let found = compare("policy", [&attributes; 2], |one, other| other.is_proven_same(one));
+            let found = compare("policy", [&attributes; 2], |one, other| {
+                other.compare(one).is_some_and(|found| found.evidence == formwork_core_model::Evidence::Id)
+            });
             assert_eq!(found, expected, "{id}");
         }
     }
@@ -300,7 +271,7 @@ mod tests {
         ] {
             let is_same = compare(kind, [&one, &other], |first, second| {
                 let shares_key = first.keys().any(|key| second.keys().any(|theirs| theirs == key));
-                shares_key && first.agrees_with(second)
+                shares_key && first.compare(second).is_some()
             });
             assert_eq!(is_same, expected, "{one} {other}");
         }

@@ -10,19 +10,21 @@ use crate::assess::Assessor;
 use crate::authorise::{Clearance, HIDDEN_RESOURCE};
 use crate::locate::scopes::{Location, ScopeSource, Scopes};
 use crate::prepare::PreparedPlan;
+use crate::shared::same_object::has_same_global_id;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::target::CONFIG;
+use formwork_core_model::target_config::Config;
 use formwork_core_model::{
-    Action, ActorId, Catalog as _, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json,
-    Path, Plan, ProjectId, Row, RowRef, StackId, Step, TypeName, is_target_stack, target_stack,
+    Action, ActorId, Catalog as _, Comparison, Condition, DeletionPolicy, Diagnostic, DiagnosticCode,
+    ErrorCode, Evidence, Json, Path, Place, Plan, ProjectId, Row, RowRef, Sameness, StackId, Step, TypeName,
+    is_target_stack, target_stack, usual_spelling,
 };
-use formwork_engine::{Reach, Registry, addresses_differ};
+use formwork_engine::{Reach, Registry};
 use formwork_plugin::ResourcePlugin;
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
 use formwork_store_core::UseFilter;
-use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -38,20 +40,10 @@ struct Conflict<'t, 'a> {
     /// The object that the step deletes, creates or imports.
     affected: &'t ProviderObject<'a>,
     other: &'t ProviderObject<'a>,
-    relation: Relation,
-}
-
-/// The relation of the other object to the deleted one.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Relation {
-    Same,
-    /// It is new, and its name is not known yet.
-    MaybeSame,
-    Inside,
-    /// It stays, and the step creates an object of its name.
-    Overwritten,
-    /// It stays, and the step imports the same object.
-    Imported,
+    /// How the other object relates to that one. It may also be [inside](Evidence::Container) it.
+    comparison: Comparison,
+    /// Whether the step imports its object, which the other resource keeps.
+    is_import: bool,
 }
 
 impl Assessor {
@@ -199,19 +191,9 @@ impl Assessor {
                     }
                     continue;
                 }
-                // A conflict counts only if both objects are in the same account, cluster or directory.
-                let one = location(project, conflict.affected);
-                let other = location(project, conflict.other);
-                let is_one_place = conflict.affected.has_same_global_id(conflict.other)
-                    || conflict.is_between_roots()
-                    || scopes.coincide(one, other).await?
-                    || !scopes.differ(one, other).await? && conflict.is_configured_alike(plan, &targets);
-                // A bucket's name is unique only within a scope, which a new target does not have yet.
-                let is_one_place = is_one_place
-                    && (conflict.relation != Relation::Overwritten
-                        || conflict.affected.is_path()
-                        || scopes.coincide(one, other).await?);
-                if is_one_place {
+                if conflict.is_between_roots()
+                    || self.is_in_one_place(&conflict, plan, &targets, &mut scopes).await?
+                {
                     reported.insert(conflict.step.id);
                     found.push(conflict.diagnostic(&stack_names, is_hidden));
                 }
@@ -220,6 +202,42 @@ impl Assessor {
             found.extend(warnings.filter_map(|(id, clauses)| Some(names_warning(plan.step(id)?, &clauses))));
         }
         Ok(found)
+    }
+
+    /// Whether the objects of a conflict are in the same account, cluster or directory.
+    async fn is_in_one_place(
+        &self,
+        conflict: &Conflict<'_, '_>,
+        plan: &Plan,
+        targets: &[&Row],
+        scopes: &mut Scopes<'_>,
+    ) -> Result<bool, ControlError> {
+        let Conflict { affected, other, .. } = *conflict;
+        let hints = self.catalog.hints();
+        let type_name = format!("{}_{}", affected.identity.provider, affected.identity.kind);
+        let sides = [affected, other].map(|object| (location(&plan.project, object), None));
+        let stored = scopes.compare(sides, &type_name.as_str().into(), false).await?;
+        let has_one_scope = stored == Comparison::of(true, Evidence::Scope);
+        // A bucket's name is unique only within a scope, which a new target does not have yet.
+        if has_one_scope || conflict.overwrites() && !affected.is_path() {
+            return Ok(has_one_scope);
+        }
+        let [here, there] = [affected, other].map(|object| {
+            let place = Place::of(&target_of(object, plan, targets), hints);
+            if hints.is_global(&type_name) { place.of_global_object(None) } else { place }
+        });
+        // A relative path starts at the directory that its provider is given.
+        let has_other_directory = |key: &str| {
+            let [own, theirs] = [&here, &there].map(|place| {
+                let mut settings = place.with_nested().filter_map(|provider| provider.setting(key)?.text());
+                usual_spelling(settings.next().unwrap_or("."))
+            });
+            own != theirs
+        };
+        Ok(has_same_global_id(&affected.identity, &other.identity)
+            || stored.evidence != Evidence::Scope
+                && here.compare(&there, &|_, _| false).proven() != Sameness::Different
+                && !affected.identity.relative_to.as_deref().is_some_and(has_other_directory))
     }
 }
 
@@ -339,9 +357,9 @@ fn delete_conflicts<'t, 'a>(
                 && affected.has_same_name(other);
             if (other.owner.row != *row || meets_own || races)
                 && involves_group(other)
-                && affected.agrees_with(other)
+                && let Some(comparison) = affected.compare(other)
             {
-                all.push(Conflict { step, affected, other, relation: Relation::Same });
+                all.push(Conflict { step, affected, other, comparison, is_import: false });
             }
         }
         // An object that is removed may come back in another resource. One pair for each is enough.
@@ -354,10 +372,11 @@ fn delete_conflicts<'t, 'a>(
                 if may_succeed
                     && involves_group(other)
                     && !paired_rows.contains(&other.owner.row)
-                    && affected.agrees_with(other)
+                    && affected.compare(other).is_some()
                 {
                     paired_rows.insert(&other.owner.row);
-                    all.push(Conflict { step, affected, other, relation: Relation::MaybeSame });
+                    let comparison = Comparison::unknown(Evidence::Name);
+                    all.push(Conflict { step, affected, other, comparison, is_import: false });
                 }
             }
         }
@@ -365,7 +384,8 @@ fn delete_conflicts<'t, 'a>(
             identity.container_name.as_ref().and_then(|name| by_container.get(&(&identity.provider, name)));
         for other in inside.into_iter().flatten().copied() {
             if other.owner.row != *row && involves_group(other) {
-                all.push(Conflict { step, affected, other, relation: Relation::Inside });
+                let comparison = Comparison::of(true, Evidence::Container);
+                all.push(Conflict { step, affected, other, comparison, is_import: false });
             }
         }
     }
@@ -400,9 +420,9 @@ fn import_conflicts<'t, 'a>(plan: &'t Plan, objects: &'t [ProviderObject<'a>]) -
             };
             if has_object
                 && new.keys().any(|key| other.keys().any(|theirs| theirs == key))
-                && new.agrees_with(other)
+                && let Some(comparison) = new.compare(other)
             {
-                all.push(Conflict { step, affected: new, other, relation: Relation::Imported });
+                all.push(Conflict { step, affected: new, other, comparison, is_import: true });
             }
         }
     }
@@ -441,11 +461,13 @@ fn overwrite_conflicts<'t, 'a>(
             let involves_group = new.address().is_some() || other.address().is_some();
             if is_comparable && involves_group && other.owner.row != new.owner.row {
                 let step = plan.steps.iter().find(|step| step.row == new.owner.row);
-                all.extend(step.map(|step| Conflict {
+                let found = step.zip(new.compare(other));
+                all.extend(found.map(|(step, comparison)| Conflict {
                     step,
                     affected: new,
                     other,
-                    relation: Relation::Overwritten,
+                    comparison,
+                    is_import: false,
                 }));
             }
         }
@@ -454,31 +476,31 @@ fn overwrite_conflicts<'t, 'a>(
 }
 
 /// The properties of an object's target: as the plan leaves it for a new object, else as it is stored.
-fn target_of(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Json {
+fn target_of(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Config {
     let name = object.owner.target.as_str();
     let is_visible = |stack: &StackId| stack == object.owner.stack || is_target_stack(stack);
     let is_own_target =
         |step: &&Step| step.is_target() && step.label.as_str() == name && is_visible(&step.stack);
     let planned = if object.owner.is_new {
-        plan.steps.iter().filter(is_own_target).find_map(|step| Some(step.after.as_ref()?.masked()))
+        plan.steps.iter().filter(is_own_target).find_map(|step| step.after.as_ref().map(Config::planned))
     } else {
         None
     };
     let stored = targets.iter().find(|row| is_target_named(row, name) && is_visible(&row.stack));
-    let stored = stored.and_then(|row| Some(row.current.as_ref()?.sent.masked()));
-    planned.or(stored).unwrap_or_default()
-}
-
-/// The configurations of the providers in an object's target.
-fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Json> {
-    let properties = target_of(object, plan, targets);
-    match properties[CONFIG]["Targets"].as_object() {
-        Some(all) => all.values().map(|target| target["Config"].clone()).collect(),
-        None => vec![properties[CONFIG].clone()],
-    }
+    let stored = stored.and_then(|row| Some(Config::stored(&row.current.as_ref()?.sent)));
+    planned.or(stored).unwrap_or_else(|| Config::sent(Json::Null))
 }
 
 impl Conflict<'_, '_> {
+    fn is_inside(&self) -> bool {
+        self.comparison.evidence == Evidence::Container
+    }
+
+    /// Whether the step creates an object with the name of the other, which stays.
+    fn overwrites(&self) -> bool {
+        self.affected.owner.is_new && !self.is_import
+    }
+
     fn is_between_roots(&self) -> bool {
         let [one, other] = [self.affected.owner, self.other.owner];
         one.is_root && other.is_root && one.row != other.row
@@ -486,33 +508,32 @@ impl Conflict<'_, '_> {
 
     /// Whether the objects are in two roots, and no id shows that they are one.
     fn is_unproven_between_roots(&self) -> bool {
-        self.is_between_roots()
-            && (self.relation == Relation::Inside || !self.affected.is_proven_same(self.other))
+        self.is_between_roots() && self.comparison.evidence != Evidence::Id
     }
 
     /// Whether the names are known to be equal, and neither an id nor the source says that the objects are two.
     fn deserves_warning(&self, plan: &Plan, targets: &[&Row]) -> bool {
         // A root without a directory works in a copy of its own.
         let directories_differ = |key: &str| {
-            let [one, other] = [self.affected, self.other].map(|object| target_of(object, plan, targets));
-            one[CONFIG][key].is_null() || one[CONFIG][key] != other[CONFIG][key]
+            let [one, other] = [self.affected, self.other]
+                .map(|object| target_of(object, plan, targets).text(&[CONFIG, key]));
+            one.is_none() || one != other
         };
         let are_two = self.step.metadata.is_distinct()
-            || self.relation != Relation::Inside && self.affected.has_other_global_id(self.other)
+            || !self.is_inside() && self.affected.has_other_global_id(self.other)
             || self.affected.identity.relative_to.as_deref().is_some_and(directories_differ);
-        self.relation != Relation::MaybeSame && !are_two
+        self.comparison.sameness != Sameness::Unknown && !are_two
     }
 
     /// The clause of a warning about equal names in two roots. With `is_hidden`, it does not name the other one.
     fn equal_names(&self, stack_names: &BTreeMap<StackId, String>, is_hidden: bool) -> String {
-        let Self { affected, other, relation, .. } = self;
+        let Self { affected, other, .. } = self;
         let owner = match stack_names.get(other.owner.stack) {
             _ if is_hidden => HIDDEN_RESOURCE.to_owned(),
             Some(stack) => format!("{} of the stack `{stack}`", other.description()),
             None => other.description(),
         };
-        let link =
-            if *relation == Relation::Inside { "the name of the container of" } else { "the same name as" };
+        let link = if self.is_inside() { "the name of the container of" } else { "the same name as" };
         format!("{} has {link} {owner}", affected.description())
     }
 
@@ -525,31 +546,14 @@ impl Conflict<'_, '_> {
         let is_distinct = step.is_some()
             || reach.includes(other.stack) && row.is_some_and(|row| row.declared_metadata().is_distinct());
         let mut policies = stored_policy.into_iter().chain(step.map(|step| step.deletion_policy));
-        self.relation != Relation::Inside
-            && is_distinct
-            && policies.all(|policy| policy == DeletionPolicy::Delete)
-    }
-
-    /// Whether the two objects' targets configure no differing addresses. It decides where their scopes do not.
-    fn is_configured_alike(&self, plan: &Plan, targets: &[&Row]) -> bool {
-        let [first, second] = [self.affected, self.other].map(|object| configs(object, plan, targets));
-        let differ = |one: &Json, other: &Json| {
-            let directories_differ = |key: &str| {
-                let directory = |config: &Json| json!({ "in": config[key].as_str().unwrap_or(".") });
-                addresses_differ(&directory(one), &directory(other), false)
-            };
-            addresses_differ(one, other, true)
-                || self.affected.identity.relative_to.as_deref().is_some_and(directories_differ)
-        };
-        (self.relation == Relation::Inside || self.affected.full_kind() == self.other.full_kind())
-            && first.iter().all(|one| second.iter().all(|other| !differ(one, other)))
+        !self.is_inside() && is_distinct && policies.all(|policy| policy == DeletionPolicy::Delete)
     }
 
     /// The error for this conflict, with a hint for its case. With `is_hidden`, it does not name the other resource.
     fn diagnostic(&self, stack_names: &BTreeMap<StackId, String>, is_hidden: bool) -> Diagnostic {
-        let Self { step, affected, other, relation } = self;
+        let Self { step, affected, other, .. } = self;
         let is_same_row = other.owner.row == affected.owner.row;
-        let is_sibling = is_same_row && (step.action == Action::Update || *relation == Relation::Imported);
+        let is_sibling = is_same_row && (step.action == Action::Update || self.is_import);
         let label = affected.owner.label;
         let owner = match stack_names.get(other.owner.stack) {
             _ if is_hidden => HIDDEN_RESOURCE.to_owned(),
@@ -574,9 +578,9 @@ impl Conflict<'_, '_> {
                 other.owner.label
             )
         };
-        if matches!(relation, Relation::Overwritten | Relation::Imported) {
+        if affected.owner.is_new {
             let object = affected.description();
-            let (message, hint) = if *relation == Relation::Imported {
+            let (message, hint) = if self.is_import {
                 (
                     format!("Cannot import {object}: {owner} has the same object"),
                     "move it with `formwork state mv`",
@@ -596,7 +600,7 @@ impl Conflict<'_, '_> {
             .at_step(step)
             .hint(or_distinct(hint));
         }
-        if *relation == Relation::Inside {
+        if self.is_inside() {
             let hint = format!("keep {}, or first move or remove its contents", affected.description());
             return refusal(ErrorCode::DeclaredContents, &format!("it contains {owner}"), hint);
         }
@@ -628,11 +632,10 @@ impl Conflict<'_, '_> {
             );
             ("also has", hint)
         };
-        let object = match relation {
-            Relation::MaybeSame => "an object that may be the same, since its name is not known yet",
-            Relation::Same | Relation::Inside | Relation::Overwritten | Relation::Imported => {
-                "the same object"
-            }
+        let object = if self.comparison.sameness == Sameness::Unknown {
+            "an object that may be the same, since its name is not known yet"
+        } else {
+            "the same object"
         };
         refusal(ErrorCode::SharedObject, &format!("{owner} {verb} {object}"), or_distinct(&hint))
     }

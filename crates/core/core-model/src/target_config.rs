@@ -1,10 +1,11 @@
 //! The properties of a target in one form, whether they are stored, planned or sent in a request.
 //!
-//! The checks of a target's access to the server's machine use it to compare a new configuration with the stored one.
+//! [Places](crate::Place) are described by it, and the checks of a target's access to the server's machine use it to
+//! compare a new configuration with the stored one.
 
-use formwork_core_model::setting_names::is_harmless_in_targets;
-use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
-use formwork_core_model::{
+use crate::setting_names::is_harmless_in_targets;
+use crate::target::{CONFIG, PLUGIN_NAMESPACE};
+use crate::{
     Digest, InstanceKey, Json, Planned, PlannedLeaf, Segment, Stored, StoredLeaf, Tree, digest_of, same,
 };
 use std::collections::BTreeSet;
@@ -54,14 +55,19 @@ impl Config {
 
     /// Converts properties from a plan, in which a value may be secret or not known yet.
     pub fn planned(properties: &Planned) -> Self {
-        let Ok(value) = properties.try_map::<Opaque, Infallible>(&mut |_, leaf| {
-            Ok(Some(Tree::Leaf(match leaf {
+        Self::converted(properties, |leaf| {
+            Tree::Leaf(match leaf {
                 PlannedLeaf::Unknown { secret: false, .. } => Opaque::Unknown,
                 // Such a secret is fetched from its provider at each use, so it could change after a check in the run.
                 PlannedLeaf::Unknown { secret: true, .. } => Opaque::Secret(None),
                 PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) => Opaque::Secret(Some(*digest)),
-            })))
-        });
+            })
+        })
+    }
+
+    /// Properties in any form, with `convert` for each value that is not plain.
+    pub fn converted<L: Clone>(properties: &Tree<L>, convert: impl Fn(&L) -> Tree<Opaque>) -> Self {
+        let Ok(value) = properties.try_map::<Opaque, Infallible>(&mut |_, leaf| Ok(Some(convert(leaf))));
         Self(value.unwrap_or_default())
     }
 
@@ -85,7 +91,7 @@ impl Config {
     }
 
     /// Whether the value at some keys is certainly the same as in `before`.
-    pub(crate) fn matches_at(&self, keys: &[&str], before: &Self, key: &InstanceKey) -> bool {
+    pub fn matches_at(&self, keys: &[&str], before: &Self, key: &InstanceKey) -> bool {
         matches(&self.at(keys), &before.at(keys), false, key) == Some(true)
     }
 
