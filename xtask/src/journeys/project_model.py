@@ -263,9 +263,9 @@ class Project:
             self.add_output_and_consumer,
             self.change_content,
             self.change_output,
-            self.remove_output,
+            # Alone, a stack cannot delete the file behind an output that it removes while another has looked that up.
+            self.dice.choice([self.remove_output, self.delete_file]),
             self.replace_file,
-            self.delete_file,
             self.move_file,
         ]
         return [edit.__name__ for edit in self.dice.sample(edits, self.dice.randint(2, 5)) if edit()]

@@ -285,6 +285,17 @@ fn need(command: &Command) -> Need {
     }
 }
 
+/// Whether a command reads or changes live objects.
+fn reaches_objects(command: &Static) -> bool {
+    use Static::{
+        Apply, ApplyPlan, CreateFormation, DeleteFormation, Destroy, Discover, Drift, Export, Extract,
+        PlanFormation, Rollback, Rotate, Sync, UpdateFormation,
+    };
+    matches!(command, Apply(_) | Destroy(_) | Rollback(_) | Rotate(_) | Drift(_) | Sync(_) | Discover(_))
+        || matches!(command, Extract(_) | Export(_) | ApplyPlan(_) | PlanFormation(_))
+        || matches!(command, CreateFormation(_) | UpdateFormation(_) | DeleteFormation(_))
+}
+
 /// Runs a command that needs a session.
 #[allow(clippy::too_many_lines, reason = "one line for each command")]
 async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandError> {
@@ -293,6 +304,9 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Command::Routed(call) => return routed::run(session, call).await,
         Command::Static(command) => command,
     };
+    if reaches_objects(&command) {
+        session.check_profile()?;
+    }
     // Connecting resumes interrupted operations, which may have completed this very destroy.
     if let Static::Destroy(arguments) = &command
         && let Some(name) = stacks::already_destroyed(session, arguments).await?

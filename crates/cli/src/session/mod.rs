@@ -101,6 +101,11 @@ impl Session {
         refusal.map_or(Ok(()), |refusal| Err(refusal.into()))
     }
 
+    /// Fails if the local server would reach a cloud with another profile than this shell's.
+    pub(crate) fn check_profile(&self) -> Result<(), SessionError> {
+        self.inner.check_profile()
+    }
+
     /// Says why a plugin is not started, if it differs from the lock.
     pub(crate) fn note_unlocked_plugin(&self) {
         self.inner.note_unlocked_plugin(&context());

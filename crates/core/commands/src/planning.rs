@@ -30,6 +30,7 @@ pub(crate) fn request_from_rows<'a>(
         rows,
         known: &NO_STACKS,
         going: &NO_ROWS,
+        released: &NO_ROWS,
         moves: &NO_MOVES,
         observations: &NO_OBSERVATIONS,
         imports: &NO_IMPORTS,

@@ -27,7 +27,8 @@ pub struct Owner {
 
 impl Owner {
     fn of_formation(record: &FormationRecord) -> Self {
-        Self { project: None, environment: record.doc.environment.as_ref().map(ToString::to_string) }
+        let environment = record.doc.environment.as_ref().map(ToString::to_string);
+        Self { project: record.doc.source_project.clone(), environment }
     }
 
     fn is_other_project(&self, selection: &EnvironmentSelection) -> bool {
@@ -98,6 +99,7 @@ pub fn covers_formation(
     let Some(selection) = principal.via.selection.as_deref() else { return Ok(true) };
     if is_named(selection, in_query, &formation.doc.name) {
         check_formation_environment(principal, formation)?;
+        return Ok(Owner::of_formation(formation).other_environment(selection).is_none());
     }
     Ok(Owner::of_formation(formation).is_in(selection))
 }

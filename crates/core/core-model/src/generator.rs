@@ -64,6 +64,12 @@ impl Object {
 }
 
 impl Row {
+    /// Whether it is a generator whose value stays in the state when its resource is removed.
+    pub fn is_retained_generator(&self) -> bool {
+        let is_retained = |object: &Object| object.deletion_policy == crate::DeletionPolicy::Retain;
+        is_generator(&self.type_name) && self.current.as_ref().is_some_and(is_retained)
+    }
+
     /// Whether it was sent a secret of another row, as a whole value or, possibly, in one of its [texts](Metadata::texts_slot).
     pub fn takes_secret_of(&self, source: &RowId) -> bool {
         let Some(object) = &self.current else { return false };

@@ -201,6 +201,7 @@ fn time(case: &Case, runs: u32) -> (Duration, Plan) {
         rows: &case.rows,
         known: &BTreeMap::new(),
         going: &BTreeSet::new(),
+        released: &BTreeSet::new(),
         moves: &formwork_planner::MoveFacts::default(),
         observations: &case.observations,
         imports: &BTreeMap::new(),

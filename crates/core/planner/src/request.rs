@@ -23,6 +23,8 @@ pub struct PlanRequest<'a> {
     /// Rows to remove even if their stacks keep undeclared rows, such as the dependents of a deleted
     /// resource.
     pub going: &'a BTreeSet<RowId>,
+    /// Rows that only leave the state because the request gives them up. Unlike retained ones, they keep nothing that they use.
+    pub released: &'a BTreeSet<RowId>,
     /// Which rows may move to another stack or target.
     pub moves: &'a MoveFacts,
     /// The results of reading the rows' objects.

@@ -19,7 +19,6 @@ use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
-use formwork_services::request::environment::EnvironmentName;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -80,13 +79,36 @@ impl Proposal {
 pub(crate) enum Request {
     PlanFile(String),
     Destroy(SavedDestroy),
-    Move { source: String, destination: String, origin: Origin },
-    Forget { resources: Vec<String>, origin: Origin },
+    Move {
+        source: String,
+        destination: String,
+        origin: Origin,
+    },
+    Forget {
+        resources: Vec<String>,
+        origin: Origin,
+    },
     RollBack(SavedRollBack),
-    Rotate { generator: String, is_scheduled: bool, force: bool, origin: Origin },
-    SavedPlan { name: Option<String>, inputs: Json },
-    DeleteFormation { id: StackId, take_over: bool, environment: Option<EnvironmentName> },
-    Lift { stack: String, from: Requirement, to: Option<Requirement> },
+    Rotate {
+        generator: String,
+        is_scheduled: bool,
+        force: bool,
+        origin: Origin,
+    },
+    SavedPlan {
+        name: Option<String>,
+        inputs: Json,
+    },
+    DeleteFormation {
+        id: StackId,
+        #[serde(flatten)]
+        origin: Origin,
+    },
+    Lift {
+        stack: String,
+        from: Requirement,
+        to: Option<Requirement>,
+    },
 }
 
 /// A [`RollBack`] in its stored form.
@@ -220,8 +242,7 @@ impl Reviews {
             Proposal::Deploy { plan, name } => return self.propose_deploy(principal, plan, name).await,
             Proposal::DeleteFormation { id, options } => {
                 let shown = self.formations.show_deletion(principal, &id, &options, Intent::Review).await?;
-                let RequestOptions { take_over, environment, .. } = options;
-                let request = Request::DeleteFormation { id: id.clone(), take_over, environment };
+                let request = Request::DeleteFormation { id: id.clone(), origin: Origin::of(&options) };
                 return Ok(Proposed {
                     planned: shown.into(),
                     request,
@@ -358,10 +379,8 @@ impl Reviews {
                     .apply_plan_with(principal, hash, name.as_deref(), &options, Some(inputs))
                     .await?;
             }
-            Request::DeleteFormation { id, take_over, environment } => {
-                self.formations
-                    .delete(principal, &id, &RequestOptions { take_over, environment, ..options })
-                    .await?;
+            Request::DeleteFormation { id, origin } => {
+                self.formations.delete(principal, &id, &origin.restored(options)).await?;
             }
             Request::Lift { stack, from, to } => {
                 self.lift(principal, record.clone(), &stack, from, to, options.dry_run).await?;

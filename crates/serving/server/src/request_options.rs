@@ -18,7 +18,13 @@ pub(crate) const UNKNOWN_OUTCOMES: Parameter = Parameter {
 pub(crate) const SOURCE_PROJECT: Parameter = Parameter {
     name: "source_project",
     kind: "string",
-    doc: "The id in the caller's `formwork.json`. A stack that another such project owns is not reconciled or destroyed. The forma's member `SourceFile` may name its file.",
+    doc: "The id in the caller's `formwork.json`. A stack that another such project owns is not reconciled or destroyed, nor is such a formation. Empty for a caller without an id, which may not delete there. The forma's member `SourceFile` may name its file.",
+};
+
+pub(crate) const SOURCE_MOVED: Parameter = Parameter {
+    name: "source_moved",
+    kind: "boolean",
+    doc: "Whether the caller has found that the files in a refusal's `earlier_files` no longer declare their stacks.",
 };
 
 pub(crate) const SOURCE_ENVIRONMENT: Parameter = Parameter {
@@ -70,7 +76,11 @@ pub(crate) fn of_forma(query: &Query, forma: Option<&Json>) -> Result<RequestOpt
             .text(REFRESH_RESOURCES.name)
             .map(|ids| ids.split(',').map(str::to_owned).collect())
             .unwrap_or_default(),
-        source: RequestSource::new(project, file)?,
+        source: RequestSource {
+            lacks_id: query.text_or_empty(SOURCE_PROJECT.name) == Some(""),
+            has_moved: query.flag(SOURCE_MOVED.name, false)?,
+            ..RequestSource::new(project, file)?
+        },
         environment: query.text(SOURCE_ENVIRONMENT.name).map(EnvironmentName::new).transpose()?,
         emergency: emergency(query)?,
         project_rules: query.project_rules.clone(),

@@ -92,6 +92,7 @@ impl World {
             rows,
             known: &BTreeMap::new(),
             going: &BTreeSet::new(),
+            released: &BTreeSet::new(),
             moves: &formwork_planner::MoveFacts::default(),
             observations: &observations,
             imports: &BTreeMap::new(),

@@ -74,7 +74,7 @@ use formwork_client::lookups::Lookups;
 use formwork_client::project::id::Source;
 use formwork_client::session::Planned;
 use formwork_forma::wire::{self, Places};
-use options::RequestOptions;
+use options::{RequestOptions, RequestSource};
 use refresh::RefreshOption;
 use serde_json::Value;
 use std::path::Path;
@@ -331,7 +331,7 @@ fn apply_workflow<'a>(
         yes: arguments.yes,
         options: RequestOptions {
             decisions: &arguments.decisions,
-            source,
+            source: RequestSource::new(source, Some(&arguments.forma)),
             take_over: arguments.take_over,
             refresh,
             restores: arguments.restores(),
@@ -392,7 +392,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         yes: arguments.yes,
         options: RequestOptions {
             decisions: &arguments.decisions,
-            source: Source::default(),
+            source: RequestSource::default(),
             take_over: arguments.take_over,
             refresh: RefreshOption::default(),
             restores: false,
@@ -499,6 +499,11 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         }
         None => None,
     };
+    let source = match &input.file {
+        Some(file) => Source::of_file(file)?,
+        None if input.all.is_given() => all::source()?,
+        None => Source::of_working_directory()?,
+    };
     let work = PlanWorkflow {
         verb: "destroy",
         question: "Destroy these resources?",
@@ -510,11 +515,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         yes: arguments.yes,
         options: RequestOptions {
             decisions: &arguments.decisions,
-            source: match &input.file {
-                Some(file) => Source::of_file(file)?,
-                None if input.all.is_given() => all::source()?,
-                None => Source::of_working_directory()?,
-            },
+            source: RequestSource::new(source, Some(input)),
             take_over: arguments.take_over,
             refresh: RefreshOption::default(),
             restores: false,

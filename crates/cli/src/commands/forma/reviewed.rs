@@ -50,17 +50,29 @@ impl PlanWorkflow<'_> {
         let decisions = self.options.decisions;
         let outcomes = unknown_outcomes(&decisions.adopt, &decisions.discard, "LABEL=ID")?;
         let outcomes = outcomes.map(|outcomes| outcomes.to_string());
-        let mut query = self.options.query();
-        query.push((COMPARE, "true"));
-        query.extend(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));
-        if self.simulate {
-            query.push(("simulate", "true"));
-        }
-        let query = session.in_environment(&query);
         let path = format!("/reviews/{}/apply", Client::segment(&id.id));
-        let send =
-            async || send_request(session, HttpMethod::Post, &path, &query, Some(&body), sources).await;
-        let response = lock_wait::retry(session, lock_wait::NEVER, send).await.map_err(explain_old_server)?;
+        let send = async || {
+            let mut query = self.options.query();
+            query.push((COMPARE, "true"));
+            query.extend(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));
+            if self.simulate {
+                query.push(("simulate", "true"));
+            }
+            send_request(
+                session,
+                HttpMethod::Post,
+                &path,
+                &session.in_environment(&query),
+                Some(&body),
+                sources,
+            )
+            .await
+        };
+        let mut response = lock_wait::retry(session, lock_wait::NEVER, send).await;
+        if response.as_ref().is_err_and(|error| self.options.source.finds_moved(error)) {
+            response = lock_wait::retry(session, lock_wait::NEVER, send).await;
+        }
+        let response = response.map_err(explain_old_server)?;
         if !self.simulate {
             return review::follow_applied(session, id, &response).await;
         }

@@ -1,6 +1,6 @@
 //! `rollback`: plans and applies a stack's return to an earlier state.
 
-use super::options::RequestOptions;
+use super::options::{RequestOptions, RequestSource};
 use super::refresh::RefreshOption;
 use super::work::{PlanWorkflow, Route, StateEdit};
 use crate::args::{Layout, Rollback};
@@ -46,7 +46,7 @@ pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<
         yes: approval.yes,
         options: RequestOptions {
             decisions: &arguments.decisions,
-            source: Source::of_working_directory()?,
+            source: RequestSource::new(Source::of_working_directory()?, None),
             take_over: approval.take_over,
             refresh: RefreshOption::default(),
             restores: false,

@@ -1,6 +1,6 @@
 //! `rotate`: makes a generator produce a new random value, and applies the resulting plan.
 
-use super::options::RequestOptions;
+use super::options::{RequestOptions, RequestSource};
 use super::refresh::RefreshOption;
 use super::work::{PlanWorkflow, Route, StateEdit};
 use crate::args::{FormaDecisions, Layout, Rotate};
@@ -31,7 +31,7 @@ pub(crate) async fn rotate(session: &Session, arguments: &Rotate) -> Result<Exit
         yes: approval.yes,
         options: RequestOptions {
             decisions: &decisions,
-            source: Source::of_working_directory()?,
+            source: RequestSource::new(Source::of_working_directory()?, None),
             take_over: approval.take_over,
             refresh: RefreshOption::default(),
             restores: false,

@@ -1,6 +1,6 @@
 //! Checks or starts a saved plan, without showing it or following its operation.
 
-use super::options::RequestOptions;
+use super::options::{RequestOptions, RequestSource};
 use super::refresh::RefreshOption;
 use super::template::FormationChange;
 use super::{plan_scope, template_plan};
@@ -10,7 +10,6 @@ use crate::error::CommandError;
 use crate::session::Session;
 use formwork_api::{FormaCommand, FormaCommandKind, HttpMethod};
 use formwork_client::forma::request;
-use formwork_client::project::id::Source;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::sync::Arc;
@@ -30,7 +29,7 @@ pub(in crate::commands) async fn send(
         let change = FormationChange::of_saved(saved);
         let options = RequestOptions {
             decisions: &FormaDecisions::default(),
-            source: Source::default(),
+            source: RequestSource::default(),
             take_over: false,
             refresh: RefreshOption::default(),
             restores: false,

@@ -2,7 +2,7 @@
 //!
 //! The *state* is Formwork's record of the resources that it manages. These commands change no live object.
 
-use super::options::RequestOptions;
+use super::options::{RequestOptions, RequestSource};
 use super::refresh::RefreshOption;
 use super::work::{PlanWorkflow, Route, StateEdit};
 use crate::args::{Consumer, State, StateApproval, StateScope};
@@ -243,7 +243,7 @@ async fn edit_state(
         yes: approval.yes,
         options: RequestOptions {
             decisions: &crate::args::FormaDecisions::default(),
-            source: Source::of_working_directory()?,
+            source: RequestSource::new(Source::of_working_directory()?, None),
             take_over: approval.take_over,
             refresh: RefreshOption::default(),
             restores: false,

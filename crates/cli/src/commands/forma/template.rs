@@ -1,7 +1,7 @@
 //! `plan`, `apply` and `destroy` for a template. Responses of the formation routes are converted to a forma's format,
 //! so that [`PlanWorkflow`] shows, confirms and follows both in the same way.
 
-use super::options::RequestOptions;
+use super::options::{RequestOptions, RequestSource};
 use super::refresh::RefreshOption;
 use super::template_plan::{self, SavedPlan};
 use super::template_safeguards::DeclaredResources;
@@ -14,6 +14,7 @@ use crate::commands::deploy::unknown_outcomes;
 use crate::commands::formation_name::{self, StoredFormation};
 use crate::commands::request::{Body, required_template};
 use crate::commands::{review, rules, template_values};
+use crate::context::context;
 use crate::error::{CommandError, SourceText};
 use crate::exit::Exit;
 use crate::session::Session;
@@ -175,7 +176,7 @@ async fn run_apply(
         yes: arguments.yes,
         options: RequestOptions {
             decisions: &arguments.decisions,
-            source: Source::default(),
+            source: source_of(arguments.forma.file.as_deref())?,
             take_over: arguments.take_over,
             refresh: RefreshOption::of(session, arguments)?.with_forced(arguments),
             restores: false,
@@ -215,7 +216,7 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         yes: arguments.yes,
         options: RequestOptions {
             decisions: &arguments.decisions,
-            source: Source::default(),
+            source: source_of(arguments.forma.file.as_deref())?,
             take_over: arguments.take_over,
             refresh: RefreshOption::default(),
             restores: false,
@@ -230,6 +231,16 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         async || Box::pin(work.run(session, request(FormaCommandKind::Destroy, None), Arc::default())).await;
     let exit = lock_wait::retry(session, if arguments.yes { OUTDATED } else { NEVER }, attempt).await?;
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })
+}
+
+/// The source of a command for a formation. A template needs no `PklProject`, so any `formwork.json` gives it an id.
+fn source_of(template: Option<&Path>) -> Result<RequestSource<'static>, CommandError> {
+    let project = context().project()?.map(|project| project.id().to_owned());
+    let file = match template {
+        Some(template) => Some(template.display().to_string()),
+        None => Source::of_working_directory()?.file,
+    };
+    Ok(RequestSource::new(Source { project, file }, None))
 }
 
 impl FormationChange {
@@ -359,14 +370,13 @@ impl FormationChange {
         let adopt = options.decisions.adopt.join(",");
         let discard = options.decisions.discard.join(",");
         let mut query = session.in_environment(&[NO_WAIT]);
-        // A new formation has nothing to take over, and a saved plan already records whether it may.
-        let takes_options = match &self.action {
-            Action::Deploy(deploy) => deploy.existing.is_some(),
-            Action::Delete(..) => true,
-            Action::ApplySaved(_) => false,
-        };
-        if takes_options {
-            query.extend(options.query());
+        // A new formation has nothing to take over, and a saved plan already has its options.
+        match &self.action {
+            Action::Deploy(deploy) if deploy.existing.is_none() => {
+                query.extend(options.query().into_iter().filter(|(name, _)| *name == "source_project"));
+            }
+            Action::Deploy(_) | Action::Delete(..) => query.extend(options.query()),
+            Action::ApplySaved(_) => {}
         }
         let (method, path, body) = match &self.action {
             Action::Delete(id, _) => {

@@ -691,6 +691,7 @@ impl PlanWorkflow<'_> {
             let send = async || Box::pin(self.send(session, request, parked, sources)).await;
             let response = match lock_wait::retry(session, replans, send).await {
                 Err(error) if self.options.refresh.falls_back(&error) => continue,
+                Err(error) if self.options.source.finds_moved(&error) => continue,
                 response => response?,
             };
             // A preview reports a lock among its refusals, and may show the holder's unfinished work.

@@ -149,6 +149,7 @@ impl JobContext<'_> {
     ) -> Result<PathBuf, CommandError> {
         let file = project::source(self.root, &source.file)?;
         check_variable_types(&file, source)?;
+        session.check_profile()?;
         session.require_locked_plugins().await?;
         let targets = Get {
             path: "/targets".to_owned(),

@@ -1,6 +1,6 @@
 //! Deleting or replacing a PostgreSQL database that holds managed tables, and renaming those.
 
-use crate::common::{Home, Ran};
+use crate::common::{Home, Ran, finish, wait_for};
 use crate::plugins::real::install;
 use formwork_rig::TestPostgres;
 
@@ -60,9 +60,10 @@ fn a_database_is_not_deleted_with_a_retained_or_protected_table_in_it() {
     let destroy = || project.home.run(&["destroy", "shop.pkl", "--yes"]);
     project.apply("shop", &[DATABASE, &table(BY_REFERENCE, "\"public\"", "retain = true")], &[]).ok();
     project.server.execute("contained", "INSERT INTO orders VALUES (1)");
+    project.apply("shop", &[DATABASE, &table(BY_NAME, "\"public\"", "retain = true")], &[]).ok();
     assert_rejected(destroy(), "retained");
 
-    // The table moves to another stack, which names the database without a reference.
+    // The table moves to another stack.
     project.home.run(&["state", "rm", "orders", "--yes"]).ok();
     project.apply("shop", &[DATABASE], &[]).ok();
     let import = "importId = \"contained/public/orders\"";
@@ -76,6 +77,55 @@ fn a_database_is_not_deleted_with_a_retained_or_protected_table_in_it() {
     project.home.run(&["state", "rm", "orders", "--yes"]).ok();
     let stderr = destroy().ok().stderr;
     assert!(stderr.contains("`db` also deletes 1 unmanaged object: table `public.orders`"), "{stderr}");
+}
+
+#[test]
+fn a_destroy_keeps_the_database_that_a_retained_table_refers_to() {
+    let Some(project) = Project::new() else { return };
+    project.apply("shop", &[DATABASE, &table(BY_REFERENCE, "\"public\"", "retain = true")], &[]).ok();
+    project.server.execute("contained", "INSERT INTO orders VALUES (1)");
+    let stderr = project.home.run(&["destroy", "shop.pkl", "--yes"]).ok().stderr;
+    assert!(stderr.contains("`db` is kept, because `orders` stays and uses it"), "{stderr}");
+    assert_eq!(project.rows("public"), "1");
+}
+
+#[test]
+fn a_rollback_keeps_a_new_database_only_if_it_has_gained_a_table() {
+    let Some(Project { home, server }) = Project::new() else { return };
+    let template = format!(
+        "resources:
+  T: {{ type: target, properties: {{ namespace: POSTGRES, config: {{ Host: {}, User: postgres }} }} }}
+  Used: {{ type: POSTGRES::Server::Database, target: T, properties: {{ name: used }} }}
+  Unused: {{ type: POSTGRES::Server::Database, target: T, properties: {{ name: unused }} }}
+  Own:
+    type: POSTGRES::Database::Table
+    target: T
+    properties: {{ database: {{ ref: Unused }}, schema: public, name: own, columns: [{{ name: id, type: integer }}] }}
+  Late: {{ type: POSTGRES::Server::Role, target: T, depends_on: [Used, Own], properties: {{ name: late }} }}
+",
+        server.directory().display()
+    );
+    home.write("shop.yaml", template);
+    let has = |rows: &str| server.ask("postgres", &format!("SELECT count(*)::text FROM {rows}")) != "0";
+    // The create of the role waits for this transaction, and fails when that commits.
+    let holding = "BEGIN; CREATE ROLE late; DO $$ BEGIN FOR i IN 1..1200 LOOP \
+                   EXIT WHEN EXISTS (SELECT FROM pg_roles WHERE rolname = 'go'); PERFORM pg_sleep(0.05); END LOOP; END $$; COMMIT";
+    let failed = std::thread::scope(|scope| {
+        scope.spawn(|| server.execute("postgres", holding));
+        wait_for("the transaction", || has("pg_stat_activity WHERE wait_event = 'PgSleep'"));
+        let apply =
+            home.command(&["apply", "shop.yaml", "--stack", "shop", "--yes"]).spawn().expect("it starts");
+        wait_for("the database", || has("pg_database WHERE datname = 'used'"));
+        server.execute("used", "CREATE TABLE theirs (id integer)");
+        server.execute("postgres", "CREATE ROLE go");
+        finish(apply).exits(1).shown()
+    });
+    assert!(has("pg_database WHERE datname = 'used'"), "{failed}");
+    assert!(!has("pg_database WHERE datname = 'unused'"), "{failed}");
+    assert!(
+        failed.contains("kept, because it contains unmanaged objects, such as table `public.theirs`"),
+        "{failed}"
+    );
 }
 
 #[test]

@@ -5,4 +5,5 @@ mod data_directory;
 mod environments;
 mod init;
 pub(crate) mod named_environments;
+mod ownership;
 mod types;

@@ -119,8 +119,9 @@ fn loops_use_looked_up_values_from_the_first_apply_to_the_destroy() {
     fs::remove_file(life.0.directory().join("names.txt")).expect("the file");
     let refusal = life.run(1, "apply --yes");
     assert!(refusal.contains("lookup-failed") && refusal.contains("main.pkl:12"), "{refusal}");
-    assert!(life.run(0, "destroy --yes").contains("were looked up by `reader`"));
+    assert!(life.run(1, "destroy --yes").contains("of `s`, used by `reader`"));
     life.run(0, "destroy reader.pkl --yes");
+    life.run(0, "destroy --yes");
     assert_eq!(["b.out", "c.out", "list.out"].map(|name| life.read(name)), [None, None, None]);
     insta::assert_snapshot!(story);
 }

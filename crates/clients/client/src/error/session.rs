@@ -22,6 +22,10 @@ pub enum SessionError {
     ResourceTypes(#[from] RegistrationError),
     #[error("another process holds `{}` but does not respond", path.display())]
     Busy { path: PathBuf },
+    #[error(
+        "the local server would use its own `{variable}`, which is `{server}`, and not this shell's `{shell}`"
+    )]
+    OtherProfile { variable: String, server: String, shell: String },
     #[error("`{}` requires other files of the plugin `{name}` than those of the installed {installed}", lock.display())]
     UnlockedPlugin { lock: PathBuf, name: String, installed: String },
     #[error("`FORMWORK_CONFINEMENT` is `required`, but {reason}")]
@@ -127,6 +131,10 @@ impl SessionError {
                  cancel {apply} --force --yes`"
             )),
             Self::CannotConfine { .. } => Some("use a Linux kernel with Landlock, or set it to `auto`".to_owned()),
+            Self::OtherProfile { variable, server, .. } => Some(format!(
+                "to use this shell's, run `formwork server stop`; to use the server's, repeat the command with `{variable}={}`",
+                formwork_rules::shell_word(server)
+            )),
             Self::Busy { .. } => {
                 Some("find the process with `formwork server status`, then stop it or wait for it".to_owned())
             }

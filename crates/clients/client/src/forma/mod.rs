@@ -2,6 +2,7 @@
 
 mod absorb;
 pub mod all;
+mod earlier_file;
 mod expression;
 mod host;
 mod imports;
@@ -22,6 +23,7 @@ mod var_readings;
 mod var_syntax;
 
 pub use absorb::{Absorber, conceal_parameters, conceal_secrets, evaluate_edited};
+pub use earlier_file::EarlierFile;
 pub use expression::expression;
 pub use host::FormaHost;
 pub use json_file::{DECLARING, is_json};

@@ -18,7 +18,7 @@ const MAX_NAME: usize = 60;
 pub struct Source {
     /// The id of the project, if it has one.
     pub project: Option<String>,
-    /// The forma: relative to a project that has an id, so that all its clones agree, and otherwise absolute.
+    /// The forma, or without one the directory of a project that has no id. It is relative to a project that has an id, so that all its clones agree, and otherwise absolute.
     pub file: Option<String>,
 }
 
@@ -43,7 +43,9 @@ impl Source {
     pub fn of_working_directory() -> Result<Self, FileError> {
         // A directory that was deleted is in no project.
         let Ok(directory) = std::env::current_dir() else { return Ok(Self::default()) };
-        Ok(Self { project: find(&directory)?.map(|(_, id)| id), file: None })
+        let project = find(&directory)?.map(|(_, id)| id);
+        let root = directory.ancestors().find(|at| project.is_none() && is_project(at));
+        Ok(Self { project, file: root.map(|root| root.display().to_string()) })
     }
 }
 

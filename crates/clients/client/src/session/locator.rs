@@ -4,7 +4,7 @@
 //! The agent listens on a Unix socket in that directory.
 
 use super::host::Host;
-use super::lock::{current, open_console};
+use super::lock::{current, open_console, profiles};
 use super::need::Need;
 use crate::context::Context;
 use crate::error::SessionError;
@@ -71,6 +71,19 @@ impl LocalServer {
     /// This process cannot open the directory, or another one holds its lock and does not respond.
     pub(super) async fn enter(&self) -> Result<(), SessionError> {
         self.client().await.map(drop)
+    }
+
+    /// Fails if the directory's agent has another cloud profile than this process.
+    pub(super) fn check_profile(&self) -> Result<(), SessionError> {
+        let path = self.settings.data_dir.agent_lock();
+        let holder = current(&path).map_err(|source| SessionError::Lock { path, source })?;
+        let Some(mut agent) = holder.filter(|_| self.host().is_none()) else { return Ok(()) };
+        for (variable, shell) in profiles() {
+            if let Some(server) = agent.profiles.remove(&variable).filter(|server| *server != shell) {
+                return Err(SessionError::OtherProfile { variable, server, shell });
+            }
+        }
+        Ok(())
     }
 
     /// This process, if it is the server and its command changes something.

@@ -3,10 +3,11 @@
 
 use super::neighbours::{CommandFile, StartTurn, running_command};
 use crate::error::SessionError;
-use formwork_config::Settings;
+use formwork_config::{Environment, Settings};
 use formwork_core_model::OwnerId;
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
@@ -29,6 +30,24 @@ pub struct Holder {
     pub recovers: bool,
     /// The version of Formwork.
     pub version: String,
+    /// The values of its [`PROFILE_VARIABLES`]. Release 0.5.0 and earlier did not record them.
+    #[serde(default)]
+    pub profiles: BTreeMap<String, String>,
+}
+
+/// The variables that choose an account at a cloud. None holds a secret.
+const PROFILE_VARIABLES: [&str; 4] =
+    ["AWS_PROFILE", "AWS_DEFAULT_PROFILE", "CLOUDSDK_ACTIVE_CONFIG_NAME", "ARM_SUBSCRIPTION_ID"];
+
+/// The profile that a cloud's tools use if its variable is unset.
+const DEFAULT_PROFILE: &str = "default";
+
+/// The values of the [`PROFILE_VARIABLES`] in this process, cut so that they fit into the lock's file.
+pub(super) fn profiles() -> BTreeMap<String, String> {
+    let environment = Environment::from_process();
+    let value =
+        |name| environment.text(name).ok().flatten().unwrap_or(DEFAULT_PROFILE).chars().take(128).collect();
+    PROFILE_VARIABLES.into_iter().map(|name| (name.to_owned(), value(name))).collect()
 }
 
 impl Holder {
@@ -46,6 +65,7 @@ impl Holder {
             resident: false,
             recovers: false,
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            profiles: profiles(),
         }
     }
 

@@ -307,6 +307,17 @@ impl Session {
         self.address.as_deref()
     }
 
+    /// Call this before a request that reads or changes live objects, since plugins get the variables of the server.
+    ///
+    /// # Errors
+    /// The server of the data directory has another cloud profile than this process.
+    pub fn check_profile(&self) -> Result<(), SessionError> {
+        match &self.location {
+            Server::Remote => Ok(()),
+            Server::Local(server) => server.check_profile(),
+        }
+    }
+
     /// The client that sends the session's requests.
     pub fn client(&self) -> &Client {
         &self.client

@@ -2,10 +2,10 @@
 
 use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};
-use super::environment::claim;
 use super::plan::{FormationPlanInput, TemplateSource, UNNAMED, rebind};
 use super::record::{FormationDoc, FormationStatus, PendingDeploy, seal_template};
 use super::{Formations, ObservePolicy};
+use crate::formation_owner::claim;
 use formwork_access::authorise::AccessRequest;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{
@@ -134,8 +134,8 @@ impl Formations {
                 kept_secrets: prepared.notes.kept_secrets.clone(),
                 origin: prepared.notes.origin.clone(),
             };
-            let doc = FormationDoc::creating(&request.name, request.metadata, pending);
-            let doc = FormationDoc { environment: request.options.environment.clone(), ..doc };
+            let doc =
+                claim(&FormationDoc::creating(&request.name, request.metadata, pending), &request.options)?;
             prepared.records.push(doc.creation(&stack, &project));
             let deploy = Deploy { formation: stack, operation };
             let checks = DeployChecks { formations: self, new_name: Some(&request.name) };
@@ -177,8 +177,7 @@ impl Formations {
             .await?
             .with_formation_permit(permit, id.as_str());
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
-        // Fails if the formation belongs to another environment.
-        let environment = claim(&existing.doc, &request.options)?;
+        let claimed = claim(&existing.doc, &request.options)?;
         self.pipeline.locks.ensure_idle(clearance, &existing.id).await?;
         self.pipeline.versions.adopt_to_apply([id.clone()].into()).await?;
         let wanted = TemplateRequest {
@@ -204,7 +203,6 @@ impl Formations {
         let operation = OperationId::from(ids::mint("form_op"));
         let doc = FormationDoc {
             status: FormationStatus::Updating,
-            environment,
             metadata: request.metadata.unwrap_or_else(|| existing.doc.metadata.clone()),
             pending: Some(PendingDeploy {
                 operation: operation.clone(),
@@ -214,7 +212,7 @@ impl Formations {
                 kept_secrets: prepared.notes.kept_secrets.clone(),
                 origin: prepared.notes.origin.clone(),
             }),
-            ..existing.doc.clone()
+            ..claimed
         };
         prepared.records.push(existing.replaced_by(&doc));
         let deploy = Deploy { formation: id.clone(), operation };

@@ -3,13 +3,13 @@
 use super::Formations;
 use super::checks::DeleteChecks;
 use super::deploy::Deploy;
-use super::environment::claim;
 use super::plan::PlannedFormation;
 use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
+use crate::formation_owner::{check_deletes, claim};
 use crate::operations::name_failures;
 use crate::planning::{plan_deletion, request_from_rows};
 use formwork_core_model::{
-    Catalog as _, DeletionPolicy, Desired, Diagnostics, Json, Matching, NativeId, OperationId, OperationKind,
+    Action, Catalog as _, Desired, Diagnostics, Json, Matching, NativeId, OperationId, OperationKind,
     Ownership, Path, Row, StackDesired, StackId, StackKey, TypeName, WireCode,
 };
 use formwork_deploy::assess::{AssessRequest, ShownPlan};
@@ -24,7 +24,7 @@ use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use formwork_services::records::ids;
 use futures_util::future::BoxFuture;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The timeout of the check for delete blockers.
@@ -112,7 +112,7 @@ impl Formations {
         })
     }
 
-    /// Plans the deletion of all rows, after checking that the formation belongs to the request's environment.
+    /// Plans the deletion of all rows, after checking that the formation belongs to the request's project and environment.
     async fn prepare_deletion(
         &self,
         existing: &FormationRecord,
@@ -126,6 +126,7 @@ impl Formations {
         drop(loading);
         let planning = plan_deletion(&request_from_rows(&desired, &rows, &self.catalog, &self.key));
         let output = planning.map_err(|found| unplannable_deletion(existing, &rows, &found))?;
+        check_deletes(&existing.doc, options, &output.plan)?;
         let _stage = Stage::for_desired("prepare", &desired);
         self.pipeline.preparer.prepare(output, rows).await
     }
@@ -135,13 +136,16 @@ impl Formations {
         &self,
         principal: &Principal,
         record: &FormationRecord,
-        rows: &[Row],
+        prepared: &PreparedPlan,
     ) -> Result<(), ControlError> {
+        let rows = &prepared.rows;
+        let deletes = prepared.plan.steps.iter().filter(|step| matches!(step.action, Action::Delete { .. }));
+        let deleted: BTreeSet<_> = deletes.filter_map(|step| step.row.existing()).collect();
         // Pass every object to be deleted, since an object that is deleted too is not a blocker.
         let to_delete: Vec<(TypeName, NativeId)> = rows
             .iter()
+            .filter(|row| deleted.contains(&row.id))
             .filter_map(|row| row.current.as_ref())
-            .filter(|object| object.deletion_policy != DeletionPolicy::Retain)
             .map(|object| (object.type_name.clone(), object.native_id.clone()))
             .collect();
         let can_be_blocked = |type_name: &TypeName| {

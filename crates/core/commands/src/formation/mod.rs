@@ -8,7 +8,6 @@ mod destroy;
 mod discover;
 mod dropped_properties;
 mod earlier_parameters;
-mod environment;
 mod failed_reads;
 mod former_ids;
 mod graph;

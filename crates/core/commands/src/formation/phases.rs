@@ -92,7 +92,11 @@ impl TemplatePlanner {
         let declared = Box::pin(self.declare(checked, plan_input)).await?;
         let loaded = Box::pin(self.load(checked, plan_input, declared)).await?;
         let planned = Box::pin(self.plan(checked, plan_input, loaded)).await?;
-        Box::pin(self.prepare(checked, plan_input, planned)).await
+        let prepared = Box::pin(self.prepare(checked, plan_input, planned)).await?;
+        if let Some(record) = plan_input.existing {
+            crate::formation_owner::check_deletes(&record.doc, plan_input.options, &prepared.plan)?;
+        }
+        Ok(prepared)
     }
 
     /// Builds the desired state, and authorises and validates it before any object is read.

@@ -3,9 +3,9 @@
 use super::Formations;
 use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};
-use super::environment::claim;
 use super::record::FormationRecord;
 use super::saved::SavePlan;
+use crate::formation_owner::claim;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{
@@ -304,7 +304,7 @@ impl Formations {
             plan: &unnamed,
             existing: existing.as_ref(),
             template: checked.to_store(),
-            environment: options.environment.clone(),
+            options,
             inputs,
         };
         self.store_plan(kept).await?;

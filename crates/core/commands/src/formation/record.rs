@@ -86,6 +86,9 @@ pub struct FormationDoc {
     pub interrupted_renames: InterruptedRenames,
     #[serde(default, skip_serializing_if = "DeclaredProperties::is_empty")]
     pub declared_properties: DeclaredProperties,
+    /// The id of the project directory that owns it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_project: Option<String>,
     /// The environment that it belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub environment: Option<EnvironmentName>,
@@ -172,6 +175,7 @@ impl FormationDoc {
             former_ids: FormerIds::default(),
             interrupted_renames: InterruptedRenames::default(),
             declared_properties: DeclaredProperties::default(),
+            source_project: None,
             environment: None,
             failed: None,
             pending: Some(pending),

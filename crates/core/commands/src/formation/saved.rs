@@ -2,12 +2,12 @@
 
 use super::checks::DeployChecks;
 use super::deploy::Deploy;
-use super::environment::{check_planned_for, claim};
 use super::plan::{PLACEHOLDER_ID, rebind};
 use super::record::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
 };
 use super::{Formations, ObservePolicy};
+use crate::formation_owner::check_planned_for;
 use formwork_access::authorise::{self, Permit};
 use formwork_core_model::reserved::OBSERVED_SLOT;
 use formwork_core_model::{
@@ -71,6 +71,12 @@ struct ApplyInputs {
     /// The environment that the formation had at planning time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     base_environment: Option<EnvironmentName>,
+    /// The project directory that it was made in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    source_project: Option<String>,
+    /// The one that owned the formation at planning time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    base_project: Option<String>,
     /// The observations. The other inputs are stored in the clear, but these may show a value that the plan makes secret.
     #[serde(default)]
     sealed_observed: Option<Sealed>,
@@ -83,14 +89,14 @@ pub(crate) struct SavePlan<'a> {
     pub(crate) plan: &'a Arc<Plan>,
     pub(super) existing: Option<&'a FormationRecord>,
     pub(crate) template: &'a Json,
-    pub(super) environment: Option<EnvironmentName>,
+    pub(super) options: &'a RequestOptions,
     pub(super) inputs: SavedInputs,
 }
 
 impl Formations {
     /// Saves a plan.
     pub(crate) async fn store_plan(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
-        let SavePlan { hash, secrets, plan, existing, template, environment, mut inputs } = kept;
+        let SavePlan { hash, secrets, plan, existing, template, options, mut inputs } = kept;
         let owner = existing.map_or_else(|| StackId::from(PLACEHOLDER_ID), |record| record.id.clone());
         let observed = serde_json::to_vec(&std::mem::take(&mut inputs.observed)).ok();
         let own = ApplyInputs {
@@ -100,7 +106,9 @@ impl Formations {
             resolved_parameters: inputs.notes.resolved_parameters.clone(),
             sealed_observed: observed
                 .map(|observed| self.key.seal(&aad(hash, &OBSERVED_SLOT.into()), &observed)),
-            environment,
+            source_project: options.source.project.clone(),
+            base_project: existing.and_then(|record| record.doc.source_project.clone()),
+            environment: options.environment.clone(),
             base_environment: existing.and_then(|record| record.doc.environment.clone()),
         };
         let seal = |slot: &SlotId, secret: &Secret<Json>| {
@@ -244,21 +252,19 @@ impl Formations {
                 "The formation was deployed with another template since the plan was made. Plan again.",
             ));
         }
-        if request.environment.is_some() {
-            // Taking the formation over was allowed when the plan was made, from the environment that had it then.
-            let take_over = existing.doc.environment == request.base_environment;
-            let as_planned = RequestOptions {
-                environment: request.environment.clone(),
-                take_over,
-                ..RequestOptions::default()
+        let FormationDoc { source_project, environment, .. } = &existing.doc;
+        let owner =
+            if has_other_owner(source_project.as_ref(), [&request.source_project, &request.base_project]) {
+                "project"
+            } else if has_other_owner(environment.as_ref(), [&request.environment, &request.base_environment])
+            {
+                "environment"
+            } else {
+                return Ok(existing);
             };
-            claim(&existing.doc, &as_planned).map_err(|_| {
-                let message =
-                    "Another environment has taken over the formation since the plan was made. Plan again.";
-                ControlError::new(WireCode::PlanOutdated, message)
-            })?;
-        }
-        Ok(existing)
+        let message =
+            format!("Another {owner} has taken over the formation since the plan was made. Plan again.");
+        Err(ControlError::new(WireCode::PlanOutdated, message))
     }
 
     /// Applies a saved plan exactly as it was planned. `name` is for a new formation.
@@ -407,6 +413,7 @@ impl Formations {
         let doc = FormationDoc {
             status: FormationStatus::Updating,
             pending: Some(pending),
+            source_project: request.source_project.or_else(|| existing.doc.source_project.clone()),
             environment: request.environment.or_else(|| existing.doc.environment.clone()),
             ..existing.doc.clone()
         };
@@ -439,8 +446,11 @@ impl Formations {
             origin: notes.origin.clone(),
             ..pending(operation, kind, template, request.resolved_parameters)
         };
-        let doc =
-            FormationDoc { environment: request.environment, ..FormationDoc::creating(name, None, pending) };
+        let doc = FormationDoc {
+            source_project: request.source_project,
+            environment: request.environment,
+            ..FormationDoc::creating(name, None, pending)
+        };
         let record = doc.creation(&stack, &saved.project);
         Ok(Destination { stack, rows: Vec::new(), record })
     }
@@ -472,6 +482,11 @@ struct Destination {
     stack: StackId,
     rows: Vec<Row>,
     record: ObjectWrite,
+}
+
+/// Whether a formation's owner is neither that of a saved plan, nor the `base` one, from which the plan may take it over.
+fn has_other_owner<T: PartialEq>(now: Option<&T>, [own, base]: [&Option<T>; 2]) -> bool {
+    own.is_some() && now.is_some() && now != own.as_ref() && now != base.as_ref()
 }
 
 /// The associated data that binds an encrypted secret to its plan and slot.

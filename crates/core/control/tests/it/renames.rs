@@ -124,14 +124,17 @@ async fn a_rename_that_fails_halfway_is_finished_by_the_next_apply() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_alias_for_the_stack_of_another_file_is_a_warning() {
+async fn an_alias_for_the_stack_of_another_file_is_a_warning_and_deletes_nothing() {
     let world = World::with(Cloud::default(), forma("b", 1)).await;
     left_behind(&world, with_variables(&world, in_stack("old", None, 2), &[])).await;
     for (file, count) in [("main.pkl", 0), ("other.pkl", 1)] {
         let options = from_file(file);
-        let request = ApplyForma { options, ..world.request(in_stack("new", Some("old"), 1)) };
+        let request = ApplyForma { options, ..world.request(in_stack("new", Some("old"), 2)) };
         let planned = world.control.formae().plan(&world.admin, &request).await.unwrap();
         assert_eq!(messages(&planned.warnings, ErrorCode::StackAppliedElsewhere).len(), count, "{file}");
+        let request =
+            ApplyForma { options: from_file(file), ..world.request(in_stack("new", Some("old"), 1)) };
+        assert_eq!(world.control.formae().plan(&world.admin, &request).await.is_ok(), count == 0, "{file}");
     }
 }
 

@@ -78,6 +78,7 @@ impl Observer {
                 rows,
                 known,
                 going: &BTreeSet::new(),
+                released: &BTreeSet::new(),
                 moves: &state.facts,
                 observations: &BTreeMap::new(),
                 imports: &Imports::new(),

@@ -10,8 +10,8 @@ const MAX_NAMED: usize = 20;
 /// A plan's effect on values that another stack uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ValueEffect {
-    /// They go with their whole stack.
-    Destroyed,
+    /// They are outputs that were looked up, and the plan removes them and deletes the objects behind them.
+    Deleted,
     Removed,
     Changed,
     /// Their new values are known only after the apply.
@@ -22,7 +22,7 @@ impl ValueEffect {
     /// Its name on the wire.
     pub fn as_str(self) -> &'static str {
         match self {
-            Self::Destroyed | Self::Removed => "removed",
+            Self::Deleted | Self::Removed => "removed",
             Self::Changed => "changed",
             Self::Unknown => "unknown",
         }
@@ -46,20 +46,20 @@ pub struct StackUser {
     /// The stack or formation that has the values.
     pub upstream: String,
     pub effect: ValueEffect,
-    /// The names of outputs, and referenced values as `label.property`.
+    /// The names of outputs, and referenced values as `label.property`. Empty for all outputs of a stack that ends.
     pub values: BTreeSet<String>,
     /// `None` stands for all that the caller may not see.
     pub user: Option<UsingStack>,
 }
 
-/// A warning for each upstream and effect. `project` is the project directory that the request comes from.
-pub(crate) fn warnings(users: &[StackUser], project: Option<&str>, is_of_formation: bool) -> Vec<Diagnostic> {
+/// A finding for each upstream and effect, which is an error for a delete. `project` is the project directory that the request comes from.
+pub(crate) fn findings(users: &[StackUser], project: Option<&str>, is_of_formation: bool) -> Vec<Diagnostic> {
     let alternative = if is_of_formation { "" } else { "; or plan all stacks together with `--all`" };
     let mut groups: BTreeMap<(&str, ValueEffect), Vec<&StackUser>> = BTreeMap::new();
     for user in users {
         groups.entry((&user.upstream, user.effect)).or_default().push(user);
     }
-    let mut warnings = Vec::new();
+    let mut found = Vec::new();
     for ((upstream, effect), group) in groups {
         let visible: BTreeSet<&UsingStack> = group.iter().filter_map(|entry| entry.user.as_ref()).collect();
         let mut names: Vec<String> = visible.iter().map(|user| format!("`{}`", user.name)).collect();
@@ -68,13 +68,13 @@ pub(crate) fn warnings(users: &[StackUser], project: Option<&str>, is_of_formati
         }
         let names = listed(&names);
         let values: BTreeSet<&String> = group.iter().flat_map(|entry| &entry.values).collect();
-        let values = listed(&values.iter().map(|value| format!("`{value}`")).collect::<Vec<_>>());
+        let values: Vec<String> = values.iter().map(|value| format!("`{value}`")).collect();
+        let values = if values.is_empty() { "the outputs".to_owned() } else { listed(&values) };
         let uses = |verb: &str| format!("This plan {verb} {values} of `{upstream}`, used by {names}");
         let (message, hint) = match effect {
-            ValueEffect::Destroyed => (
-                format!("The outputs of the stack `{upstream}` were looked up by {names}"),
-                "destroy those stacks first. They keep the values, and cannot be applied without the outputs"
-                    .to_owned(),
+            ValueEffect::Deleted => (
+                uses("deletes objects and removes"),
+                "first destroy those stacks, or apply them without the lookup".to_owned(),
             ),
             ValueEffect::Removed => {
                 (uses("removes"), format!("remove those uses first, and {}", apply_them(&visible, project)))
@@ -84,10 +84,11 @@ pub(crate) fn warnings(users: &[StackUser], project: Option<&str>, is_of_formati
                 format!("afterwards, {}{alternative}", apply_them(&visible, project)),
             ),
         };
-        let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message);
-        warnings.push(warning.refined(ErrorCode::OutputsInUse).hint(hint));
+        let severity = if effect == ValueEffect::Deleted { Diagnostic::error } else { Diagnostic::warning };
+        let finding = severity(DiagnosticCode::DependentNotDeclared, Path::root(), message);
+        found.push(finding.refined(ErrorCode::OutputsInUse).hint(hint));
     }
-    warnings
+    found
 }
 
 /// The advice to apply some stacks, with a command for each that has its forma in `project`.
@@ -131,7 +132,7 @@ mod tests {
             user(ValueEffect::Changed, "port", None),
             user(ValueEffect::Removed, "zone", None),
         ];
-        let found = warnings(&users, Some("shop"), false);
+        let found = findings(&users, Some("shop"), false);
         let lines: Vec<&str> = found
             .iter()
             .flat_map(|warning| [&*warning.message, warning.hint.as_deref().unwrap_or("")])

@@ -1,5 +1,6 @@
 //! Facts about the steps of a plan.
 
+use formwork_core_model::group::GroupChanges;
 use formwork_core_model::{Action, InputLeaf, Label, Plan, StackId, Step, TypeName};
 
 /// The stack, type and label of a resource.
@@ -32,4 +33,10 @@ pub(crate) fn is_pending_target(step: &Step) -> bool {
         });
     }
     is_derived
+}
+
+/// Whether a step deletes its resource's object without replacing it, or deletes one in its group.
+pub fn deletes_for_good(plan: &Plan, step: &Step) -> bool {
+    step.action == (Action::Delete { replacing: false }) && !step.is_target()
+        || GroupChanges::of(plan, step).is_some_and(|changes| changes.deleted().next().is_some())
 }

@@ -47,6 +47,10 @@ impl Operation {
         let Some(step) = plan.step(key.step) else { return };
         let mut others = match found {
             Ok(others) => others,
+            // The search before an undo also finds the contents that keep a container.
+            Err(failure) if failure.code == ErrorCode::UnmanagedContents.as_str() => {
+                return self.settle(now, key, Outcome::Skipped { failure });
+            }
             Err(failure) => return self.settle(now, key, Outcome::Failed { failure }),
         };
         others.retain(|other| one_owner::still_has(&self.progress, other));

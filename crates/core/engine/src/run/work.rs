@@ -302,22 +302,30 @@ impl Work {
     }
 
     /// Starts a search for the other owners of a row's object, and the `reads` that precede its delete. All apply the
-    /// targets' limits themselves.
+    /// targets' limits themselves. An undo also asks at `location` for the object's contents.
     pub(crate) fn find_owners(
         &mut self,
         query: OwnerQuery,
         row: Option<Row>,
+        location: Option<TargetLocation>,
         search: Arc<OwnerSearch>,
         reads: Option<BoxFuture<'static, ()>>,
     ) {
         let OwnerQuery { step, kind, native_id, .. } = query;
         let requester = self.requester.clone();
+        let calls = Arc::clone(&self.calls);
         self.spawn(TaskKind::Owners(step, kind), async move {
             let _turn = requester.acquire(1).await;
-            let found = match &row {
+            let mut found = match &row {
                 Some(row) => search.find(row, step, &native_id).await,
                 None => Ok(Vec::new()),
             };
+            // An object that another row has is only forgotten.
+            if let Some((undone, location)) = calls.plan.step(step).zip(location)
+                && found.as_ref().is_ok_and(|others| others.iter().all(|other| !other.is_certain))
+            {
+                found = calls.check_empty(undone, native_id, &location).await.and(found);
+            }
             if let Some(reads) = reads {
                 reads.await;
             }

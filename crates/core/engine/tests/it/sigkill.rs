@@ -234,6 +234,7 @@ impl Host {
             rows,
             known: &BTreeMap::new(),
             going: &BTreeSet::new(),
+            released: &BTreeSet::new(),
             moves: &formwork_planner::MoveFacts::default(),
             observations: &observations,
             imports: &BTreeMap::new(),

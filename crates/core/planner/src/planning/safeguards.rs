@@ -3,8 +3,9 @@
 //! A *safeguard* is the policy `protect` or `retain`.
 
 use super::case::DeclaredResource;
-use super::request_index::RequestIndex;
-use formwork_core_model::{Certainty, DeletionPolicy, Object, stricter};
+use super::edges::reached_through;
+use super::request_index::{ReadResult, RequestIndex};
+use formwork_core_model::{Certainty, DeletionPolicy, Object, RowId, stricter};
 use rustc_hash::FxHashMap;
 
 impl DeclaredResource<'_, '_> {
@@ -26,9 +27,13 @@ impl DeclaredResource<'_, '_> {
     }
 }
 
-/// The policies that the source declares for rows without a declaration: those of their stacks, and those of the
-/// resources that have their labels but get other objects.
-pub(crate) struct UndeclaredPolicies(FxHashMap<usize, DeletionPolicy>);
+/// The policies that rows without a declaration gain: from their stacks, from the resources that have their labels but get
+/// other objects, and from the retained rows that use them.
+pub(crate) struct UndeclaredPolicies {
+    gained: FxHashMap<usize, DeletionPolicy>,
+    /// The rows that are retained only for a user, each with that user.
+    users: FxHashMap<usize, usize>,
+}
 
 impl UndeclaredPolicies {
     pub(crate) fn new(world: &RequestIndex<'_>) -> Self {
@@ -62,20 +67,68 @@ impl UndeclaredPolicies {
                 }
             }
         }
-        Self(policies)
+        let mut all = Self { gained: policies, users: FxHashMap::default() };
+        all.retain_used(world);
+        all
+    }
+
+    /// Retains the removed rows that a retained one uses, directly or not.
+    fn retain_used(&mut self, world: &RequestIndex<'_>) {
+        let rows = world.request.rows;
+        let is_leaving = |row: usize| {
+            world.row_nodes[row].is_none()
+                && world.is_removed(row)
+                && !matches!(world.seen[row], ReadResult::Gone)
+                && !world.request.released.contains(&rows[row].id)
+                && !rows[row].is_target()
+        };
+        let policy =
+            |all: &Self, row: usize| Some(all.for_row(row, rows[row].current.as_ref()?.deletion_policy));
+        let is_retained = |row: &usize| {
+            policy(self, *row) == Some(DeletionPolicy::Retain)
+                && is_leaving(*row)
+                && !world.abilities(&rows[*row].type_name).data_source
+        };
+        let mut open: Vec<usize> = (0..rows.len()).filter(is_retained).collect();
+        while let Some(user) = open.pop() {
+            for used in used_by(world, user) {
+                if is_leaving(used) && policy(self, used) == Some(DeletionPolicy::Delete) {
+                    self.gained.insert(used, DeletionPolicy::Retain);
+                    self.users.insert(used, user);
+                    open.push(used);
+                }
+            }
+        }
+    }
+
+    /// The retained row for which a row is retained, if there is one.
+    pub(crate) fn user_of(&self, row: usize) -> Option<usize> {
+        self.users.get(&row).copied()
     }
 
     /// The policy for an object of a row that has no declaration.
     pub(crate) fn for_row(&self, row: usize, stored: DeletionPolicy) -> DeletionPolicy {
-        stricter(stored, self.0.get(&row).copied().unwrap_or_default())
+        stricter(stored, self.gained.get(&row).copied().unwrap_or_default())
     }
 
     /// The rows that get a safeguard, in order.
     pub(crate) fn rows(&self) -> Vec<usize> {
-        let mut rows: Vec<usize> = self.0.keys().copied().collect();
+        let mut rows: Vec<usize> = self.gained.keys().copied().collect();
         rows.sort_unstable();
         rows
     }
+}
+
+/// The rows whose values a row has taken. A forma's `dependsOn` only orders steps, and the row that it attaches to may go first.
+fn used_by(world: &RequestIndex<'_>, user: usize) -> Vec<usize> {
+    let row = &world.request.rows[user];
+    let has_dependencies = !row.declared_metadata().lifecycle().depends_on.is_empty();
+    let is_used = |id: &&RowId| {
+        !has_dependencies || row.referents.values().any(|referent| referent == *id) || row.takes_secret_of(id)
+    };
+    let attached = reached_through(world, user);
+    let used = row.references.iter().filter(is_used).filter_map(|id| world.row_index.get(id));
+    used.copied().filter(|used| !attached.contains(used)).collect()
 }
 
 /// The deletion policy for a replaced object. A protected one is retained.

@@ -12,7 +12,7 @@ use crate::openapi::reference;
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::request_options::{
-    ON_FAILURE, REFRESH, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES,
+    ON_FAILURE, REFRESH, SOURCE_ENVIRONMENT, SOURCE_MOVED, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES,
 };
 use crate::routing::{get, post};
 use crate::{request_options, routes, views};
@@ -130,7 +130,15 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Method::POST, "/commands", "submitCommand", "Apply or destroy a forma", post(submit))
             .tag("formae")
             .permission("stacks:ApplyStack")
-            .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, SOURCE_ENVIRONMENT, TAKE_OVER, REFRESH, AS_SAVED])
+            .query([
+                UNKNOWN_OUTCOMES,
+                SOURCE_PROJECT,
+                SOURCE_MOVED,
+                SOURCE_ENVIRONMENT,
+                TAKE_OVER,
+                REFRESH,
+                AS_SAVED,
+            ])
             .query([ON_FAILURE, TERRAFORM_PLAN, PLANNED_OUTPUTS])
             .body(reference("FormaCommand"))
             .form(command_form::schema())

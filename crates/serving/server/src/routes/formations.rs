@@ -9,7 +9,9 @@ use crate::failure::ApiFailure;
 use crate::openapi::{page_of, reference};
 use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::request_options::{REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, UNKNOWN_OUTCOMES};
+use crate::request_options::{
+    REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, UNKNOWN_OUTCOMES,
+};
 use crate::routing::{delete, get, post, put};
 use crate::source_lines::SentTemplate;
 use crate::{request_options, views};
@@ -66,7 +68,7 @@ const PLAN_HASH: Parameter = Parameter {
 const TAKE_OVER: Parameter = Parameter {
     name: "take_over",
     kind: "boolean",
-    doc: "Accept that a target now leads to another cluster, server or account than the one that has its resources, or that the formation is of another environment.",
+    doc: "Accept that a target now leads to another cluster, server or account than the one that has its resources, or that the formation is of another project or environment.",
 };
 
 const ITEM: &str = "/formations/{formation_id}";
@@ -118,7 +120,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::POST, "/formations/plan", "PlanFormation", "Plan a deploy", post(plan)),
             "PlanFormation",
         )
-        .query([STRICT, DESTROY, UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, TAKE_OVER])
+        .query([STRICT, DESTROY, UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
         .query([REFRESH, REFRESH_RESOURCES])
         .body(reference("PlanFormation"))
         .answers(200, reference("PlanResult"))
@@ -128,7 +130,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::POST, "/formations", "CreateFormation", "Create a formation", post(create)),
             "CreateFormation",
         )
-        .query([WAIT, SOURCE_ENVIRONMENT])
+        .query([WAIT, SOURCE_ENVIRONMENT, SOURCE_PROJECT])
         .body(reference("CreateFormation"))
         .answers(201, reference("Formation"))
         .answers(202, reference("OperationAccepted"))
@@ -149,7 +151,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::PUT, ITEM, "UpdateFormation", "Deploy a formation again", put(update)),
             "UpdateFormation",
         )
-        .query([WAIT, SOURCE_ENVIRONMENT, TAKE_OVER])
+        .query([WAIT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
         .query([REFRESH, REFRESH_RESOURCES])
         .body(reference("UpdateFormation"))
         .answers(200, reference("Formation"))
@@ -160,7 +162,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::DELETE, ITEM, "DeleteFormation", "Tear a formation down", delete(destroy)),
             "DeleteFormation",
         )
-        .query([WAIT, ADOPT, DISCARD, PLAN_HASH, SOURCE_ENVIRONMENT, TAKE_OVER])
+        .query([WAIT, ADOPT, DISCARD, PLAN_HASH, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
         .answers(200, reference("DeleteResult"))
         .answers(202, reference("OperationAccepted"))
         .refuses(&[400, 404, 409])

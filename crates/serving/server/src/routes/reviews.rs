@@ -10,7 +10,8 @@ use crate::openapi::{list_of, page_of, reference};
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::request_options::{
-    ON_FAILURE, REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES,
+    ON_FAILURE, REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, SOURCE_MOVED, SOURCE_PROJECT, TAKE_OVER,
+    UNKNOWN_OUTCOMES,
 };
 use crate::routing::{get, post};
 use crate::{request_options, views};
@@ -81,7 +82,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             post(submit),
         )
         .permission("stacks:PlanStack")
-        .query([UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
+        .query([UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, SOURCE_MOVED, TAKE_OVER])
         .query([REFRESH, REFRESH_RESOURCES, ON_FAILURE])
         .body(reference("SubmitReview"))
         .answers(201, reference("Review"))
@@ -106,7 +107,15 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             post(apply),
         )
         .permission("stacks:ApplyStack")
-        .query([UNKNOWN_OUTCOMES, SIMULATE, COMPARE, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
+        .query([
+            UNKNOWN_OUTCOMES,
+            SIMULATE,
+            COMPARE,
+            SOURCE_ENVIRONMENT,
+            SOURCE_PROJECT,
+            SOURCE_MOVED,
+            TAKE_OVER,
+        ])
         .query([REFRESH, REFRESH_RESOURCES, ON_FAILURE])
         .optional_body(reference("SubmitReview"))
         .answers(200, reference("Review"))

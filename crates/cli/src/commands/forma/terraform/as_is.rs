@@ -51,6 +51,7 @@ pub(super) async fn import(
     let import = AsIs { arguments, input, main: out.join(MAIN), root, workspace, backend, environment };
     Box::pin(import.write_project(&bundle)).await?;
     let mut session = Session::connect(global, Need::Write).await?;
+    session.check_profile()?;
     session.report_source(global, None);
     let outcome = Box::pin(import.adopt(&session, &bundle)).await;
     session.leave().await;

@@ -22,7 +22,7 @@ mod source;
 mod targets;
 mod translation;
 
-use super::options::RequestOptions;
+use super::options::{RequestOptions, RequestSource};
 use super::refresh::RefreshOption;
 use super::work::{PlanWorkflow, Route};
 use super::{extract, load_forma, lookups, project_flag, quoted_path, unfinished_import};
@@ -89,6 +89,7 @@ pub(crate) async fn import_terraform(
     };
     crate::context::use_providers(providers.versions());
     let mut session = Session::connect(global, Need::Write).await?;
+    session.check_profile()?;
     session.report_source(global, None);
     let import = Import { session: &session, arguments, main, input, providers, root, environment };
     let outcome = Box::pin(import.run()).await;
@@ -363,7 +364,7 @@ fn workflow(
         yes: arguments.yes,
         options: RequestOptions {
             decisions: &DECISIONS,
-            source: Source::of_file(main)?,
+            source: RequestSource::new(Source::of_file(main)?, None),
             take_over: arguments.take_over,
             refresh: RefreshOption::default(),
             restores: false,

@@ -11,11 +11,11 @@ use super::objects::only::OnlySelection;
 use super::plan::left_behind::FormaRun;
 use super::plan::notes::notes;
 use super::plan::stack_labels;
-use super::stacks::origin::Origin;
+use super::stacks::origin::{Origin, check_plan_deletes};
 use super::stacks::{NamedStack, RecordChanges, StackRecord, all_stacks};
 use super::start::show_or_start;
 use super::undo::created::{Confirmation, marked_rows, put_back, unconfirmed_deletes};
-use super::{FormaPlanner, Formae};
+use super::{FormaPlanner, FormaStacks, Formae};
 use crate::forma::AppliedForma;
 use crate::planning::{plan_deletion, request_from_rows};
 use async_trait::async_trait;
@@ -305,6 +305,7 @@ struct DestroyChecks<'a> {
     /// The rows that an earlier undo has marked, and that the request does not select by their labels.
     marked: BTreeSet<RowId>,
     catalog: &'a TypeCatalog,
+    stacks: &'a FormaStacks,
 }
 
 #[async_trait]
@@ -327,6 +328,14 @@ impl FrontEndChecks for DestroyChecks<'_> {
         }
         assessment.warn(self.warnings.iter().cloned());
         Ok(())
+    }
+
+    async fn check_environments(
+        &self,
+        context: &GuardContext<'_>,
+        _: &mut Assessment,
+    ) -> Result<(), ControlError> {
+        check_plan_deletes(self.stacks, context, self.what.forma()).await
     }
 
     /// Refuses to delete an object that an undo has kept.
@@ -448,7 +457,7 @@ impl Formae {
             let mut prepared = PreparedPlan {
                 records,
                 known_places,
-                ..self.planner.plan_destroy(&project, &all, &to_delete).await?
+                ..self.planner.plan_destroy(&project, &all, &to_delete, &BTreeSet::new()).await?
             };
             prepared.secrets.extend(credentials);
             let plan = Arc::make_mut(&mut prepared.plan);
@@ -475,7 +484,13 @@ impl Formae {
                     marked.remove(&row.id);
                 }
             }
-            let checks = DestroyChecks { what: &request.what, warnings, marked, catalog: &self.catalog };
+            let checks = DestroyChecks {
+                what: &request.what,
+                warnings,
+                marked,
+                catalog: &self.catalog,
+                stacks: &self.stacks,
+            };
             let composition = request.what.forma().map(Forma::composition).unwrap_or_default();
             let request = AssessRequest { clearance, options: &request.options, intent };
             let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
@@ -586,12 +601,13 @@ impl Formae {
 }
 
 impl FormaPlanner {
-    /// Plans the deletion of the `to_delete` rows.
+    /// Plans the deletion of the `to_delete` rows, of which the `released` ones only leave the state.
     pub(super) async fn plan_destroy(
         &self,
         project: &ProjectId,
         all: &[(String, Vec<Row>)],
         to_delete: &BTreeSet<RowId>,
+        released: &BTreeSet<RowId>,
     ) -> Result<PreparedPlan, ControlError> {
         let _phase = progress::enter(Phase::Planning);
         let mut stacks = Vec::new();
@@ -623,7 +639,7 @@ impl FormaPlanner {
         rows.extend(of_targets);
         let desired = Desired { project: project.clone(), stacks, source_map: Arc::default() };
         let from_rows = request_from_rows(&desired, &rows, &self.catalog, &self.key);
-        let planning = plan_deletion(&PlanRequest { known: &known, going: to_delete, ..from_rows });
+        let planning = plan_deletion(&PlanRequest { known: &known, going: to_delete, released, ..from_rows });
         let output = planning.map_err(|found| super::plan::safeguards::unplannable(&found))?;
         let _stage = Stage::for_desired("prepare", &desired);
         self.pipeline.preparer.prepare(output, rows).await

@@ -6,7 +6,7 @@ use super::resources;
 use crate::forma::FormaPlanner;
 use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::generator::is_generator;
-use formwork_core_model::{Row, RowId};
+use formwork_core_model::{ProjectId, Row, RowId};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::shared::secrets::users::with_users;
 use formwork_engine::Clock;
@@ -95,6 +95,10 @@ impl RotationFinder {
                 let Some(object) = row.current.as_ref().filter(|_| is_generator(&resource.type_name)) else {
                     continue;
                 };
+                // Its users have left the state, and still have the present value.
+                if row.is_retained_generator() && self.has_no_users(&input.desired.project, row).await? {
+                    continue;
+                }
                 let behind = Box::pin(self.rows_behind(clearance, &input.desired.project, row)).await?;
                 let work = match due_at(&resource.properties, object) {
                     _ if !behind.is_empty() => PendingWork::Finish(behind),
@@ -106,6 +110,11 @@ impl RotationFinder {
             }
         }
         Ok(pending)
+    }
+
+    async fn has_no_users(&self, project: &ProjectId, generator: &Row) -> Result<bool, ControlError> {
+        let own = BTreeSet::from([generator.id.clone()]);
+        Ok(with_users(&*self.reader, &self.planner.catalog, project, own).await?.len() == 1)
     }
 
     /// The unfinished rotations of undeclared generators whose values a desired resource would publish. Without them, an apply of

@@ -6,6 +6,7 @@ use super::shared_targets::shared_targets;
 use super::stack_labels;
 use super::whole_numbers::{NumberCheck, WholeNumber};
 use crate::forma::stacks::NamedStack;
+use crate::forma::stacks::origin::check_plan_deletes;
 use crate::forma::undo::created::{Confirmation, unconfirmed_deletes};
 use crate::forma::{FormaPlanner, Origin};
 use async_trait::async_trait;
@@ -74,15 +75,16 @@ impl FrontEndChecks for CommandChecks<'_> {
         let shared =
             shared_targets(&*self.planner.reader, &self.planner.catalog, context.clearance, &origin, plan)
                 .await?;
-        let of_file = match &self.command {
-            Command::Apply(apply) if apply.request.mode == Mode::Reconcile => {
-                let labels = &emptied_stacks(plan) & &stack_labels(&apply.selected);
-                let emptied = stacks.stacks_labelled(&plan.project, &labels).await?;
-                origin.check_not_a_patch(&apply.request.forma, &NamedStack::docs(&emptied))
-            }
-            _ => Ok(Vec::new()),
+        // A patch replaces only the objects that it names.
+        let reconciled = match &self.command {
+            Command::Apply(apply) if apply.request.mode == Mode::Reconcile => Some(&*apply.request.forma),
+            _ => None,
         };
-        for result in [of_stacks, origin.check_shared(shared), of_file] {
+        let of_deletes = match of_stacks {
+            Ok(warnings) => check_plan_deletes(stacks, context, reconciled).await.map(|()| warnings),
+            refused => refused,
+        };
+        for result in [of_deletes, origin.check_shared(shared)] {
             match result {
                 Ok(warnings) => assessment.warn(warnings),
                 Err(mut error) => {
@@ -162,14 +164,6 @@ impl CommandChecks<'_> {
             _ => labels,
         }
     }
-}
-
-/// The labels of the stacks from which a plan deletes resources.
-fn emptied_stacks(plan: &Plan) -> BTreeSet<String> {
-    let deletes = plan.steps.iter().filter(|step| step.action == Action::Delete { replacing: false });
-    let stacks: BTreeSet<_> =
-        deletes.map(|step| &step.stack).filter(|stack| !is_target_stack(stack)).collect();
-    stacks.into_iter().map(|stack| stack_name(plan, stack).to_owned()).collect()
 }
 
 /// The labels of the stacks in which a plan has anything to do.

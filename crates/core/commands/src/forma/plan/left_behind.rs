@@ -241,11 +241,13 @@ fn warning(code: DiagnosticCode, forma: &Forma, stack: Option<&Stack>, message: 
     Diagnostic::warning(code, path, message).at(stack.and_then(|stack| forma.source_map.place(&stack.path)))
 }
 
-/// The live rows that a plan has no step for.
+/// The live rows that a plan has no step for, apart from retained generators, which no destroy deletes.
 fn untouched<'r>(rows: &'r [Row], plan: &Plan) -> Vec<&'r Row> {
     let planned = plan.steps.iter().filter_map(|step| step.row.existing());
     let planned: BTreeSet<&RowId> = planned.collect();
-    rows.iter().filter(|row| row.is_live() && !planned.contains(&row.id)).collect()
+    rows.iter()
+        .filter(|row| row.is_live() && !planned.contains(&row.id) && !row.is_retained_generator())
+        .collect()
 }
 
 /// A count with its noun, such as "2 resources".

@@ -229,14 +229,16 @@ impl FormaPlanInput {
 
     /// Borrows these inputs as a request to the planner.
     pub(super) fn request<'a>(&'a self, planner: &'a FormaPlanner) -> PlanRequest<'a> {
+        let from_rows = request_from_rows(&self.desired, &self.rows, &planner.catalog, &planner.key);
         PlanRequest {
             known: &self.known,
             going: &self.cascade.going,
+            released: self.view.as_ref().map_or(from_rows.released, |view| &view.released),
             moves: &self.relocations.facts,
             observations: &self.observed,
             imports: &self.imports,
             watched: &self.watched,
-            ..request_from_rows(&self.desired, &self.rows, &planner.catalog, &planner.key)
+            ..from_rows
         }
     }
 }

@@ -12,7 +12,7 @@ pub struct RowView {
     /// The replaced objects that rows get back.
     pub(super) reinstated: BTreeMap<RowId, Reinstatement>,
     /// The rows that leave the state and keep their objects.
-    pub(super) released: BTreeSet<RowId>,
+    pub(in crate::forma) released: BTreeSet<RowId>,
     /// The rows that give up their labels, which other rows may have or get, as when a list has shifted. The planner pairs
     /// by label first, so it sees [masks](mask_of) instead.
     pub(super) masked: BTreeMap<RowId, Address>,

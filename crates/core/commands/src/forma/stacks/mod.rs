@@ -455,6 +455,12 @@ impl FormaStacks {
                     // Under another owner or with other variables, this file has not declared the resources.
                     after.resources_file = None;
                 }
+                // The other resources are still those of the earlier file.
+                let is_partial = !forma.selection.only.is_empty() || !forma.selection.exclude.is_empty();
+                if is_partial && before.resources_file.is_some() && !origin.may_take_over() {
+                    after.source_file.clone_from(&before.source_file);
+                    after.resources_file.clone_from(&before.resources_file);
+                }
             }
             after.source_environment = origin.environment_after(mode, &before);
             let changes = SettingChange::of_stack(&before, &after, shared, &references, place);

@@ -3,19 +3,23 @@
 //! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`] names.
 
 use super::policies::rewrite;
-use super::{StackDoc, StackRecord, stacks_with};
-use crate::forma::ApplyForma;
+use super::{NamedStack, StackDoc, StackRecord, stacks_with};
 use crate::forma::plan::phases::ApplyPlanner;
+use crate::forma::{ApplyForma, FormaStacks};
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, ProjectId, WireCode,
+    Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, ProjectId, Row, RowId, WireCode,
 };
+use formwork_deploy::assess::GuardContext;
 use formwork_deploy::shared::request::options::{RequestOptions, RequestSource};
+use formwork_deploy::shared::steps::{deletes_for_good, stack_name};
 use formwork_forma_model::{Forma, Part, PartOwner};
+use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
 use formwork_store_core::{ObjectChange, Reader, StackFacet};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The options of a request that decide which stacks are its own. A saved request keeps them in this form.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +28,10 @@ pub struct Origin {
     file: Option<String>,
     environment: Option<EnvironmentName>,
     take_over: bool,
+    #[serde(default)]
+    lacks_id: bool,
+    #[serde(default)]
+    has_moved: bool,
 }
 
 impl Origin {
@@ -33,6 +41,8 @@ impl Origin {
             file: options.source.file.clone(),
             environment: options.environment.clone(),
             take_over: options.take_over,
+            lacks_id: options.source.lacks_id,
+            has_moved: options.source.has_moved,
         }
     }
 
@@ -47,7 +57,7 @@ impl Origin {
     pub(in crate::forma) fn of_part(&self, part: Option<&Part>) -> Self {
         if let Some(PartOwner { project, file, environment }) = part.and_then(|part| part.owner.clone()) {
             let environment = environment.and_then(|name| EnvironmentName::new(&name).ok());
-            return Self { project: Some(project), file: Some(file), environment, take_over: self.take_over };
+            return Self { project: Some(project), file: Some(file), environment, ..*self };
         }
         let file = part.map(|part| &part.source).or(self.file.as_ref());
         Self { file: file.cloned(), ..self.clone() }
@@ -55,13 +65,19 @@ impl Origin {
 
     /// The options of a request that runs a saved one with this origin.
     pub fn restored(self, options: RequestOptions) -> RequestOptions {
-        let source = RequestSource { project: self.project, file: self.file };
-        RequestOptions { source, environment: self.environment, take_over: self.take_over, ..options }
+        let Self { project, file, environment, take_over, lacks_id, has_moved } = self;
+        let source = RequestSource { project, file, lacks_id, has_moved };
+        RequestOptions { source, environment, take_over, ..options }
     }
 
     /// The id of the project, if it has one.
     pub(in crate::forma) fn project(&self) -> Option<&str> {
         self.project.as_deref()
+    }
+
+    /// Whether the request says where it comes from. Those of policies, and of commands outside a project, do not.
+    pub(crate) fn is_known(&self) -> bool {
+        self.project.is_some() || self.file.is_some() || self.lacks_id
     }
 
     /// Whether ownership restricts the request: its project has an id and `take_over` is not set.
@@ -102,7 +118,7 @@ impl Origin {
     /// # Errors
     /// `VALIDATION_FAILED` if a reconcile names a stack of another project, or any request one of another environment,
     /// and does not take it over.
-    pub(in crate::forma) fn check(
+    pub(crate) fn check(
         &self,
         mode: Mode,
         stacks: &[StackDoc],
@@ -123,41 +139,60 @@ impl Origin {
         self.findings(mode, stacks, forma, project_hint, environment_hint)
     }
 
-    /// Rejects a reconcile that looks like a patch without `--mode patch`: it only refers to a stack whose resources a file
-    /// of another name has declared. `emptied` are the stacks in which it deletes something.
+    /// Rejects deletes in stacks that another project owns, or whose resources another file declares. `losing` are the
+    /// stacks in which a plan deletes something.
+    ///
+    /// Only the client can tell a second file from a renamed one. So the error lists the earlier files, and the client
+    /// repeats its request if the stacks have moved out of them.
     ///
     /// # Errors
-    /// `VALIDATION_FAILED`, unless the request takes the stack over.
-    pub(in crate::forma) fn check_not_a_patch(
+    /// `VALIDATION_FAILED`, unless the request takes the stacks over.
+    pub(crate) fn check_deletes(
         &self,
-        forma: &Forma,
-        emptied: &[StackDoc],
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        // Without a project the paths are absolute, and differ between clones.
-        let name = |file: &str| file.rsplit('/').next().map(str::to_owned);
-        for stack in emptied.iter().filter(|_| !self.take_over) {
-            let file = self.of_stack(forma, &stack.label).file;
-            let Some((own, other)) = file.as_ref().zip(stack.resources_file.as_ref()) else { continue };
-            let is_declared = forma.stacks.iter().any(|declared| *declared.label == *stack.label);
-            if is_declared || name(own) == name(other) {
+        losing: &[StackDoc],
+        forma: Option<&Forma>,
+    ) -> Result<(), ControlError> {
+        let mut errors = Vec::new();
+        let mut earlier_files = Vec::new();
+        for stack in losing.iter().filter(|_| !self.take_over) {
+            let label = forma.and_then(|forma| label_in(forma, &stack.label));
+            let own = self.of_part(forma.zip(label).and_then(|(forma, label)| forma.part_of(label)));
+            let is_declared = forma
+                .zip(label)
+                .is_some_and(|(forma, label)| forma.stacks.iter().any(|stack| *stack.label == *label));
+            let is_foreign = |owner: &&String| own.is_known() && own.project.as_ref() != Some(owner);
+            let (owner, hint) = if let Some(project) = stack.source_project.as_ref().filter(is_foreign) {
+                let hint = "run this command in that project, use another name for this stack, or pass `--take-over`";
+                (format!("belongs to the project `{project}`"), hint)
+            } else if let Some(earlier) = label.and_then(|_| own.second_to(stack, is_declared)) {
+                earlier_files.push(json!({ "stack": stack.label, "file": earlier, "new_file": own.file }));
+                let hint = "give this stack another label, pass `--mode patch` if this file is a patch, or pass \
+                            `--take-over` if it is now the stack's source";
+                (format!("is declared by `{earlier}`"), hint)
+            } else {
                 continue;
-            }
-            let message = format!(
-                "This file only refers to the stack `{}`, and would delete resources that `{other}` declares",
-                stack.label
-            );
-            let path = declared_at(forma, &stack.label).cloned().unwrap_or_default();
-            let place = forma.source_map.place(&path);
-            let error = Diagnostic::error(DiagnosticCode::AmbiguousName, path, message)
-                .refined(ErrorCode::StackAppliedElsewhere)
-                .at(place)
-                .hint(
-                    "pass `--mode patch` if it is a patch, or `--take-over` if it is now the stack's source",
-                );
-            return Err(ControlError::validation("Another file declares the stack. Nothing was changed.")
-                .with_diagnostics([error]));
+            };
+            let message =
+                format!("The stack `{}` {owner}, and this plan would delete objects of it", stack.label);
+            errors.push(finding(Diagnostic::error, forma, label.unwrap_or(&stack.label), message).hint(hint));
         }
-        Ok(Vec::new())
+        if errors.is_empty() {
+            return Ok(());
+        }
+        let error = ControlError::validation("Another project or file owns the stack. Nothing was changed.");
+        Err(error.with_diagnostics(errors).with_meta(json!({ "earlier_files": earlier_files })))
+    }
+
+    /// The other file that declares a stack's resources, if there is one. `is_declared` is false if this origin's file only
+    /// refers to the stack, as a patch does.
+    fn second_to<'s>(&self, stack: &'s StackDoc, is_declared: bool) -> Option<&'s String> {
+        let (own, earlier) = self.file.as_ref().zip(stack.resources_file.as_ref())?;
+        let (own, path) = (std::path::Path::new(own), std::path::Path::new(earlier));
+        // A file outside the project that owns the stack has no claim against it.
+        let is_outsider = stack.source_project.is_some() && path.is_absolute();
+        // Without an id the paths are absolute, so a file that the client lacks may be in another clone.
+        let may_move = is_declared || self.project.is_some() || own.file_name() == path.file_name();
+        (own != path && !is_outsider && !(self.has_moved && may_move)).then_some(earlier)
     }
 
     /// Compares this origin with each stack's, and returns the differences as warnings or as an error.
@@ -175,27 +210,14 @@ impl Origin {
         for stack in stacks {
             let own = self.of_part(forma.and_then(|forma| forma.part_of(&stack.label)));
             let Some(message) = own.difference(mode, stack) else { continue };
-            let path = forma.and_then(|forma| declared_at(forma, &stack.label));
-            let place = forma.zip(path).and_then(|(forma, path)| forma.source_map.place(path));
-            let code = DiagnosticCode::AmbiguousName;
-            let path = path.cloned().unwrap_or_default();
             let is_elsewhere = own.other_environment(stack).is_some();
-            // Another environment's stack is always refused, and another project's only in a reconcile.
+            // Another environment's stack is refused in either mode, and another project's only in a reconcile.
             if (is_elsewhere || own.is_foreign(stack) && mode == Mode::Reconcile) && !self.take_over {
                 let hint = if is_elsewhere { environment_hint } else { project_hint };
                 owner = if is_elsewhere { "environment" } else { owner };
-                errors.push(
-                    Diagnostic::error(code, path, message)
-                        .refined(ErrorCode::StackAppliedElsewhere)
-                        .at(place)
-                        .hint(hint),
-                );
+                errors.push(finding(Diagnostic::error, forma, &stack.label, message).hint(hint));
             } else {
-                warnings.push(
-                    Diagnostic::warning(code, path, message)
-                        .refined(ErrorCode::StackAppliedElsewhere)
-                        .at(place),
-                );
+                warnings.push(finding(Diagnostic::warning, forma, &stack.label, message));
             }
         }
         if errors.has_errors() {
@@ -243,7 +265,7 @@ impl Origin {
             let own = self.environment.as_ref().map(|own| format!(", not to `{own}`")).unwrap_or_default();
             return Some(format!("The stack `{label}` belongs to the environment `{other}`{own}"));
         }
-        if self.project.is_none() && self.file.is_none() {
+        if !self.is_known() {
             return None;
         }
         match (
@@ -381,6 +403,49 @@ impl ApplyPlanner {
     }
 }
 
+/// [`Origin::check_deletes`] for a plan. A replacement counts only in the stacks that `forma` names, and an object that a
+/// patch has added belongs to no file.
+pub(in crate::forma) async fn check_plan_deletes(
+    stacks: &FormaStacks,
+    context: &GuardContext<'_>,
+    forma: Option<&Forma>,
+) -> Result<(), ControlError> {
+    let GuardContext { plan, prepared, options, .. } = *context;
+    let is_added = |row: &&Row| PatchMark::of(row.declared_metadata()).is_some_and(|mark| mark.is_created);
+    let added: BTreeSet<&RowId> = prepared.rows.iter().filter(is_added).map(|row| &row.id).collect();
+    let mut labels = BTreeSet::new();
+    for step in &plan.steps {
+        let label = || stack_name(plan, &step.stack);
+        let replaces = step.may_replace() && forma.is_some_and(|forma| label_in(forma, label()).is_some());
+        if (replaces || deletes_for_good(plan, step))
+            && step.row.existing().is_none_or(|row| !added.contains(row))
+        {
+            labels.insert(label().to_owned());
+        }
+    }
+    let losing = stacks.stacks_labelled(&plan.project, &labels).await?;
+    Origin::of(options).check_deletes(&NamedStack::docs(&losing), forma)
+}
+
+/// A finding about a stack's origin, at its place in the forma.
+fn finding(
+    severity: fn(DiagnosticCode, Path, String) -> Diagnostic,
+    forma: Option<&Forma>,
+    label: &str,
+    message: String,
+) -> Diagnostic {
+    let path = forma.and_then(|forma| declared_at(forma, label));
+    let place = forma.zip(path).and_then(|(forma, path)| forma.source_map.place(path));
+    let diagnostic = severity(DiagnosticCode::AmbiguousName, path.cloned().unwrap_or_default(), message);
+    diagnostic.refined(ErrorCode::StackAppliedElsewhere).at(place)
+}
+
+/// The label under which a forma names a stack: its own, or the one that an alias renames it to.
+fn label_in<'f>(forma: &'f Forma, label: &'f str) -> Option<&'f str> {
+    let renamed = || forma.stacks.iter().find(|stack| stack.alias.as_deref() == Some(label));
+    declared_at(forma, label).map(|_| label).or_else(|| Some(&*renamed()?.label))
+}
+
 /// Where a forma declares a stack, or else its first resource in it.
 fn declared_at<'f>(forma: &'f Forma, label: &str) -> Option<&'f Path> {
     let stack = forma.stacks.iter().find(|stack| *stack.label == *label).map(|stack| &stack.path);
@@ -394,7 +459,12 @@ mod tests {
     use super::*;
 
     fn origin(project: Option<&str>, file: Option<&str>, take_over: bool) -> Origin {
-        Origin { project: project.map(Into::into), file: file.map(Into::into), environment: None, take_over }
+        Origin {
+            project: project.map(Into::into),
+            file: file.map(Into::into),
+            take_over,
+            ..Origin::default()
+        }
     }
 
     fn applied_from(origin: &Origin) -> StackDoc {

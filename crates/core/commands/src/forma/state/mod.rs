@@ -362,7 +362,7 @@ impl State {
                 )
             };
             let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
-            let mut prepared = self.planner.plan_destroy(&project, &planned_from, &going).await?;
+            let mut prepared = self.planner.plan_destroy(&project, &planned_from, &going, &going).await?;
             warnings.extend(chosen.iter().filter_map(|(_, row)| exposed_content(row, self.catalog.hints())));
             for step in &mut Arc::make_mut(&mut prepared.plan).steps {
                 step.cause =

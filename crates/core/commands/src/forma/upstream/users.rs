@@ -7,10 +7,11 @@ use crate::forma::stacks::outputs::StackRows;
 use crate::forma::stacks::settings::SettingChange;
 use crate::forma::stacks::{STACK, StackDoc, dependents};
 use formwork_core_model::{
-    Action, InputLeaf, InputPart, Inputs, Operand, OperationKind, Plan, PlannedStack, Ref, RefTarget, Row,
-    RowId, RowRef, StackId, Step, StoredLeaf, is_target_stack,
+    Action, DeletionPolicy, InputLeaf, InputPart, Inputs, Operand, OperationKind, Plan, PlannedStack, Ref,
+    RefTarget, Row, RowId, RowRef, StackId, Step, StoredLeaf, is_target_stack,
 };
 use formwork_deploy::shared::stack_users::{StackUser, UsingStack, ValueEffect};
+use formwork_deploy::shared::steps::deletes_for_good;
 use formwork_engine_core::{resolve_outputs, shown_by};
 use formwork_forma_model::{LookupKind, is_forma_stack};
 use formwork_services::error::ControlError;
@@ -66,16 +67,19 @@ impl UserFinder<'_> {
         let name = &*stack.key.name;
         let is_stack = is_forma_stack(&stack.id);
         let is_destroyed = is_stack && self.empties(&stack.id).await?;
+        let mut backed = BTreeSet::new();
         let changed = if is_destroyed {
             ChangedOutputs::new()
         } else if is_stack {
-            self.changed_outputs(stack).await?
+            self.changed_outputs(stack, &mut backed).await?
         } else {
             self.changed_formation_outputs(stack).await?
         };
         if changed.is_empty() && !is_destroyed {
             return Ok(());
         }
+        let deletes =
+            self.plan.steps.iter().any(|step| step.stack == stack.id && deletes_for_good(self.plan, step));
         let kind = if is_stack { LookupKind::Stack } else { LookupKind::Formation };
         for record in dependents::looking_up(self.reader, &self.plan.project, name).await? {
             if self.inside.contains(&record.id) {
@@ -86,11 +90,14 @@ impl UserFinder<'_> {
                 record.doc.held_lookups().filter(|lookup| lookup.kind == kind && lookup.name == name)
             {
                 if is_destroyed {
-                    uses.entry((user.clone(), ValueEffect::Destroyed)).or_default();
+                    let effect = if deletes { ValueEffect::Deleted } else { ValueEffect::Removed };
+                    uses.entry((user.clone(), effect)).or_default();
                 }
                 for (output, new) in &changed {
                     if used_value(lookup, output).is_some_and(|used| !used.is_same(new)) {
-                        uses.entry((user.clone(), effect_of(new))).or_default().insert(output.clone());
+                        // A formation keeps only the values of its outputs, so any of its objects may be behind one.
+                        let effect = effect_of(new, if is_stack { backed.contains(output) } else { deletes });
+                        uses.entry((user.clone(), effect)).or_default().insert(output.clone());
                     }
                 }
             }
@@ -100,9 +107,16 @@ impl UserFinder<'_> {
 
     /// Whether the plan leaves a stack without resources, which ends the stack and its outputs.
     async fn empties(&self, stack: &StackId) -> Result<bool, ControlError> {
+        // A row that a retained one uses gains that policy before it leaves.
+        let is_retaining = |step: &Step| {
+            step.action == Action::Record
+                && step.inputs.is_none()
+                && step.deletion_policy == DeletionPolicy::Retain
+        };
         let keeps = |step: &Step| {
             step.stack == *stack
                 && !matches!(step.action, Action::Delete { .. } | Action::Forget | Action::Cleanup { .. })
+                && !is_retaining(step)
         };
         if self.plan.steps.iter().any(keeps) {
             return Ok(false);
@@ -113,8 +127,13 @@ impl UserFinder<'_> {
         Ok(!rows.is_empty() && rows.iter().all(|row| self.steps_of(&row.id).iter().any(leaves)))
     }
 
-    /// The outputs of a forma's stack whose declarations or referenced values change.
-    async fn changed_outputs(&self, stack: &PlannedStack) -> Result<ChangedOutputs, ControlError> {
+    /// The outputs of a forma's stack whose declarations or referenced values change. Adds to `backed` those that
+    /// have referred to an object which the plan deletes.
+    async fn changed_outputs(
+        &self,
+        stack: &PlannedStack,
+        backed: &mut BTreeSet<String>,
+    ) -> Result<ChangedOutputs, ControlError> {
         let project = &self.plan.project;
         let mut changed = ChangedOutputs::new();
         let is_own = |setting: &&SettingChange| {
@@ -136,6 +155,11 @@ impl UserFinder<'_> {
             let changes = |reference: &Ref| self.planned(reference, &rows).is_some();
             if !edited.contains(name) && !after.references(name).iter().any(changes) {
                 continue;
+            }
+            let references = before.references(name);
+            let mut sources = references.iter().flat_map(|reference| self.steps_named(reference, &rows));
+            if sources.any(|(step, _)| deletes_for_good(self.plan, step)) {
+                backed.insert(name.clone());
             }
             let old = before.value(name, &rows, &|reference| present_operand(&rows, reference));
             let new = after.value(name, &rows, &|reference| self.planned_operand(reference, &rows));
@@ -322,8 +346,10 @@ fn is_work(step: &Step) -> bool {
     step.action != Action::NoOp
 }
 
-fn effect_of(new: &OutputValue) -> ValueEffect {
+/// The effect on an output that gets a new value. `deletes` says whether the object behind it is deleted.
+fn effect_of(new: &OutputValue, deletes: bool) -> ValueEffect {
     match new {
+        OutputValue::Absent if deletes => ValueEffect::Deleted,
         OutputValue::Known(_) => ValueEffect::Changed,
         OutputValue::Secret | OutputValue::Absent => ValueEffect::Removed,
         OutputValue::Unknown => ValueEffect::Unknown,

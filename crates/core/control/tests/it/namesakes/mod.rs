@@ -331,7 +331,7 @@ async fn a_rollback_deletes_no_object_that_a_create_took_over() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plan_warns_of_a_retained_object_that_may_be_inside_a_deleted_one() {
+async fn an_object_that_a_retained_one_may_be_inside_is_kept() {
     let scene = Scene::new().await;
     let world = &scene.world;
     let mut dev =
@@ -342,7 +342,10 @@ async fn a_plan_warns_of_a_retained_object_that_may_be_inside_a_deleted_one() {
     world.apply(dev).await.unwrap();
     let request = world.request(site("dev", "two", &[(PLAIN, "c", "c", "1")]));
     let warnings = world.control.formae().plan(&world.admin, &request).await.unwrap().warnings;
-    assert!(warnings[0].message.starts_with("`inner` is retained, but refers to `outer`"), "{warnings:?}");
+    assert_eq!(warnings[0].message, "`outer` is kept, because `inner` stays and uses it");
+    let before = scene.values();
+    world.apply(site("dev", "two", &[(PLAIN, "c", "c", "1")])).await.unwrap();
+    assert_eq!(scene.values(), before);
 }
 
 #[tokio::test(start_paused = true)]

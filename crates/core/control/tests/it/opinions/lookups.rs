@@ -255,9 +255,10 @@ async fn a_forma_cannot_change_what_it_has_looked_up() {
         simulate: true,
         options: RequestOptions::default(),
     };
-    let warnings = formae.destroy(&scene.admin, &destroy).await.unwrap().planned.warnings;
-    let messages: Vec<&str> = warnings.iter().map(|warning| warning.message.as_str()).collect();
-    assert_eq!(messages, ["The outputs of the stack `s` were looked up by `reader`"]);
+    let error = formae.destroy(&scene.admin, &DestroyForma { simulate: false, ..destroy }).await.unwrap_err();
+    assert_eq!(error.code, WireCode::StillReferenced);
+    let expected = "This plan deletes objects and removes the outputs of `s`, used by `reader`";
+    assert_eq!(error.diagnostics[0].message, expected);
 }
 
 #[tokio::test(start_paused = true)]

@@ -95,7 +95,6 @@ impl Assessor {
             let site = self.site(&mut scopes, project, deletions, &residents).await?;
             let mut facts = self.ask_for_contents(prepared, places, &site).await;
             facts.inside.extend(parents::inside(&site, &facts.answered, &*self.catalog));
-            facts.diagnostics.extend(judge::retained_referrers(prepared, &site, &facts.answered));
             for loss in judge::losses(plan, &site, &facts.inside) {
                 let resident = loss.resident;
                 let objects = [

@@ -28,7 +28,6 @@ mod immutable;
 mod in_use;
 mod lockout;
 mod locks;
-mod lost_secrets;
 mod managed_elsewhere;
 pub mod modules;
 mod namesakes;
@@ -116,7 +115,6 @@ static GUARDS: &[Guard] = &[
     guard!(contents),
     guard!(replaced_history),
     guard!(deleted_history),
-    guard!(lost_secrets),
     guard!(own_checks),
     guard!(new_roots),
     guard!(partly_applied),

@@ -1,9 +1,10 @@
-//! Warns of the stacks outside a plan that use a value which it changes, and names those that the caller may see.
+//! Warns of the stacks outside a plan that use a value which it changes, and names those that the caller may see. Refuses a
+//! plan that deletes objects whose outputs such a stack has looked up.
 
 use crate::assess::GuardContext;
-use crate::assess::assessment::Assessment;
-use crate::shared::stack_users::warnings;
-use formwork_core_model::{Diagnostic, DiagnosticCode, OperationKind, Path};
+use crate::assess::assessment::{Assessment, RefusalKind};
+use crate::shared::stack_users::{UsingStack, ValueEffect, findings};
+use formwork_core_model::{Diagnostic, DiagnosticCode, OperationKind, Path, Severity, WireCode};
 use formwork_services::error::ControlError;
 
 pub(super) async fn check(
@@ -31,6 +32,11 @@ pub(super) async fn check(
         }
     };
     for entry in &mut users {
+        // An undo changes the user too, although it does not declare it.
+        let is_planned = |user: &UsingStack| plan.stacks.iter().any(|stack| stack.id == user.id);
+        if entry.effect == ValueEffect::Deleted && entry.user.as_ref().is_some_and(is_planned) {
+            entry.effect = ValueEffect::Removed;
+        }
         entry.user = entry.user.take().filter(|user| {
             if conventions.shares_targets(&user.id) {
                 clearance.sees_stack(&user.name)
@@ -42,7 +48,15 @@ pub(super) async fn check(
     users.sort();
     users.dedup();
     let project = context.options.source.project.as_deref();
-    assessment.warn(warnings(&users, project, prepared.is_of_formation(conventions)));
+    let found = findings(&users, project, prepared.is_of_formation(conventions));
+    let (errors, warnings): (Vec<_>, Vec<_>) =
+        found.into_iter().partition(|found| found.severity == Severity::Error);
+    assessment.warn(warnings);
+    if !errors.is_empty() {
+        let message = "Another stack uses what this plan deletes. Nothing was changed.";
+        let error = ControlError::new(WireCode::StillReferenced, message).with_diagnostics(errors);
+        assessment.refuse(RefusalKind::Rejected, error);
+    }
     assessment.users = users;
     Ok(())
 }

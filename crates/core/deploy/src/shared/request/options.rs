@@ -117,6 +117,10 @@ impl RequestOptions {
 pub struct RequestSource {
     pub project: Option<String>,
     pub file: Option<String>,
+    /// Whether the client has no project id. A request that only leaves the id out, as the API allows, is not checked.
+    pub lacks_id: bool,
+    /// Whether the client has found that the files which last declared its stacks' resources no longer do.
+    pub has_moved: bool,
 }
 
 impl RequestSource {
@@ -131,7 +135,7 @@ impl RequestSource {
         if file.as_ref().is_some_and(|file| file.len() > MAX_FILE) {
             return Err(ControlError::validation(format!("`SourceFile` is longer than {MAX_FILE} bytes")));
         }
-        Ok(Self { project, file })
+        Ok(Self { project, file, ..Self::default() })
     }
 
     /// Why a string cannot be a project's id, as the end of a sentence.

@@ -22,8 +22,8 @@ enum Removal {
 }
 
 impl RemovalPlanner<'_, '_, '_> {
-    /// Adds the steps that remove undeclared rows and deposed objects.
-    pub(super) fn add_removals(&mut self) {
+    /// Adds the steps that remove undeclared rows and deposed objects. Those of a row wait for its `records`.
+    pub(super) fn add_removals(&mut self, records: &FxHashMap<usize, Vec<StepId>>) {
         let going = self.removal_order();
         let removals = self.removals(going);
         let freed = self.cross_stack_referrers(removals.iter().map(Removal::row));
@@ -44,6 +44,7 @@ impl RemovalPlanner<'_, '_, '_> {
             };
             let Some(mut step) = step else { continue };
             step.after_steps.extend(self.draft.resolving.get(&row));
+            step.after_steps.extend(records.get(&row).into_iter().flatten());
             step.after_steps.extend(freed.get(&row).into_iter().flatten());
             let mut behind = BTreeSet::new();
             for on in before[at].iter().filter(|on| steps[**on].is_some()) {

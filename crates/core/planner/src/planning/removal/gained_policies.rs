@@ -3,13 +3,18 @@
 use super::RemovalPlanner;
 use crate::planning::draft::{blank_step, row_ref};
 use crate::planning::request_index::ReadResult;
-use formwork_core_model::{Action, Cause, DeletionPolicy, Guard, Object, Row, RowRef, Step};
+use formwork_core_model::{Action, Cause, DeletionPolicy, Guard, Object, Row, RowRef, Step, StepId};
+use rustc_hash::FxHashMap;
 
 impl RemovalPlanner<'_, '_, '_> {
     /// Records the safeguards that undeclared rows gain. A row that is removed gets its own first, so that it keeps it if
     /// the operation fails in between.
-    pub(super) fn record_gained_policies(&mut self) {
+    ///
+    /// Returns the steps that each row's removal must wait for: the user for which a row is retained may not leave before that is
+    /// recorded, since the next plan would no longer see the reason.
+    pub(super) fn record_gained_policies(&mut self) -> FxHashMap<usize, Vec<StepId>> {
         let world = self.world;
+        let mut records: FxHashMap<usize, Vec<StepId>> = FxHashMap::default();
         for at in self.policies.rows() {
             let row = &world.request.rows[at];
             let Some(object) = &row.current else { continue };
@@ -21,7 +26,11 @@ impl RemovalPlanner<'_, '_, '_> {
                 && !world.abilities(&object.type_name).data_source;
             if exists && policy != object.deletion_policy {
                 self.draft.pin_name(&object.type_name);
-                self.draft.push(policy_record(row, object, policy), Some(at));
+                let record = self.draft.push(policy_record(row, object, policy), Some(at));
+                if let Some(user) = self.policies.user_of(at) {
+                    records.entry(user).or_default().push(record);
+                    records.entry(at).or_default().push(record);
+                }
             }
         }
 
@@ -29,6 +38,7 @@ impl RemovalPlanner<'_, '_, '_> {
             let Some(object) = &row.current else { continue };
             self.draft.push_for_excluded(policy_record(row, object, *policy), row);
         }
+        records
     }
 }
 

@@ -11,9 +11,10 @@ use super::request_index::{ReadResult, RequestIndex};
 use super::safeguards::UndeclaredPolicies;
 use crate::change::baseline;
 use cleanup::DELETES;
+use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
-    Action, Cause, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Guard, Object, OpenIntent,
-    OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName,
+    Action, Cause, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Guard, Object,
+    OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName,
 };
 use rustc_hash::FxHashMap;
 
@@ -24,8 +25,8 @@ pub(super) fn plan_removals(
     found: &mut Diagnostics,
 ) {
     let mut planner = RemovalPlanner { world: draft.world, draft, policies, found };
-    planner.record_gained_policies();
-    planner.add_removals();
+    let records = planner.record_gained_policies();
+    planner.add_removals(&records);
 }
 
 /// Adds the steps that remove rows and objects to a draft.
@@ -74,7 +75,7 @@ impl RemovalPlanner<'_, '_, '_> {
         freed
     }
 
-    /// The step that removes one row; `None` if the row is protected.
+    /// The step that removes one row; `None` if the row is protected or stays.
     fn removal(&mut self, at: usize) -> Option<Step> {
         let row = &self.world.request.rows[at];
         let seen = self.world.seen[at];
@@ -93,15 +94,37 @@ impl RemovalPlanner<'_, '_, '_> {
             return Some(self.forget(row, &object.type_name, object.deletion_policy, "is gone already"));
         }
         match self.policies.for_row(at, object.deletion_policy) {
-            DeletionPolicy::Retain => {
-                Some(self.forget(row, &object.type_name, DeletionPolicy::Retain, "is retained"))
-            }
+            DeletionPolicy::Retain => self.retain(at, row, object),
             DeletionPolicy::Protect => {
                 self.reject_deletion(row);
                 None
             }
             DeletionPolicy::Delete => Some(self.delete(at, row, object)),
         }
+    }
+
+    /// The step that forgets a retained row, with a warning if only its user retains it. `None` for a generator, which stays
+    /// because only the state has its value.
+    fn retain(&mut self, at: usize, row: &Row, object: &Object) -> Option<Step> {
+        let label = &row.label;
+        let stays = is_generator(&object.type_name) && !self.world.request.released.contains(&row.id);
+        let user = self.policies.user_of(at).map(|user| &self.world.request.rows[user].label);
+        let why = user.map_or_else(
+            || "is retained".to_owned(),
+            |user| format!("is kept, because `{user}` stays and uses it"),
+        );
+        if stays || user.is_some() {
+            let path = Path::of(["resources"]).key(label.as_str());
+            let warning =
+                Diagnostic::warning(DiagnosticCode::BlockedDeletion, path, format!("`{label}` {why}"));
+            let hint = if stays {
+                format!("its value stays in the state; to delete that, run `formwork state rm {label}`")
+            } else {
+                "it leaves the state, so delete its object yourself when nothing uses it".to_owned()
+            };
+            self.found.push(warning.refined(ErrorCode::ResourcesRemain).hint(hint));
+        }
+        (!stays).then(|| self.forget(row, &object.type_name, DeletionPolicy::Retain, &why))
     }
 
     /// The step that deletes a row's current object. Warns if its type is unknown or its read failed.

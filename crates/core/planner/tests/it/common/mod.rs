@@ -13,6 +13,8 @@ use formwork_core_model::{
 use formwork_planner::{Imports, MoveFacts, PlanOutput, PlanRequest, check, plan};
 use std::collections::{BTreeMap, BTreeSet};
 
+static NO_ROWS: BTreeSet<RowId> = BTreeSet::new();
+
 /// The key of all tests.
 pub fn key() -> InstanceKey {
     InstanceKey::from_bytes([7; 32])
@@ -41,6 +43,7 @@ impl Request {
             rows: &self.rows,
             known: &BTreeMap::new(),
             going: &self.going,
+            released: &NO_ROWS,
             moves: &self.moves,
             observations: &self.observations,
             imports: &self.imports,

@@ -4,12 +4,10 @@
 use super::DeletionSite;
 use super::inventory::{Deletion, Lifetime, ObjectState};
 use crate::authorise::HIDDEN_RESOURCE;
-use crate::prepare::PreparedPlan;
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Plan, RowId,
+    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Plan,
     Sameness, StackId, Step,
 };
-use formwork_engine_core::namespace_of;
 use formwork_plugin::Contents;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -191,48 +189,6 @@ pub(super) fn answer(plan: &Plan, deletion: &Deletion<'_>, contents: &Contents) 
         found.push(warning(step, ErrorCode::UnmanagedContents, message));
     }
     found
-}
-
-/// A warning for each object that the plan retains although it refers to a deleted one, whose provider cannot say what
-/// it contains. `answered` has the deletions that their plugin knows about.
-pub(super) fn retained_referrers(
-    prepared: &PreparedPlan,
-    site: &DeletionSite<'_>,
-    answered: &BTreeSet<usize>,
-) -> Vec<Diagnostic> {
-    let plan = &*prepared.plan;
-    let plans = |step: &Step| plan.abilities(&step.type_name).plans;
-    let is_retained = |step: &&Step| {
-        step.action == Action::Forget && step.deletion_policy == DeletionPolicy::Retain && plans(step)
-    };
-    let retained: BTreeMap<&RowId, &Step> =
-        plan.steps.iter().filter(is_retained).filter_map(|step| Some((step.row.existing()?, step))).collect();
-    if retained.is_empty() {
-        return Vec::new();
-    }
-    let mut unanswered = BTreeMap::new();
-    for (index, Deletion { step, .. }) in site.deletions.iter().enumerate() {
-        if !answered.contains(&index) && plans(step) {
-            unanswered.extend(step.row.existing().map(|row| (row, *step)));
-        }
-    }
-    let mut warnings = Vec::new();
-    for row in &prepared.rows {
-        let Some(kept) = retained.get(&row.id) else { continue };
-        let is_beside = |delete: &&&Step| namespace_of(&delete.type_name) == namespace_of(&kept.type_name);
-        for delete in row.references.iter().filter_map(|id| unanswered.get(id)).filter(is_beside) {
-            let message = format!(
-                "`{}` is retained, but refers to `{}`, and goes with that if it is a part of it",
-                kept.label, delete.label
-            );
-            let hint = format!(
-                "its provider does not say which objects contain others; to be sure, retain `{}` too",
-                delete.label
-            );
-            warnings.push(warning(delete, ErrorCode::ContentsUnknown, message).hint(hint));
-        }
-    }
-    warnings
 }
 
 /// The diagnostic for deletes whose contents could not be determined: an error if any resource could be among them.
