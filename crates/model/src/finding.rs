@@ -8,12 +8,22 @@ pub enum FindingCode {
     StateElsewhere,
     /// A root module would read a file of its checkout that is not as in its declared version. A rollback is incomplete.
     CheckoutDiffers,
-    /// A create would overwrite an object that exists, or may exist. A restore could not undo that.
+    /// A create may overwrite an object. A restore could not undo that.
     MayOverwrite,
+    /// The object of a create exists. The subject is the id that imports it, if its type can be imported.
+    AlreadyExists,
+    /// The object of a create exists, and the create would take it over without changing it.
+    AlreadyAsDeclared,
 }
 
 impl FindingCode {
-    const ALL: [Self; 3] = [Self::StateElsewhere, Self::CheckoutDiffers, Self::MayOverwrite];
+    const ALL: [Self; 5] = [
+        Self::StateElsewhere,
+        Self::CheckoutDiffers,
+        Self::MayOverwrite,
+        Self::AlreadyExists,
+        Self::AlreadyAsDeclared,
+    ];
 
     /// Its spelling in the plugin protocol.
     pub fn as_str(self) -> &'static str {
@@ -21,6 +31,8 @@ impl FindingCode {
             Self::StateElsewhere => "state-elsewhere",
             Self::CheckoutDiffers => "checkout-differs",
             Self::MayOverwrite => "may-overwrite",
+            Self::AlreadyExists => "already-exists",
+            Self::AlreadyAsDeclared => "already-as-declared",
         }
     }
 
@@ -38,6 +50,8 @@ impl FindingCode {
                 format!("the root reads its checkout, which has another version of {file}")
             }
             Self::MayOverwrite => "the create may overwrite an existing object".to_owned(),
+            Self::AlreadyExists => "its object exists already".to_owned(),
+            Self::AlreadyAsDeclared => "its object exists already, and is as declared".to_owned(),
         }
     }
 }

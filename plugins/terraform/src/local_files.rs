@@ -4,6 +4,7 @@
 use crate::directory::Directory;
 use crate::object::StoredObject;
 use crate::object_names::{FILENAME, usual_type};
+use crate::value::Value;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use formwork_core_model::reserved::{MAY_BE_STALE, REMAINS, UNWRITTEN};
 use formwork_model::{Json, OMITTED_SECRETS, sha256_hex};
@@ -40,6 +41,21 @@ impl SeenFile {
 fn version_of(path: &Path) -> Option<(u64, i64, i64)> {
     let found = path.symlink_metadata().ok().filter(|found| found.is_file() || found.is_symlink())?;
     Some((found.ino(), found.ctime(), found.ctime_nsec()))
+}
+
+/// Whether a file is in the checkout, and has the content that a configuration declares.
+pub(crate) fn is_checked_out_as(directory: &Path, filename: &str, config: &Value) -> bool {
+    // This process may read more than the provider, so it compares no file outside the working directory.
+    let content_of = |name: &str| {
+        let path = directory.join(name).canonicalize().ok().filter(|path| path.is_file())?;
+        let is_inside = path.starts_with(Path::new(".").join(directory).canonicalize().ok()?);
+        if is_inside { std::fs::read(path).ok() } else { None }
+    };
+    let text = |name| config.get(name).as_str();
+    let declared = (text("content").or(text("sensitive_content")).map(Vec::from))
+        .or_else(|| BASE64_STANDARD.decode(text("content_base64")?).ok())
+        .or_else(|| content_of(text("source")?));
+    declared.is_some() && declared == content_of(filename)
 }
 
 /// The message for files that a delete has left.

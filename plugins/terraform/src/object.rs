@@ -54,13 +54,16 @@ pub(crate) struct Notes {
     /// The step whose create found the object there already.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) taken_over_in: Option<String>,
-    /// The step whose create could not find out whether the object existed.
+    /// Whether that object was as declared, so that the create changed nothing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) was_as_declared: bool,
+    /// The step whose create could not find out whether the object existed, or was meant to overwrite it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) maybe_taken_over_in: Option<String>,
     /// Whether it is a setting of another object, and its create may have overwritten an earlier value.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_have_replaced: bool,
-    /// Whether a lookup has found that value.
+    /// Whether a lookup has found that value. Only earlier releases let such a create go on.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_replaced: bool,
     /// When an object with a lifetime was created, in Unix seconds.

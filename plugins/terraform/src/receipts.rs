@@ -25,11 +25,8 @@ const PRUNE_AFTER: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// The record that a change is about to be sent.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ChangeStart {
-    /// The identity of an object to be created that was seen not to exist.
+    /// The identity of an object to be created that was seen not to exist, or its id as a string.
     pub(crate) absent: Option<Json>,
-    /// Whether the object to be created was seen to exist.
-    #[serde(default)]
-    pub(crate) existed: bool,
     /// The places of the declaration's secrets.
     pub(crate) hidden: crate::value::paths::SecretPatterns,
 }

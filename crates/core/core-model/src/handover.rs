@@ -4,11 +4,11 @@
 //! operations and saved plans store them as encrypted slots beside their secrets. Only this file knows that form.
 
 use crate::group::{Decided, Requested};
-use crate::reserved::PARALLELISM;
+use crate::reserved::{OVERWRITES, PARALLELISM};
 use crate::{
-    Json, Label, Object, RowId, Secret, SecretSlots, SlotId, StackId, StepId, TypeName, read_stored,
+    Json, Label, Object, Path, RowId, Secret, SecretSlots, SlotId, StackId, StepId, TypeName, read_stored,
 };
-use serde::Deserialize as _;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -29,6 +29,30 @@ pub struct Handover {
     pub edited: BTreeMap<StepId, Object>,
     /// The plugin's private bytes for the object that a step adds to its row without a call.
     pub private_bytes: BTreeMap<StepId, Secret<Vec<u8>>>,
+    /// The existing objects that the create of a step may overwrite.
+    pub overwrites: BTreeMap<StepId, Overwrites>,
+}
+
+/// The existing objects that a provider's create may overwrite. It fails if it finds any other.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Overwrites {
+    /// Whether the user allows any that cannot be imported.
+    pub is_forced: bool,
+    /// The plan's own objects, each with the parts of its name that the plan could not compare with the create's.
+    pub own: Vec<Vec<(Path, Json)>>,
+}
+
+impl Overwrites {
+    /// Removes it from the properties of a create.
+    pub fn take_from(properties: &mut Json) -> Self {
+        let member = properties.as_object_mut().and_then(|members| members.shift_remove(OVERWRITES));
+        member.and_then(|member| Self::deserialize(member).ok()).unwrap_or_default()
+    }
+
+    /// Whether a create with these properties has the name of one of the plan's own objects.
+    pub fn is_own(&self, properties: &Json) -> bool {
+        self.own.iter().any(|name| name.iter().all(|(path, value)| path.get(properties) == Some(value)))
+    }
 }
 
 impl Handover {
@@ -41,11 +65,12 @@ impl Handover {
         renumber_keys(&mut self.requested, ids);
         renumber_keys(&mut self.edited, ids);
         renumber_keys(&mut self.private_bytes, ids);
+        renumber_keys(&mut self.overwrites, ids);
     }
 
     /// The slots to store: these secrets, and one for each fact.
     pub fn stored_with(&self, secrets: &SecretSlots) -> SecretSlots {
-        let Self { parallelism, decided, requested, group_reads, edited, private_bytes } = self;
+        let Self { parallelism, decided, requested, group_reads, edited, private_bytes, overwrites } = self;
         let mut slots = secrets.clone();
         let mut add = |name: String, value: Json| slots.insert(SlotId::new(name), Secret::new(value));
         if let Some(calls) = parallelism {
@@ -68,6 +93,9 @@ impl Handover {
             // A slot holds JSON, so each byte is encoded as one character.
             let text = bytes.expose().iter().copied().map(char::from).collect();
             add(format!("private:step:{}", step.0), Json::String(text));
+        }
+        for (step, overwrites) in overwrites {
+            add(format!("private:overwrites:{}", step.0), json!(overwrites));
         }
         slots
     }
@@ -107,6 +135,9 @@ impl Handover {
             "step" => {
                 let bytes = value.as_str()?.chars().filter_map(|character| u8::try_from(character).ok());
                 self.private_bytes.insert(step?, Secret::new(bytes.collect()));
+            }
+            "overwrites" => {
+                self.overwrites.insert(step?, Overwrites::deserialize(value).ok()?);
             }
             _ => return None,
         }

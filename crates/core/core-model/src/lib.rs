@@ -63,7 +63,7 @@ pub use edits::{EditRole, EditSource};
 pub use expr::{Expr, ExprLeaf, Part};
 pub use formula::Formula;
 pub use group::{InnerAction as ObjectAction, ObjectChange};
-pub use handover::Handover;
+pub use handover::{Handover, Overwrites};
 pub use hints::{
     ConflictHint, ContentAttribute, ContentHint, ContentNames, CoverageHint, DefaultHint, DependentFate,
     DependentHint, DiscoveryHints, ExtractFact, ExtractHint, HostCase, HostSetting, HostSettingKind, HostUse,

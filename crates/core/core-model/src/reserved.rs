@@ -49,8 +49,10 @@ pub const UNSUPPORTED: &str = "$unsupported";
 pub const REMAINS: &str = "$remains";
 /// The member of a question's prior properties that asks for a [report](crate::report), and the path of the change that has it.
 pub const REPORT: &str = "$report";
-/// The member of a question's prior properties that asks whether a create would overwrite an existing object.
+/// The member of a question's prior properties that asks only whether the object of a create exists.
 pub const FIND_EXISTING: &str = "$findExisting";
+/// The member of a create's properties that says which existing objects it [may overwrite](crate::Overwrites).
+pub const OVERWRITES: &str = "$overwrites";
 
 // Outputs that a plugin reports with an object.
 

@@ -14,8 +14,17 @@ pub const NOT_READY: &str = Failure::NOT_READY;
 /// Classifies an answer in the light of the step's earlier attempts.
 pub(crate) fn class(progress: &Progress, key: TrackKey, answer: &Answer) -> Class {
     let Some(capabilities) = progress.called_capabilities(key) else { return Class::Ambiguous };
-    let after_unknown = follows_unknown(progress, key) && !names_replaced_object(progress, key, answer);
+    let after_unknown = follows_unknown(progress, key)
+        && !names_replaced_object(progress, key, answer)
+        && !finds_only_foreign_objects(progress, key);
     classify(progress.kind(key), after_unknown, answer, capabilities)
+}
+
+/// Whether `ALREADY_EXISTS` would be about somebody else's object. A provider's receipt shows that no earlier attempt was sent,
+/// and its create may overwrite the object that it replaces.
+fn finds_only_foreign_objects(progress: &Progress, key: TrackKey) -> bool {
+    let abilities = progress.step(key.step).map(|step| progress.abilities(&step.type_name));
+    abilities.is_some_and(|abilities| abilities.plans && abilities.receipts)
 }
 
 /// Whether a create with a token was rejected because of the object that it is to replace. No earlier attempt can then
@@ -64,7 +73,10 @@ pub(crate) fn has_collision_fallback(progress: &Progress, key: TrackKey, answer:
     let in_doubt = progress.facts.track(key).is_some_and(|track| track.in_doubt)
         && !names_replaced_object(progress, key, answer);
     let is_fallback = |step: &Step| step.when == Condition::Collided(key.step);
-    code_of(answer) == Some(Code::AlreadyExists) && !in_doubt && progress.plan.steps.iter().any(is_fallback)
+    code_of(answer) == Some(Code::AlreadyExists)
+        && !in_doubt
+        && !finds_only_foreign_objects(progress, key)
+        && progress.plan.steps.iter().any(is_fallback)
 }
 
 /// Whether an update's answer proves that its object is gone. A readable type is left to a read, because

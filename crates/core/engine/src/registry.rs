@@ -213,7 +213,7 @@ impl Registry {
 
     /// Whether a type's plugin can be asked for a [report](formwork_core_model::report). The plugin protocol has no such
     /// request, so only the plugins that run modules and providers can.
-    pub(crate) fn gives_reports(&self, type_name: &TypeName) -> bool {
+    pub fn gives_reports(&self, type_name: &TypeName) -> bool {
         let has_own_plugin =
             self.plugins.read().unwrap_or_else(PoisonError::into_inner).contains_key(type_name);
         group::is_module_call(type_name)

@@ -4,12 +4,13 @@
 use crate::change::{View, hint, is_private};
 use formwork_core_model::group::CodeChange;
 use formwork_core_model::{
-    Digest, FindingCode, Json, Label, NativeId, Path, Planned, PlannedLeaf, Ref, RefPath, Row, RowId, Schema,
-    Secret, Segment, SlotId, StackId, Stored, TargetName, TypeAbilities, TypeCapabilities, TypeName,
-    Visibility, fingerprint, omits_secret, omitted_secrets, same, secret_paths_of,
+    Digest, FindingCode, InstanceKey, Json, Label, NativeId, Path, Planned, PlannedLeaf, Ref, RefPath, Row,
+    RowId, Schema, Secret, SecretSlots, Segment, SlotId, StackId, Step, Stored, TargetName, TypeAbilities,
+    TypeCapabilities, TypeName, Visibility, fingerprint, omits_secret, omitted_secrets, same,
+    secret_paths_of,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A hash of everything that a question asks. Its answer is valid only across the rounds of one plan.
@@ -72,6 +73,37 @@ pub struct Question {
 }
 
 impl Question {
+    /// The question about a step's create. `target` is the step that configures its target, if the plan has one. `None` if a
+    /// setting of that target is known only during the run.
+    pub fn about_create(
+        step: &Step,
+        target: Option<&Step>,
+        secrets: &SecretSlots,
+        key: &InstanceKey,
+    ) -> Option<Self> {
+        let declared = match target {
+            Some(target) => {
+                Some(QuestionValue::of_step(target, secrets).filter(QuestionValue::has_only_stated_secrets)?)
+            }
+            None => None,
+        };
+        Some(Self {
+            key: QuestionKey(key.token(&[&step.id.0.to_le_bytes()])),
+            stack: step.stack.clone(),
+            label: step.label.clone(),
+            type_name: step.type_name.clone(),
+            target: Arc::new(QuestionTarget { name: step.target.name.clone(), declared }),
+            properties: QuestionValue::of_step(step, secrets)?,
+            stand_in: None,
+            stand_in_lender: None,
+            object: None,
+            pending_dependencies: false,
+            dependencies: Vec::new(),
+            requested: None,
+            is_confined: false,
+        })
+    }
+
     /// Whether a data source's row was last read with the same inputs, type and target.
     pub fn repeats_read_of(&self, row: &Row) -> bool {
         let (Some(object), Some(inputs)) = (&row.current, self.properties.planned.comparable()) else {
@@ -104,6 +136,20 @@ pub struct QuestionValue {
 }
 
 impl QuestionValue {
+    /// The properties that a step sends, with those of its secrets that the plan has.
+    fn of_step(step: &Step, slots: &SecretSlots) -> Option<Self> {
+        let planned = step.after.clone()?;
+        let mut secrets = Vec::new();
+        planned.for_each_leaf(&mut |_, leaf| {
+            if let PlannedLeaf::Secret(digest) = leaf
+                && let Some(secret) = slots.get(&SlotId::new(digest.short()))
+            {
+                secrets.push((*digest, vec![Piece::Value(secret.clone())]));
+            }
+        });
+        Some(Self { planned, secrets, row: None })
+    }
+
     /// A resource of another stack whose secret it has, and to which its own `row` does not refer yet.
     pub fn new_lender(&self, stack: &StackId, row: Option<&Row>) -> Option<&Lender> {
         self.secrets.iter().flat_map(|(_, pieces)| pieces).find_map(|piece| {
@@ -181,8 +227,8 @@ pub struct Opinion {
     pub unless_changed: Vec<TypeName>,
     /// Warnings for the user.
     pub warnings: Vec<String>,
-    /// The facts that other code acts on. Each also has a warning.
-    pub findings: BTreeSet<FindingCode>,
+    /// The facts that other code acts on, with their subjects. Each also has a warning.
+    pub findings: BTreeMap<FindingCode, Option<String>>,
     /// Why there is no answer.
     pub failure: Option<String>,
     /// The reads that a group's changes were planned with.

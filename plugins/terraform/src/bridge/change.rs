@@ -2,11 +2,11 @@
 //! provider's response.
 //!
 //! A *tainted* object was left by a failed create. It is reported with its id, so that it stays in the state.
-//! An object's *notes* are Formwork's own data beside the provider's state. A create *takes over* an object that
-//! existed.
+//! An object's *notes* are Formwork's own data beside the provider's state. A create fails if its object exists, unless
+//! the host or the declaration lets it *take over* that.
 
 use super::Bridge;
-use super::existing::{Setting, with_takeover};
+use super::existing::{Found, Lookup, Setting, with_takeover};
 use super::expiry::start_of_lifetime;
 use super::jobs::Job;
 use super::new_parents::Origin;
@@ -21,8 +21,9 @@ use crate::object_names::{FILENAME, usual_type};
 use crate::receipts::{ChangeOutcome, ChangeStart};
 use crate::type_facts::{ExistenceProbe, FACTS};
 use crate::value::changes::same;
-use crate::value::{Value, omitted, state_json};
-use formwork_model::{Json, NativeId, OperationErrorCode as Code, Secret, TypeName};
+use crate::value::{Value, omitted};
+use formwork_core_model::Overwrites;
+use formwork_model::{FindingCode, Json, NativeId, OperationErrorCode as Code, Secret, TypeName};
 use formwork_plugin::{CreateRequest, DeleteRequest, Operation, Private, ProgressResult, UpdateRequest};
 
 const MAY_BE_LEFT: &str =
@@ -68,69 +69,83 @@ impl Bridge {
     /// Plans and applies a create. If it fails without returning an object, looks for one that it may have left.
     async fn create_object(&self, job: &Job, request: &CreateRequest) -> Result<ChangeOutcome, Failure> {
         let kind = self.kind(&request.resource_type)?;
-        let declared =
-            CheckedDeclaration::new(&kind, request.properties.expose(), &[], &request.secret_paths)?;
-        let mut session = self.session_for(kind, &request.target_config, request.properties.expose()).await?;
-        session.remember_secrets(request.properties.expose(), &request.secret_paths);
+        let mut properties = request.properties.clone().into_exposed();
+        let overwrites = Overwrites::take_from(&mut properties);
+        let properties = Secret::new(properties);
+        let properties = properties.expose();
+        let declared = CheckedDeclaration::new(&kind, properties, &[], &request.secret_paths)?;
+        let mut session = self.session_for(kind, &request.target_config, properties).await?;
+        session.remember_secrets(properties, &request.secret_paths);
         // A create is planned and applied against a null prior state.
         let nothing = Object::default();
         let planned = match self.0.recent_plans.take(&session, &declared) {
             Some(planned) => planned,
             None => plan(&mut session, &nothing, &declared, None).await?,
         };
-        let identity = declared_identity(&session, &declared.config);
-        // Of two creates with one identity, the second must see the first's object, or it would claim it.
-        let _turn = self.0.jobs.lock_identity(&session.kind.name, identity.as_ref()).await;
-        // Some creates take over an existing object, which a rollback must then not delete.
-        let probe =
-            ExistenceProbe::of(&session.kind.name).or(ExistenceProbe::of_declaration(&planned.config));
-        let relies_on_identity = identity.is_some() && probe.is_some_and(ExistenceProbe::yields_to_identity);
-        let exists = match probe {
-            Some(probe) if !relies_on_identity => {
-                self.exists(probe, &session, &planned, &request.target_config).await
-            }
-            _ => Some(false),
-        };
-        let origin = job.operation.clone().map(|operation| Origin::new(operation, &request.target_config));
-        let is_new = |id: &str| {
-            origin.as_ref().is_some_and(|origin| self.0.jobs.new_parents.has(origin, &session.kind.name, id))
-        };
+        let origin = Origin::new(job.operation.clone(), &request.target_config);
+        let parents = &self.0.jobs.new_parents;
+        let provider_type = session.kind.name.clone();
         let setting = Setting::of(&session, &planned.config)
-            .filter(|setting| probe.is_none() && !is_new(setting.parent()));
-        let was_set = match &setting {
-            Some(setting) if identity.is_none() || Setting::is_read(&session) => {
-                setting.is_set(&session, &planned).await
+            .filter(|setting| !parents.has(&origin, &provider_type, setting.parent()));
+        // A setting of a new parent needs no lookup.
+        let lookup = Lookup::of(&session, &planned.config)
+            .filter(|lookup| setting.is_some() || !matches!(lookup, Lookup::Setting(_)));
+        let name = lookup.as_ref().map(|lookup| lookup.name(&session, &planned));
+        // Of two creates with one name, the second must see the first's object, or it would claim it.
+        let mut _turn = None;
+        let mut found = Found::Nothing { absent: None };
+        if let (Some(lookup), Some(name)) = (&lookup, &name) {
+            _turn = Some(self.0.jobs.lock_name(name).await);
+            found = match self.0.recent_plans.take_found(&session, name) {
+                Some(found) => found,
+                None => Box::pin(self.look(lookup, &session, &planned, &request.target_config)).await,
+            };
+            if let Found::Other { import_id, state } = &found {
+                let is_own = overwrites.is_own(properties)
+                    || parents.has_named(&origin, name)
+                    || parents.has_parent_of(&origin, &provider_type, state);
+                let is_forced = overwrites.is_forced && import_id.is_none();
+                if !is_own && !is_forced {
+                    return Ok(already_exists(import_id.as_deref()));
+                }
             }
-            _ => None,
-        };
-        let existed = exists == Some(true);
-        let start =
-            ChangeStart { absent: identity, existed, hidden: declared.notes(&planned.object.state).hidden };
-        let created_at = start_of_lifetime(&session.kind.name);
-        let (start, answer) = job.apply(&mut session, &nothing, &planned, start).await?;
+        }
+        let absent = if let Found::Nothing { absent } = &found { absent.clone() } else { None };
+        let start = ChangeStart { absent, hidden: declared.notes(&planned.object.state).hidden };
+        let created_at = start_of_lifetime(&provider_type);
+        let answer = job.apply(&mut session, &nothing, &planned, start.clone()).await?;
         let unique = job.token.to_string();
         let (message, is_answered) = match answer {
             Ok(Applied { mut object, errors }) if !object.state.is_null() => {
                 let token = Some(job.token);
                 let sent = object.notes.sent.clone();
                 object.notes = Notes { sent, token, created_at, ..declared.notes(&object.state) };
-                // A lookup that has failed does not show that there was no object.
-                let is_known = if relies_on_identity {
-                    start.existed || start.absent.is_some()
-                } else {
-                    exists.is_some() && probe.is_none_or(|probe| probe.was_about(&object, &planned.config))
+                let existed = match found {
+                    Found::Nothing { .. } => lookup
+                        .is_none_or(|lookup| lookup.was_about(&object, &planned.config))
+                        .then_some(false),
+                    // The type is not known to overwrite, unless the new object turns out to be a setting.
+                    Found::Unknown if ExistenceProbe::of(&provider_type, &planned.config).is_none() => {
+                        object.notes.may_have_replaced =
+                            setting.is_some_and(|setting| setting.is_id_of(&object));
+                        Some(false)
+                    }
+                    Found::Unknown | Found::Expected => None,
+                    Found::Equal | Found::Other { .. } => Some(true),
                 };
-                let existed = is_known.then_some(start.existed);
-                object.notes.may_have_replaced = Setting::is_kept(was_set)
-                    && start.absent.is_none()
-                    && setting.as_ref().is_some_and(|setting| setting.is_id_of(&object));
-                object.notes.has_replaced = object.notes.may_have_replaced && was_set == Some(true);
-                self.note_age(job, request, &session.kind.name, &mut object, existed);
                 tracing::debug!(
                     target: "formwork::inference",
-                    kind = %session.kind.name, ?probe, relies_on_identity, ?existed,
+                    provider_type, ?existed,
                     "judged whether a create took over an object"
                 );
+                if existed == Some(false) || parents.has_parent_of(&origin, &provider_type, &object.state) {
+                    parents.add(origin, &provider_type, &object.state, name);
+                } else if existed == Some(true) {
+                    object.notes.taken_over_in.clone_from(&job.step);
+                    object.notes.was_as_declared = matches!(found, Found::Equal);
+                } else {
+                    object.notes.maybe_taken_over_in.clone_from(&job.step);
+                }
                 let native_id = session.native_id(&object, &unique);
                 return Ok(if errors.is_empty() {
                     note_read_forms(&session, &planned, None, &mut object).await;
@@ -147,7 +162,9 @@ impl Bridge {
         };
         // The provider may have crashed or been stopped, so this may be another process.
         let mut leftover = None;
+        // An object that "already exists" is somebody else's, and was created since the lookup.
         if start.absent.is_some()
+            && !message.to_lowercase().contains("already")
             && let Ok(mut again) = self.session(session.kind.clone(), &request.target_config).await
         {
             leftover = claim_leftover(&mut again, &start, &unique, &message).await;
@@ -163,28 +180,6 @@ impl Bridge {
                 format!("{}. {MAY_BE_LEFT}", message.trim_end_matches('.')),
             ),
         })
-    }
-
-    /// Notes whether a created object is new, was taken over, or may have been. `existed` is the answer of its lookup.
-    fn note_age(
-        &self,
-        job: &Job,
-        request: &CreateRequest,
-        provider_type: &str,
-        object: &mut Object,
-        existed: Option<bool>,
-    ) {
-        let Some(operation) = job.operation.clone() else { return };
-        let origin = Origin::new(operation, &request.target_config);
-        let parents = &self.0.jobs.new_parents;
-        if existed == Some(false) || parents.has_parent_of(&origin, provider_type, &object.state) {
-            tracing::debug!(target: "formwork::inference", provider_type, ?existed, "an object or its parent is new");
-            parents.add(origin, provider_type, &object.state);
-        } else if existed == Some(true) {
-            object.notes.taken_over_in.clone_from(&job.step);
-        } else {
-            object.notes.maybe_taken_over_in.clone_from(&job.step);
-        }
     }
 
     /// Plans and applies an update. Fails without sending it if the provider's plan has become a replacement.
@@ -216,7 +211,7 @@ impl Bridge {
             return Ok(succeeded(&session, Operation::Update, native_id, &prior));
         }
         let Applied { mut object, errors } =
-            match job.apply(&mut session, &prior, &planned, ChangeStart::default()).await?.1 {
+            match job.apply(&mut session, &prior, &planned, ChangeStart::default()).await? {
                 Ok(applied) => applied,
                 Err(failure) => {
                     return Ok(failed(Operation::Update, Code::InternalFailure, failure.to_string()));
@@ -291,8 +286,7 @@ impl Bridge {
             }
             _ => None,
         };
-        let (code, message) = match job.apply(&mut session, &prior, &planned, ChangeStart::default()).await?.1
-        {
+        let (code, message) = match job.apply(&mut session, &prior, &planned, ChangeStart::default()).await? {
             Ok(Applied { errors, .. }) if !errors.is_empty() => {
                 (Code::InvalidRequest, Failure::Rejected(errors).to_string())
             }
@@ -329,18 +323,6 @@ fn spare_contents(provider_type: &str, object: &mut Object) {
     }
 }
 
-/// The identity that a created object will have, if the configuration states all that an import requires.
-pub(super) fn declared_identity(session: &ProviderSession, config: &Value) -> Option<Json> {
-    let schema = session.kind.schema.identity.as_ref()?;
-    let mut required = schema.attributes.iter().filter(|(_, part)| part.required_for_import).peekable();
-    required.peek()?;
-    if required.any(|(name, _)| config.get(name).is_zero()) {
-        return None;
-    }
-    let members = schema.attributes.keys().map(|name| (name.clone(), config.get(name).clone()));
-    Some(state_json::encode(&Value::Map(members.collect()), &schema.value_type()))
-}
-
 /// Looks for an object that a failed or interrupted create left behind. An object whose identity was absent before
 /// belongs to that create, and becomes tainted. `Some(None)` means that there is none, and `None` that it cannot be
 /// known.
@@ -350,7 +332,11 @@ pub(super) async fn claim_leftover(
     unique: &str,
     message: &str,
 ) -> Option<Option<ChangeOutcome>> {
-    let found = session.import(ImportKey::Identity(start.absent.clone()?)).await.ok()?;
+    let key = match start.absent.clone()? {
+        Json::String(id) => ImportKey::Id(id),
+        identity => ImportKey::Identity(identity),
+    };
+    let found = session.import(key).await.ok()?;
     Some(found.map(|mut object| {
         object.notes.hidden = start.hidden.clone();
         tainted(session, session.native_id(&object, unique), &object, message.to_owned())
@@ -386,6 +372,14 @@ fn tainted(
     result.native_id = Some(native_id);
     result.resource_properties = Some(reported_properties(session, object));
     ChangeOutcome { result, stored: Some(session.stored(object)) }
+}
+
+/// The outcome of a create that has found somebody else's object.
+fn already_exists(import_id: Option<&str>) -> ChangeOutcome {
+    let mut outcome =
+        failed(Operation::Create, Code::AlreadyExists, FindingCode::AlreadyExists.message(None));
+    outcome.result.native_id = import_id.map(NativeId::new);
+    outcome
 }
 
 /// The outcome of a failed change that has no state to store.

@@ -8,7 +8,7 @@ use super::existing::step_of;
 use super::new_parents::NewParents;
 use crate::calls::{Applied, Planned, ProviderSession};
 use crate::failure::Failure;
-use crate::object::{ImportKey, Object};
+use crate::object::Object;
 use crate::provider::ChangeRegistration;
 use crate::provider::caller::Caller;
 use crate::provider::pool::lock;
@@ -39,8 +39,8 @@ pub(super) struct Jobs {
     running: Mutex<HashMap<ClientToken, JobHandle>>,
     /// Once set, no further change is sent to a provider.
     closing: watch::Sender<bool>,
-    /// A lock for each identity that is being created.
-    identity_locks: Mutex<HashMap<String, Weak<tokio::sync::Mutex<()>>>>,
+    /// A lock for each name that is being created.
+    name_locks: Mutex<HashMap<String, Weak<tokio::sync::Mutex<()>>>>,
     pub(super) new_parents: NewParents,
 }
 
@@ -74,21 +74,17 @@ pub(super) struct Job {
 }
 
 impl Jobs {
-    /// Waits until no other create with this identity runs.
-    pub(super) async fn lock_identity(
-        &self,
-        type_name: &str,
-        identity: Option<&Json>,
-    ) -> Option<OwnedMutexGuard<()>> {
+    /// Waits until no other create with this [name](super::existing::Lookup::name) runs.
+    pub(super) async fn lock_name(&self, name: &str) -> OwnedMutexGuard<()> {
         let turn = {
-            let mut identity_locks = lock(&self.identity_locks);
-            identity_locks.retain(|_, turn| turn.strong_count() > 0);
-            let slot = identity_locks.entry(format!("{type_name} {}", identity?)).or_default();
+            let mut name_locks = lock(&self.name_locks);
+            name_locks.retain(|_, turn| turn.strong_count() > 0);
+            let slot = name_locks.entry(name.to_owned()).or_default();
             let turn = slot.upgrade().unwrap_or_default();
             *slot = Arc::downgrade(&turn);
             turn
         };
-        Some(turn.lock_owned().await)
+        turn.lock_owned().await
     }
 
     /// Signals a cancel to the change with this token, if it runs in this process.
@@ -110,15 +106,13 @@ impl Jobs {
 
 impl Job {
     /// Records the start, then applies. The outer error means that nothing was sent, the inner that the outcome is unknown.
-    ///
-    /// `start.absent` comes in as the identity to be created, and stays only if no such object exists yet.
     pub(super) async fn apply(
         &self,
         session: &mut ProviderSession,
         prior: &Object,
         planned: &Planned,
-        mut start: ChangeStart,
-    ) -> Result<(ChangeStart, Result<Applied, Failure>), Failure> {
+        start: ChangeStart,
+    ) -> Result<Result<Applied, Failure>, Failure> {
         // While this registration is held, the cancel of another change does not stop the provider.
         let registration = self.register_with_process(session).await?;
         let process = Arc::clone(&session.process);
@@ -141,19 +135,12 @@ impl Job {
             _ = closing.wait_for(|closing| *closing) => return Err(Failure::rejected("Formwork stopped before it was sent")),
             turn = turn => turn?,
         };
-        if let Some(identity) = start.absent.take() {
-            // A session of its own, so that the probe's warnings are not shown.
-            let mut probe = ProviderSession { has_permit: true, ..session.clone() };
-            let found = probe.import(ImportKey::Identity(identity.clone())).await;
-            start.existed |= matches!(found, Ok(Some(_)));
-            start.absent = matches!(found, Ok(None)).then_some(identity);
-        }
         if process.has_exited() {
             return Err(Failure::Unavailable(
                 "the provider crashed before this change was sent; apply again".to_owned(),
             ));
         }
-        self.record_start(start.clone()).await.map_err(|error| unwritable(&self.receipts, &error))?;
+        self.record_start(start).await.map_err(|error| unwritable(&self.receipts, &error))?;
         self.progress.send_replace(Progress::Started);
         let limit = self.bridge.0.options.limits.change();
         // A cancel or the time limit stops the provider. The call is still awaited, since it may return a state.
@@ -163,11 +150,10 @@ impl Job {
             process.stop_when_all_canceled(STOP_GRACE).await;
             std::future::pending().await
         };
-        let answer = tokio::select! {
-            answer = session.apply(prior, planned) => answer,
+        tokio::select! {
+            answer = session.apply(prior, planned) => Ok(answer),
             never = interrupt => never,
-        };
-        Ok((start, answer))
+        }
     }
 
     /// Registers the change with a process, to which the session moves. If the session's own was retired since the plan,
@@ -395,7 +381,10 @@ async fn outcome_by(mut progress: watch::Receiver<Progress>, deadline: Instant) 
 /// Whether a change definitely failed and returned no object, so that it may be tried again.
 fn left_nothing(outcome: &ChangeOutcome) -> bool {
     let result = &outcome.result;
-    result.operation_status == OperationStatus::Failure && result.error_code == Some(Code::InvalidRequest)
+    let has_found_object =
+        result.operation == Operation::Create && result.error_code == Some(Code::AlreadyExists);
+    result.operation_status == OperationStatus::Failure
+        && (has_found_object || result.error_code == Some(Code::InvalidRequest))
 }
 
 /// The answer for a change that is still running. Its token is the request id with which the host polls.

@@ -172,7 +172,6 @@ impl Bridge {
             directory,
             address: self.address_in_variables(),
             limit,
-            has_permit: false,
             secrets: target.secrets.clone(),
             warnings: Vec::new(),
         })

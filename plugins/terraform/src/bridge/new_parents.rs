@@ -18,7 +18,7 @@ pub(super) struct NewParents(Mutex<VecDeque<NewObject>>);
 /// The operation and the target of a create.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Origin {
-    operation: OperationId,
+    operation: Option<OperationId>,
     target_digest: String,
 }
 
@@ -29,10 +29,12 @@ struct NewObject {
     /// The last word of its type, such as `bucket`.
     kind: String,
     id: String,
+    /// The [name](super::existing::Lookup::name) by which it was looked up.
+    name: Option<String>,
 }
 
 impl Origin {
-    pub(super) fn new(operation: OperationId, target_config: &Secret<Json>) -> Self {
+    pub(super) fn new(operation: Option<OperationId>, target_config: &Secret<Json>) -> Self {
         let target_digest =
             formwork_model::sha256_hex(&formwork_model::canonical_bytes(target_config.expose()));
         Self { operation, target_digest }
@@ -41,8 +43,9 @@ impl Origin {
 
 impl NewParents {
     /// Remembers an object that is known to be new.
-    pub(super) fn add(&self, origin: Origin, provider_type: &str, state: &Value) {
-        let (Some((service, kind)), Some(id)) = (provider_type.rsplit_once('_'), state.get("id").as_str())
+    pub(super) fn add(&self, origin: Origin, provider_type: &str, state: &Value, name: Option<String>) {
+        let (Some(_), Some((service, kind)), Some(id)) =
+            (&origin.operation, provider_type.rsplit_once('_'), state.get("id").as_str())
         else {
             return;
         };
@@ -55,7 +58,13 @@ impl NewParents {
             service: service.to_owned(),
             kind: kind.to_owned(),
             id: id.to_owned(),
+            name,
         });
+    }
+
+    /// Whether another resource has just created the object with this name, as a repeated declaration does.
+    pub(super) fn has_named(&self, origin: &Origin, name: &str) -> bool {
+        lock(&self.0).iter().any(|new| new.origin == *origin && new.name.as_deref() == Some(name))
     }
 
     /// Whether a new object has this id, and a type that begins the name of `provider_type`.
@@ -70,17 +79,21 @@ impl NewParents {
 
     /// Whether an object is a part of a new one: its id includes that one's, which it has in an attribute that is called after
     /// that one's type. They must be of one service, since the `group` of an IAM policy is no log group.
+    /// An object of any type is a part of the mount at which its path starts.
     pub(super) fn has_parent_of(&self, origin: &Origin, provider_type: &str, state: &Value) -> bool {
         let own_id = state.get("id").as_str().unwrap_or_default();
         let is_parent = |parent: &NewObject| {
-            parent.origin == *origin
-                && provider_type.starts_with(&parent.service)
+            provider_type.starts_with(&parent.service)
                 && formwork_rules::is_in_id(&parent.id, own_id)
                 && state.members().any(|(name, value)| {
                     value.as_str() == Some(&parent.id) && name.split('_').any(|word| word == parent.kind)
                 })
         };
-        lock(&self.0).iter().any(is_parent)
+        let is_mount = |parent: &NewObject| {
+            ["mount", "backend"].contains(&parent.kind.as_str())
+                && own_id.trim_start_matches("auth/").starts_with(&format!("{}/", parent.id))
+        };
+        lock(&self.0).iter().any(|new| new.origin == *origin && (is_parent(new) || is_mount(new)))
     }
 }
 
@@ -90,14 +103,14 @@ mod tests {
 
     #[test]
     fn only_a_part_of_an_object_that_the_same_operation_has_created_is_new() {
-        let origin = |operation: &str| Origin::new(operation.into(), &Secret::new(Json::Null));
+        let origin = |operation: &str| Origin::new(Some(operation.into()), &Secret::new(Json::Null));
         let object = |attribute: &str| {
             Value::Map(
                 ["id", attribute].into_iter().map(|name| (name.to_owned(), Value::text("assets"))).collect(),
             )
         };
         let parents = NewParents::default();
-        parents.add(origin("op_1"), "aws_s3_bucket", &object("bucket"));
+        parents.add(origin("op_1"), "aws_s3_bucket", &object("bucket"), None);
         assert!(parents.has_parent_of(&origin("op_1"), "aws_s3_object", &object("bucket")));
         assert!(!parents.has_parent_of(&origin("op_1"), "aws_lightsail_access", &object("bucket")));
         assert!(!parents.has_parent_of(&origin("op_1"), "aws_s3_object", &object("name")));

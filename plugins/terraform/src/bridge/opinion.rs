@@ -1,6 +1,7 @@
 //! Has the provider plan a declaration. The result is an [`Opinion`]: the changed properties, the paths that force a
 //! replacement, and warnings.
 
+use super::existing::{Found, Lookup};
 use super::report::report;
 use super::{Bridge, expiry};
 use crate::calls::{Planned, ProviderSession};
@@ -9,6 +10,7 @@ use crate::failure::Failure;
 use crate::naming::DEPENDS_ON_KEY;
 use crate::object::Object;
 use crate::schema::{AttributeKind, Block, Type};
+use crate::type_facts::ExistenceProbe;
 use crate::value::Value;
 use crate::value::changes::{Change, changes, same};
 use crate::value::paths::{SecretPatterns, is_write_only};
@@ -34,6 +36,14 @@ impl Bridge {
             opinion.warnings = session.warnings;
             return Ok(opinion);
         }
+        let seen = request.prior_properties.as_ref();
+        let waits = request.pending_dependencies
+            || properties[DEPENDS_ON_KEY].as_array().is_some_and(|all| !all.is_empty());
+        if seen.is_some_and(|seen| seen[FIND_EXISTING] == true) {
+            let finding = Box::pin(self.find_existing(&mut session, &declared, request, waits)).await?;
+            opinion.findings.extend(finding);
+            return Ok(opinion);
+        }
         let prior = match &request.native_id {
             Some(native_id) => session.find(native_id, request.private.as_ref()).await?.unwrap_or_default(),
             None => Object::default(),
@@ -44,21 +54,12 @@ impl Bridge {
         let mut hidden = declared.notes(&planned.object.state).hidden;
         hidden.extend(&prior.notes.hidden);
         opinion.changes = shown_changes(&session, &prior, &planned, &hidden, &opinion.replace_paths);
-        let seen = request.prior_properties.as_ref();
         drop_default_tags(&mut opinion.changes, seen.filter(|_| request.native_id.is_some()));
         let report = seen
             .is_some_and(|seen| seen[REPORT] == true)
             .then(|| report(&session.kind.schema, &prior, &planned, &hidden, &opinion.replace_paths));
         let has_new_write_only = planned.has_new_write_only;
         // The apply can reuse the plan of a create whose values are all known and that waits for nothing.
-        let waits = request.pending_dependencies
-            || properties[DEPENDS_ON_KEY].as_array().is_some_and(|all| !all.is_empty());
-        if request.native_id.is_none()
-            && seen.is_some_and(|seen| seen[FIND_EXISTING] == true)
-            && Box::pin(self.may_overwrite(&session, &planned, &request.target_config, waits)).await
-        {
-            opinion.findings.push(Finding::new(FindingCode::MayOverwrite));
-        }
         if request.native_id.is_none() && !waits && declared.config.is_known() {
             self.0.recent_plans.keep(&session, &declared, planned);
         }
@@ -68,6 +69,46 @@ impl Bridge {
         }
         opinion.changes.extend(report);
         Ok(opinion)
+    }
+
+    /// Looks for the object of a create, and keeps the result for the apply that follows.
+    async fn find_existing(
+        &self,
+        session: &mut ProviderSession,
+        declared: &CheckedDeclaration,
+        request: &PlanChangeRequest,
+        waits: bool,
+    ) -> Result<Option<Finding>, Failure> {
+        let Some(lookup) = Lookup::of(session, &declared.config) else { return Ok(None) };
+        let recent = &self.0.recent_plans;
+        let planned = match recent.get(session, declared) {
+            Some(planned) => planned,
+            None => plan_with_guesses(session, &Object::default(), declared).await?.0,
+        };
+        let name = lookup.name(session, &planned);
+        recent.take_found(session, &name);
+        let found = self.look(&lookup, session, &planned, &request.target_config).await;
+        let finding = match &found {
+            Found::Nothing { .. } => None,
+            Found::Unknown | Found::Expected => Some(Finding::new(FindingCode::MayOverwrite)),
+            Found::Equal => Some(Finding::new(FindingCode::AlreadyAsDeclared)),
+            Found::Other { import_id: Some(id), .. } => {
+                Some(Finding::new(FindingCode::AlreadyExists).about(id))
+            }
+            Found::Other { import_id: None, .. } => Some(Finding::new(FindingCode::AlreadyExists)),
+        };
+        let is_shared = match found {
+            // A file costs no request, so the create looks again.
+            _ if matches!(lookup, Lookup::Probe(ExistenceProbe::File)) => false,
+            // An earlier step may delete the object, or create the parent whose absence has failed the lookup.
+            Found::Other { .. } => false,
+            Found::Unknown => !waits && declared.config.is_known(),
+            Found::Nothing { .. } | Found::Expected | Found::Equal => true,
+        };
+        if is_shared {
+            recent.keep_found(session, &name, found);
+        }
+        Ok(finding)
     }
 }
 

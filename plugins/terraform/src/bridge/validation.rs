@@ -48,7 +48,6 @@ impl Bridge {
             limit,
             secrets,
             warnings: Vec::new(),
-            has_permit: false,
         };
         // As in a plan, an unknown value inside a dynamic one is first taken for a string.
         if !unknown.is_empty()

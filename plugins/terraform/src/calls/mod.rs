@@ -41,8 +41,6 @@ pub(crate) struct ProviderSession {
     pub(crate) address: TargetAddress,
     /// How long each call other than an apply may take.
     pub(crate) limit: Duration,
-    /// Whether its calls use the permit that a change holds already.
-    pub(crate) has_permit: bool,
     pub(crate) secrets: Secrets,
     /// The provider's warnings so far.
     pub(crate) warnings: Vec<String>,
@@ -79,8 +77,7 @@ impl ProviderSession {
         // An apply has its change's permit, and the remaining calls make no requests.
         let is_query =
             matches!(method, Method::Read | Method::Import | Method::ReadDataSource | Method::Plan);
-        let _permit =
-            if is_query && !self.has_permit { Box::pin(permits.acquire(method)).await } else { None };
+        let _permit = if is_query { Box::pin(permits.acquire(method)).await } else { None };
         let answer = self.process.call(method, request, limit).await;
         answer.map_err(|error| self.answers().broken(&error))
     }

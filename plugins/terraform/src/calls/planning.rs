@@ -19,6 +19,7 @@ use formwork_model::Path;
 use formwork_plugin::PropertyProblem;
 
 /// A provider's plan for one object. All of it goes to the apply unchanged.
+#[derive(Clone)]
 pub(crate) struct Planned {
     pub(crate) config: Value,
     pub(crate) object: Object,

@@ -3,7 +3,7 @@
 use super::support::{Rig, Row, context, message, paths};
 use crate::object::StoredObject;
 use crate::state_file::DELEGATED_KEY;
-use formwork_model::{Json, Path, Secret};
+use formwork_model::{Json, OperationErrorCode, Path, Secret};
 use formwork_plugin::{ImportSource, ListRequest, OperationStatus, ResourcePlugin};
 use formwork_rig::{Moto, or_skip};
 use serde_json::json;
@@ -192,10 +192,14 @@ async fn what_a_failed_create_leaves_is_tainted(rig: &Rig) {
 
     // A role that was there before is somebody else's.
     let taken = rig.try_create(ROLE, &role("a")).await.result;
-    assert!(taken.native_id.is_none() && message(&taken).contains("EntityAlreadyExists"), "{taken:?}");
+    assert_eq!(
+        (taken.error_code, taken.native_id),
+        (Some(OperationErrorCode::AlreadyExists), Some("a".into()))
+    );
     let declared = role("twin");
     let (one, other) = tokio::join!(rig.try_create(ROLE, &declared), rig.try_create(ROLE, &declared));
-    assert!(one.result.native_id.is_some() != other.result.native_id.is_some());
+    let codes = [one, other].map(|answer| answer.result.error_code);
+    assert!(codes.contains(&None) && codes.contains(&Some(OperationErrorCode::AlreadyExists)), "{codes:?}");
 }
 
 async fn copies_of_a_secret_stay_hidden(rig: &mut Rig) {

@@ -73,6 +73,12 @@ pub(crate) struct TypeFacts {
     pub(crate) links: Section,
     /// The types whose create takes over an object that exists.
     pub(crate) takeovers: Section<Takeover>,
+    /// The arguments with which a declaration asks for that.
+    pub(crate) overwriting_arguments: Section<Attributes>,
+    /// The objects, beside the `default_objects`, that exist before any create and that a create is meant to write.
+    initial_objects: Section<formwork_core_model::DefaultHint>,
+    /// The types whose objects hold no data, so that one which is as declared can be taken over.
+    pub(crate) grants: Section,
     /// The types that can be asked whether a parent has such a setting.
     pub(crate) settings: Section<SettingFact>,
     /// The errors with which a data source or a list says that there is no such object.
@@ -112,6 +118,12 @@ impl TypeFacts {
         self.missing_objects
             .of(provider_type)
             .is_some_and(|missing| missing.words.iter().any(|words| error.contains(words)))
+    }
+
+    /// Whether an object with these properties is still as its service has made it.
+    pub(crate) fn is_initial(&self, provider_type: &str, properties: &Json) -> bool {
+        let mut entries = self.default_objects.entries().chain(self.initial_objects.entries());
+        entries.any(|entry| entry.types.matches(provider_type) && entry.fact.matches(properties, None))
     }
 
     /// Whether the facts supply arguments for a type's list.
@@ -249,6 +261,8 @@ pub(crate) enum ExistenceProbe {
     Read,
     /// A read returns the `privileges` that the grantee has.
     Privileges,
+    /// A read returns the `value` of each declared `key`, which is empty for a missing one.
+    Entries,
     /// The data source of the same type finds it, and takes its `name` in this argument.
     DataSource(String),
     /// An import finds it by this id, in which `{name}` stands for an attribute.

@@ -116,6 +116,14 @@ pub(super) fn protected_losses(applied: &Config, edited: &Config, formwork: Effe
     faults
 }
 
+/// Whether an edit declares an object that exists, and that no applied resource manages.
+pub(super) fn declares_unmanaged(applied: &Config, edited: &Config, listing: &Listing) -> bool {
+    let names =
+        |config: &Config| config.resources.iter().map(|resource| config.listed_name(resource)).collect();
+    let [managed, declared]: [BTreeSet<String>; 2] = [applied, edited].map(names);
+    declared.difference(&managed).any(|name| listing.contains_key(name))
+}
+
 /// Whether OpenTofu would destroy an object that stays declared under another address.
 pub(super) fn tofu_loses(applied: &Config, edited: &Config, destroyed: &BTreeSet<String>) -> bool {
     applied.resources.iter().any(|old| {

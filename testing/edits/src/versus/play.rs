@@ -181,7 +181,14 @@ impl Player<'_> {
             self.report.faults.push("Formwork asked about a new label that is in no doubt".to_owned());
             return Ok(false);
         }
-        let excuse = if asks_about_label {
+        let has_found_object = ran.printed("ALREADY_EXISTS");
+        if has_found_object && !judge::declares_unmanaged(applied, config, our_before) {
+            self.report.faults.push("Formwork took its own object for somebody else's".to_owned());
+            return Ok(false);
+        }
+        let excuse = if has_found_object {
+            "OpenTofu would overwrite somebody else's object"
+        } else if asks_about_label {
             "an unnamed object may be new, or may have a new label"
         } else if plan.is_stopped_by_protection() {
             "OpenTofu refuses it too"

@@ -17,6 +17,8 @@ const KUBERNETES_ADVICE: [&str; 3] = [
 pub(super) struct ExistingObjects {
     /// Each resource's label, and the object's id if it is known.
     found: Vec<(String, Option<String>)>,
+    /// The resources of Terraform providers that have named no id, because their types cannot be imported.
+    not_importable: Vec<String>,
     /// The number of Kubernetes objects of a forma, which are not in `found`. They may be from a source, which has no `importId`.
     in_kubernetes: usize,
     is_template: bool,
@@ -44,11 +46,14 @@ impl ExistingObjects {
         // A replacement has an object already, so it cannot import another.
         if let (Some(error), Some(_), EventAction::Create) = (error, &event.logical_id, event.action) {
             self.is_template = event.formation_id.starts_with("form_");
+            let id = error.known_meta().existing_id;
             let namespace = event.resource_type.as_deref().and_then(|type_name| type_name.split("::").next());
             if !self.is_template && namespace == Some("K8S") {
                 self.in_kubernetes += 1;
+            } else if id.is_none() && namespace.is_some_and(|namespace| namespace.starts_with("TF")) {
+                self.not_importable.push(name);
             } else {
-                self.found.push((name, error.known_meta().existing_id));
+                self.found.push((name, id));
             }
         }
     }
@@ -56,7 +61,7 @@ impl ExistingObjects {
     /// The lines that say how to import the objects. There are none if no create failed in this way.
     pub(super) fn advice(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        if self.found.is_empty() && self.in_kubernetes == 0 {
+        if self.found.is_empty() && self.not_importable.is_empty() && self.in_kubernetes == 0 {
             return lines;
         }
         if self.is_local && self.was_empty {
@@ -67,6 +72,14 @@ impl ExistingObjects {
         }
         if self.in_kubernetes > 0 {
             lines.extend(KUBERNETES_ADVICE.map(str::to_owned));
+        }
+        for label in self.not_importable.iter().take(MAX_LISTED) {
+            let remedy = if self.is_template {
+                "delete it first".to_owned()
+            } else {
+                format!("pass `--force={}`", formwork_rules::shell_word(label))
+            };
+            lines.push(format!("  the object of `{label}` cannot be imported: to overwrite it, {remedy}"));
         }
         if self.found.is_empty() {
             return lines;

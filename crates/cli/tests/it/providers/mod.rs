@@ -8,6 +8,8 @@ mod credentials;
 #[cfg(feature = "terraform")]
 mod discovery;
 #[cfg(feature = "terraform")]
+mod existing;
+#[cfg(feature = "terraform")]
 mod global_types;
 #[cfg(feature = "terraform")]
 mod local_files;

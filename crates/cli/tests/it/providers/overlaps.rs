@@ -114,7 +114,7 @@ forma {
     assert_eq!(server.ask("overlap_db", granted), "2");
 
     let failing = r#"
-  local old = new schemas.Schema { label = "old"; name = "s_old"; dropCascade = true }
+  local old = new schemas.Schema { label = "old"; name = "s_old"; ifNotExists = true; dropCascade = true }
   local fresh = new schemas.Schema { label = "fresh"; name = "s_fresh" }
   old
   fresh
@@ -122,7 +122,7 @@ forma {
 "#;
     life.edit("// MORE", failing);
     let said = life.run(1, "apply --yes --on-failure rollback");
-    assert!(said.contains("forgotten, because the object existed before this operation"), "{said}");
+    assert!(said.contains("kept, because it may have existed before this operation"), "{said}");
     let schemas = r"SELECT string_agg(nspname::text, ' ') FROM pg_namespace WHERE nspname LIKE 's\_%'";
     assert_eq!(server.ask("overlap_db", schemas), "s_old");
 }

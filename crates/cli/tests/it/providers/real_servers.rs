@@ -293,7 +293,7 @@ fn one_id_is_imported_once_on_each_server() {
 }
 
 #[test]
-fn a_rollback_deletes_a_new_role_but_not_one_that_its_create_took_over() {
+fn a_rollback_deletes_a_new_role_and_no_create_takes_over_a_forgotten_one() {
     let Some((project, server)) = project_with_vault() else { return };
     let role = r#"new token.AuthBackendRole { label = "ci"; roleName = "ci" }"#;
     let stack = VaultStack::new(&project, "access", &server);
@@ -307,9 +307,7 @@ fn a_rollback_deletes_a_new_role_but_not_one_that_its_create_took_over() {
 
     stack.apply("approle", &[role]);
     run(&project, "state rm ci --yes");
-    stack.apply("approle", &[role]);
-
-    let error = project.run(&rollback).expect_err("it is refused").to_string();
-    assert!(error.contains("took over an existing object"), "{error}");
+    let error = stack.try_apply("approle", &[role]).expect_err("it is refused");
+    assert!(error.contains(r#"importId = "auth/token/roles/ci""#), "{error}");
     assert_eq!(server.list("auth/token/roles").unwrap(), ["ci"]);
 }

@@ -38,7 +38,6 @@ use std::sync::Arc;
 
 /// The providers' answers during one planning.
 #[derive(Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "the choices are independent")]
 pub struct Consultation {
     pub opinions: Opinions,
     /// The private bytes that came with observations, imports and data sources.
@@ -48,8 +47,6 @@ pub struct Consultation {
     pub is_approved: bool,
     /// Whether plugins are asked for their [reports](formwork_core_model::report).
     pub wants_reports: bool,
-    /// Whether plugins are asked for the objects that creates would overwrite.
-    pub finds_existing: bool,
     /// Whether the inputs of its data sources count as applied, as those of a rollback or a repeated lookup do.
     pub has_applied_inputs: bool,
     /// The resources whose actions depend on questions that were [withheld](limits), by the reason.
@@ -135,7 +132,7 @@ impl Consultant {
                 types: request.catalog,
                 fresh: &consultation.fresh,
                 wants_reports: consultation.wants_reports,
-                finds_existing: consultation.finds_existing,
+                finds_existing: false,
             };
             let answers =
                 self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.ask(asked)).await;

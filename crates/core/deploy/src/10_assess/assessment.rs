@@ -15,7 +15,7 @@ use crate::observe::drift::ResourceDrift;
 use crate::shared::request::Intent;
 use crate::shared::stack_users::StackUser;
 use formwork_core_model::group::Decided;
-use formwork_core_model::{Diagnostic, Diagnostics, Failure, NativeId, RowId, StepId, WireCode};
+use formwork_core_model::{Diagnostic, Diagnostics, Failure, NativeId, Overwrites, RowId, StepId, WireCode};
 use formwork_engine::ClosedScopes;
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -126,6 +126,8 @@ pub(crate) struct GuardFacts {
     pub(crate) decided_steps: BTreeMap<StepId, Option<NativeId>>,
     /// The user's decisions about the objects inside a resource, by its row.
     pub(crate) decided_objects: BTreeMap<RowId, Decided>,
+    /// The existing objects that the creates of providers may overwrite.
+    pub(crate) overwrites: BTreeMap<StepId, Overwrites>,
     /// The labels for [`AffectedStacks::targets_of_own_updates`].
     pub(crate) targets_of_own_updates: BTreeSet<String>,
     /// The approved review that the plan applies.

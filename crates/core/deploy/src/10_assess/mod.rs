@@ -299,8 +299,10 @@ impl GuardContext<'_> {
 impl AssessedPlan<'_> {
     /// Converts the plan to the form that is shown, saved or submitted.
     pub fn preview(self) -> Preview {
-        let Self { prepared, request, mut assessment } = self;
+        let Self { mut prepared, request, mut assessment } = self;
         let shown = ShownPlan::take(&prepared, &mut assessment, request.intent);
+        // A saved plan cannot be given `--force` again.
+        prepared.handover.overwrites = assessment.facts.overwrites;
         Preview { shown, prepared, places: assessment.facts.places }
     }
 

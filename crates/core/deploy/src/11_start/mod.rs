@@ -163,6 +163,7 @@ impl Starter {
         records.extend(restore_inputs.map(|inputs| RestoreNote::insertion(&operation.id, &plan, inputs)));
         records.extend(side_records.into_writes());
         handover.decided = facts.decided_objects;
+        handover.overwrites = facts.overwrites;
         if let Some(review) = &mut facts.review {
             records.extend(review.mark_applied(&operation.id));
         }

@@ -2,7 +2,8 @@
 //! Going back to an earlier state must not delete them.
 
 use formwork_core_model::{
-    Catalog as _, Json, Object, Path, Planned, RefTarget, Row, RowId, Stored, StoredLeaf, TypeName,
+    Catalog as _, DeletionPolicy, Json, Object, Path, Planned, RefTarget, Row, RowId, Stored, StoredLeaf,
+    TypeName,
 };
 use formwork_engine_core::namespace_of;
 use formwork_planner::{ObjectName, with_plain_path};
@@ -17,7 +18,7 @@ pub struct Takeover<'a> {
     object: &'a Object,
     /// Whether its plugin has found it before the create, and not only been unable to look.
     is_certain: bool,
-    /// The properties that name it: those in its id, or else the required ones.
+    /// The properties that name it.
     paths: Vec<Path>,
 }
 
@@ -72,20 +73,17 @@ impl<'a> Takeover<'a> {
     }
 
     fn new(row: &'a Row, object: &'a Object, is_certain: bool, catalog: &TypeCatalog) -> Self {
-        let Some(rules) = catalog.get(&object.type_name) else {
-            return Self { row, object, is_certain, paths: Vec::new() };
-        };
-        let paths = if let Some(name) = ObjectName::of(&*rules, object) {
-            name.paths
-        } else {
-            let required = rules
-                .schema()
-                .properties
-                .iter()
-                .filter(|(_, property)| property.hint.required || property.hint.required_on_create);
-            required.map(|(name, _)| Path::of([name])).collect()
-        };
-        Self { row, object, is_certain, paths }
+        Self { row, object, is_certain, paths: naming_paths(object, catalog) }
+    }
+
+    /// Whether the create of a row has found its object as declared, and so has only imported it. An undo forgets
+    /// such a row, unless it is protected.
+    pub fn is_import(row: &Row) -> bool {
+        row.current.as_ref().is_some_and(|object| {
+            object.deletion_policy != DeletionPolicy::Protect
+                && output(object, EXISTED) == Some(true.into())
+                && output(object, REPLACED) == Some(false.into())
+        })
     }
 
     /// Whether the revision of a formation must keep the object too. Its rule goes by [`EXISTED`] alone.
@@ -172,6 +170,21 @@ impl<'a> Takeover<'a> {
             && namespace_of(type_name) == namespace_of(&self.object.type_name)
             && own == ObjectName::values_at(&self.paths, |path| value(path).map(with_plain_path))
     }
+}
+
+/// The properties that name an object: those in its id, or else the required ones.
+pub(crate) fn naming_paths(object: &Object, catalog: &TypeCatalog) -> Vec<Path> {
+    let name = catalog.get(&object.type_name).and_then(|rules| ObjectName::of(&*rules, object));
+    name.map_or_else(|| required_paths(&object.type_name, catalog), |name| name.paths)
+}
+
+/// The properties that each declaration of a type has.
+pub(crate) fn required_paths(type_name: &TypeName, catalog: &TypeCatalog) -> Vec<Path> {
+    let Some(rules) = catalog.get(type_name) else { return Vec::new() };
+    let properties = rules.schema().properties.iter();
+    let required =
+        properties.filter(|(_, property)| property.hint.required || property.hint.required_on_create);
+    required.map(|(name, _)| Path::of([name])).collect()
 }
 
 /// Whether two types have one service, or one's service is called `word`. The `group` of an IAM policy is no security group.

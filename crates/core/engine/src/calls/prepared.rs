@@ -4,7 +4,7 @@ use crate::private::{send_reads, with_requests};
 use crate::reads::contents::Transition;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::SecretPlaces;
-use formwork_core_model::group::{APPROVED, ApprovedChange, DECIDED};
+use formwork_core_model::group::DECIDED;
 use formwork_core_model::reserved::{LEAVES_OBJECTS, UNDO};
 use formwork_core_model::{Handover, Json, NativeId, RowId, Secret, StepId, TypeName};
 use formwork_plugin::{
@@ -27,15 +27,15 @@ pub(crate) struct Prepared {
 }
 
 impl Prepared {
-    /// Tells a group's create or update which changes the plan showed.
-    pub(crate) fn approve(&mut self, approved: Option<&[ApprovedChange]>) {
+    /// Adds a reserved member to the properties of a create or an update.
+    pub(crate) fn tell(&mut self, name: &str, value: Json) {
         let (Request::Create(CreateRequest { properties, .. })
         | Request::Update(UpdateRequest { desired_properties: properties, .. })) = &mut self.request
         else {
             return;
         };
         let mut members = properties.expose().as_object().cloned().unwrap_or_default();
-        members.insert(APPROVED.to_owned(), serde_json::json!(approved));
+        members.insert(name.to_owned(), value);
         *properties = Secret::new(members.into());
     }
 

@@ -28,6 +28,7 @@ use formwork_plugin::{
 };
 use futures_util::FutureExt as _;
 use secrets::SecretResolver;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -55,7 +56,7 @@ pub struct AskRequest<'a> {
     pub fresh: &'a FreshPrivate,
     /// Whether the Terraform plugins are asked for their [reports](formwork_core_model::report).
     pub wants_reports: bool,
-    /// Whether Terraform providers are asked for the objects that creates would overwrite.
+    /// Whether the questions are about the creates of Terraform providers, and ask only whether their objects exist.
     pub finds_existing: bool,
 }
 
@@ -207,7 +208,7 @@ impl Observer {
         if wants_report {
             ask_for(&mut request, REPORT);
         }
-        if resolver.request.finds_existing && !is_group && self.registry.gives_reports(type_name) {
+        if resolver.request.finds_existing {
             ask_for(&mut request, FIND_EXISTING);
         }
         let ask = |context: CallContext| {
@@ -361,8 +362,8 @@ fn messages(problems: &[PropertyProblem], warnings: &[String], redactor: &Operat
 /// reveal the secret that spells the missing word.
 fn add_findings(opinion: &mut Opinion, findings: &[Finding], redactor: &OperationRedactor) {
     for finding in findings {
-        if opinion.findings.insert(finding.code) {
-            let subject = finding.subject.as_deref().map(|subject| redactor.text(subject));
+        if let Entry::Vacant(entry) = opinion.findings.entry(finding.code) {
+            let subject = entry.insert(finding.subject.as_deref().map(|subject| redactor.text(subject)));
             opinion.warnings.push(finding.code.message(subject.as_deref()));
         }
     }
@@ -419,7 +420,7 @@ mod tests {
             &[Finding::new(FindingCode::CheckoutDiffers).about("checkout")],
             &redactor,
         );
-        assert!(opinion.findings.contains(&FindingCode::CheckoutDiffers));
+        assert!(opinion.findings.contains_key(&FindingCode::CheckoutDiffers));
         assert_eq!(
             opinion.warnings,
             ["the root reads its checkout, which has another version of `(secret)`"]

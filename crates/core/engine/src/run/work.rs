@@ -24,6 +24,7 @@ use crate::secrets::to_digests::{SecretPlaces, digest_places, places_after_write
 use crate::targets::TargetLocation;
 use crate::versions::VersionChoice;
 use formwork_core_model::group::GroupChanges;
+use formwork_core_model::reserved::{APPROVED, OVERWRITES};
 use formwork_core_model::{
     Action, Failure, Fence, IntentKind, Plan, Row, RowId, RowRef, StepId, Stored, Timestamp, TypeName,
     WireCode,
@@ -254,10 +255,15 @@ impl Work {
                     if let Some(response) = puts_back {
                         prepared.put_back(*response);
                     }
+                    if let (IntentKind::Create, Some(overwrites)) =
+                        (id.kind, calls.handover.overwrites.get(&id.step))
+                    {
+                        prepared.tell(OVERWRITES, serde_json::json!(overwrites));
+                    }
                     // A group, such as a Terraform module, is told the approved changes, the user's decisions and the
                     // plan's reads.
                     if let Some(approved) = approved {
-                        prepared.approve(approved.as_deref());
+                        prepared.tell(APPROVED, serde_json::json!(approved));
                         prepared.decide(&calls.handover, id.step);
                         prepared.repeat(calls.shown_reads(id.step));
                     }

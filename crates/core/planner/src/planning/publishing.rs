@@ -1,5 +1,6 @@
 //! Orders the writes of a new generated value. A *store*, such as a file or a secret's version, gets it only after the *services*,
-//! which are all other objects with that value. So clients read the earlier password for as long as a service refuses the new one.
+//! which are all other objects with that value. So clients read the earlier password for as long as a service refuses the new one,
+//! or cannot be created.
 //!
 //! A service that takes the value from a store waits for that store already, so the opposite wait is dropped.
 
@@ -15,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The rows of some generators.
 type Generators = BTreeSet<RowRef>;
 
-/// The steps that give existing objects the new value of one generator, as indices.
+/// The steps that give objects a new value of one generator, as indices.
 #[derive(Default)]
 struct Writes {
     stores: Vec<usize>,
@@ -47,7 +48,10 @@ pub(crate) fn publish_last(
 fn writes_by_generator(world: &RequestIndex<'_>, links: &Links, steps: &[Step]) -> BTreeMap<RowRef, Writes> {
     let mut of_row: FxHashMap<&RowRef, Vec<usize>> = FxHashMap::default();
     for (at, step) in steps.iter().enumerate() {
-        if matches!(step.action, Action::Update | Action::Replace | Action::Delete { replacing: true }) {
+        if matches!(
+            step.action,
+            Action::Create | Action::Update | Action::Replace | Action::Delete { replacing: true }
+        ) {
             of_row.entry(&step.row).or_default().push(at);
         }
     }
@@ -59,10 +63,14 @@ fn writes_by_generator(world: &RequestIndex<'_>, links: &Links, steps: &[Step]) 
     for index in 0..narrow(world.nodes.len()) {
         let node = world.node(index);
         let Some(own) = of_row.get(&node.name).filter(|_| !node.resource.is_target()) else { continue };
-        let Some((object, _)) = world.object_of(index) else { continue };
+        // An object that is created or imported has been sent nothing yet.
+        let is_created =
+            own.iter().any(|at| steps[*at].action == Action::Create && !steps[*at].recreates_lost());
+        let object = world.object_of(index).filter(|_| !is_created);
         let Some(after) = own.iter().find_map(|at| steps[*at].after.as_ref()) else { continue };
         let is_new = |path: &Path| {
-            let values = after.at(path).and_then(|value| value.comparable()).zip(object.sent.at(path));
+            let sent = object.and_then(|(object, _)| object.sent.at(path));
+            let values = after.at(path).and_then(|value| value.comparable()).zip(sent);
             !values.is_some_and(|(new, sent)| same(&new, &sent.comparable()))
         };
         for generator in origins.of_properties(index, &is_new) {

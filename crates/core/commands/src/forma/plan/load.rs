@@ -5,7 +5,9 @@ use super::{FormaPlanInput, referred};
 use crate::forma::FormaPlanner;
 use crate::forma::state::reaped::ReapedTargets;
 use crate::planning::ObjectReader;
-use formwork_core_model::{Desired, Label, Mode, Ownership, Row, RowId, StackId, is_target_stack};
+use formwork_core_model::{
+    DeletionPolicy, Desired, Label, Mode, Ownership, Row, RowId, StackId, is_target_stack,
+};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::observe::relocation::RelocationReads;
 use formwork_engine::progress;
@@ -100,6 +102,10 @@ impl FormaPlanner {
         input.exclusion.set_aside(&mut rows);
         if let Some(view) = &input.view {
             view.adjust(&mut rows);
+        }
+        let released = rows.iter_mut().filter(|row| input.released.contains(&row.id));
+        for object in released.filter_map(|row| row.current.as_mut()) {
+            object.deletion_policy = DeletionPolicy::Retain;
         }
         Ok((rows, known))
     }

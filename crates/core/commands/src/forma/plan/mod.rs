@@ -203,6 +203,8 @@ pub struct FormaPlanInput {
     pub sources: SourceRows,
     /// For a restore: the differences between the stored rows and those that it is planned from.
     pub view: Option<super::restore::RowView>,
+    /// For an undo: the rows that leave the state and keep their objects.
+    pub released: BTreeSet<RowId>,
     /// The references whose planned values are wanted.
     pub watched: Vec<Ref>,
 }
@@ -223,22 +225,22 @@ impl FormaPlanInput {
             scope: RequestScope::default(),
             sources: SourceRows::default(),
             view: None,
+            released: BTreeSet::new(),
             watched: Vec::new(),
         }
     }
 
     /// Borrows these inputs as a request to the planner.
     pub(super) fn request<'a>(&'a self, planner: &'a FormaPlanner) -> PlanRequest<'a> {
-        let from_rows = request_from_rows(&self.desired, &self.rows, &planner.catalog, &planner.key);
         PlanRequest {
             known: &self.known,
             going: &self.cascade.going,
-            released: self.view.as_ref().map_or(from_rows.released, |view| &view.released),
+            released: &self.released,
             moves: &self.relocations.facts,
             observations: &self.observed,
             imports: &self.imports,
             watched: &self.watched,
-            ..from_rows
+            ..request_from_rows(&self.desired, &self.rows, &planner.catalog, &planner.key)
         }
     }
 }

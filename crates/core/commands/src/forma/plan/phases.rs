@@ -493,7 +493,6 @@ impl ApplyPlanner {
     fn consultation(&self, clearance: &Clearance, project: &ProjectId, request: &ApplyForma) -> Consultation {
         let mut consultation = self.pipeline.consultant.consultation(clearance, request.options.plan_hash);
         consultation.wants_reports = request.options.wants_reports;
-        consultation.finds_existing = request.options.restores;
         consultation.repeatable.clone_from(&request.options.repeatable_questions);
         consultation.postpone_roots();
         consultation.deferred.mode = request.options.refresh;

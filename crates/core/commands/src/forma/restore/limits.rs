@@ -9,8 +9,8 @@ use crate::forma::undo::added::{added, sendable};
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{
-    Action, Catalog as _, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode,
-    FindingCode, Json, Metadata, Object, Patch, Path, Plan, Row, RowRef, Step, StepId, Tree, stricter,
+    Action, Catalog as _, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json,
+    Metadata, Object, Patch, Path, Plan, Row, RowRef, Step, StepId, Tree, stricter,
 };
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::steps::stack_name;
@@ -37,10 +37,6 @@ pub(super) fn warnings(
         let row = step.row.existing().and_then(|id| rows.get(id));
         let earlier = row.and_then(|row| row.current.as_ref());
         let mut reasons = Vec::from_iter(limit(plan, step, earlier, adopted.contains(&step.row)));
-        if step.action == Action::Create && prepared.findings.has(step, FindingCode::MayOverwrite) {
-            reasons
-                .push("it may overwrite an existing object, which a restore keeps as it is then".to_owned());
-        }
         reasons.extend(one_way_change(step, catalog));
         reasons.extend(runs(plan, step));
         reasons.extend(losses(plan, step, catalog));

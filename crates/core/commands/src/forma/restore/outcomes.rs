@@ -12,6 +12,7 @@ use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::{Action, DeletionPolicy, Plan, Row, RowId, Step};
 use formwork_deploy::shared::restore::{ReportEntry, RestoreOutcome, RestoredResource};
 use formwork_deploy::shared::steps::{changes_state, stack_name};
+use formwork_deploy::shared::takeover::Takeover;
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeMap;
 
@@ -173,7 +174,7 @@ fn intended(
             }
         }
         RestoreAction::Delete => bare(Deleted),
-        RestoreAction::Release if change.write.is_some() => {
+        RestoreAction::Release if change.write.is_some() && !Takeover::is_import(&change.now) => {
             with(NotRestored, "its object existed before, so it leaves the state with the apply's changes")
         }
         RestoreAction::Release => bare(Released),

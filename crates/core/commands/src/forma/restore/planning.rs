@@ -254,7 +254,7 @@ impl Restorer {
             input.relocations.names_stacks |=
                 change.then.as_ref().is_some_and(|then| then.stack != change.now.stack);
             if change.intended == RestoreAction::Release {
-                view.released.insert(id.clone());
+                input.released.insert(id.clone());
             }
             if change.intended != RestoreAction::Return {
                 input.cascade.going.insert(id.clone());

@@ -352,7 +352,8 @@ fn action_for(
     if plan.is_data_source(&now.type_name) {
         return RestoreAction::Delete;
     }
-    if has(|action| matches!(action, Action::Adopt { .. })) {
+    if has(|action| matches!(action, Action::Adopt { .. })) || takeover.is_some() && Takeover::is_import(now)
+    {
         return RestoreAction::Release;
     }
     if let Some(takeover) = takeover {

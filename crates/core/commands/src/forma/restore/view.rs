@@ -1,8 +1,8 @@
 //! The rows as the planner of a restore sees them.
 
 use formwork_core_model::restore::Reinstatement;
-use formwork_core_model::{Action, DeletionPolicy, Label, Plan, Row, RowId, StackId};
-use std::collections::{BTreeMap, BTreeSet};
+use formwork_core_model::{Action, Label, Plan, Row, RowId, StackId};
+use std::collections::BTreeMap;
 
 /// The differences between the stored rows and those that a restore is planned from.
 #[derive(Debug, Default)]
@@ -11,8 +11,6 @@ pub struct RowView {
     pub(super) changed: BTreeMap<RowId, Vec<Reinstatement>>,
     /// The replaced objects that rows get back.
     pub(super) reinstated: BTreeMap<RowId, Reinstatement>,
-    /// The rows that leave the state and keep their objects.
-    pub(in crate::forma) released: BTreeSet<RowId>,
     /// The rows that give up their labels, which other rows may have or get, as when a list has shifted. The planner pairs
     /// by label first, so it sees [masks](mask_of) instead.
     pub(super) masked: BTreeMap<RowId, Address>,
@@ -49,11 +47,6 @@ impl RowView {
             }
             if self.masked.contains_key(&row.id) {
                 row.label = mask_of(&row.id);
-            }
-            if self.released.contains(&row.id)
-                && let Some(object) = &mut row.current
-            {
-                object.deletion_policy = DeletionPolicy::Retain;
             }
         }
     }

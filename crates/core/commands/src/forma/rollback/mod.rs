@@ -38,6 +38,7 @@ use formwork_deploy::authorise::{Clearance, Effect, Purpose};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
+use formwork_deploy::shared::takeover::Takeover;
 use formwork_deploy::start::retry_if_outdated;
 use formwork_forma_model::Annotations;
 use formwork_identity::Principal;
@@ -77,6 +78,7 @@ struct Scope<'a> {
     now: &'a [Row],
     undone: &'a [Undone],
     excluded: &'a BTreeSet<RowId>,
+    released: &'a BTreeSet<RowId>,
     left: &'a LeftAlone,
     secrets: &'a PresentSecrets,
 }
@@ -136,7 +138,12 @@ impl Formae {
         // Work out the earlier declarations from the history.
         let now = self.reader.rows(&stack.id).await?;
         let undone = past::undone(&*self.reader, project, &stack, &now, &request.to).await?;
-        let taken_over = past::taken_over(&undone, &self.catalog);
+        let mut taken_over = past::taken_over(&undone, &self.catalog);
+        // A create that has only imported its object is undone by forgetting that.
+        let new = undone.iter().filter(|resource| resource.then.is_none()).map(Undone::row);
+        let imported = new.filter(|row| Takeover::is_import(row) && taken_over.contains_key(&row.id));
+        let released: BTreeSet<RowId> = imported.map(|row| row.id.clone()).collect();
+        taken_over.retain(|row, _| !released.contains(row));
         let secrets = PresentSecrets::of(&undone, &now);
         let Selected { undone, excluded, kept } = without_excluded(undone, &now, &taken_over, request)?;
         // Only a plan shows which files would be sent, so plan until no further resource must stay.
@@ -153,6 +160,7 @@ impl Formae {
                 now: &now,
                 undone: &undone,
                 excluded: &excluded,
+                released: &released,
                 left: &left,
                 secrets: &secrets,
             };
@@ -206,7 +214,7 @@ impl Formae {
         request: &'a RollBack,
         scope: Scope<'_>,
     ) -> Result<(PlannedState<'a>, Vec<Diagnostic>), ControlError> {
-        let Scope { stack, now, undone, excluded, left, secrets } = scope;
+        let Scope { stack, now, undone, excluded, released, left, secrets } = scope;
         let returning: Vec<Undone> =
             undone.iter().filter(|resource| !left.has(&resource.row().id)).cloned().collect();
         let undone = returning.as_slice();
@@ -235,6 +243,7 @@ impl Formae {
         input.consultation.has_applied_inputs = true;
         input.consultation.postpone_roots();
         input.exclusion.unread = excluded.iter().cloned().chain(left.rows()).collect();
+        input.released.clone_from(released);
         input.relocations.facts.is_from_history = true;
         input.scope.stacks.insert(stack.id.clone());
         input.sources.add_whole_stack(&stack.id, now);

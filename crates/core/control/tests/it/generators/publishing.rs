@@ -79,3 +79,24 @@ async fn a_service_that_reads_from_the_holder_comes_after_it_and_is_listed_with_
     assert_eq!(rotate(&world).await.unwrap(), OperationStatus::Succeeded);
     assert_ne!(password(&world), first);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_holder_gets_the_first_value_only_once_a_new_service_has_accepted_it() {
+    let declared = add_generator(with_file("a", &[("file", generated()), ("role", generated())]), &json!({}));
+    for has_file in [true, false] {
+        let (world, _) = world_with_store().await;
+        if has_file {
+            world.apply(with_file("a", &[("file", json!("by hand"))])).await.unwrap();
+        }
+        let refusal = How::Refuse(OperationErrorCode::AlreadyExists, "no".to_owned());
+        world.provider.next(Operation::Create, "role", refusal);
+        let applied =
+            world.control.formae().apply(&world.admin, world.request(declared.clone())).await.unwrap();
+        assert_eq!(status(&world, &applied.operation.unwrap()).await, OperationStatus::Failed);
+        let published: Vec<_> = world.provider.names().iter().map(|name| value(&world, name)).collect();
+        assert_eq!(published, if has_file { vec!["by hand"] } else { Vec::new() });
+
+        world.apply(declared.clone()).await.unwrap();
+        assert_eq!(value(&world, "file"), value(&world, "role"));
+    }
+}

@@ -1,6 +1,6 @@
-//! Warns of creates whose object a stack outside the plan manages: most likely the resource was moved from there.
+//! Refuses creates whose object a stack outside the plan manages: most likely the resource was moved from there.
 
-use crate::assess::assessment::Assessment;
+use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::{GuardContext, PlannedCommand};
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Json, LookupRule, NativeId, Path, Plan, Planned, StackId, Step,
@@ -22,7 +22,7 @@ pub(super) async fn check(
     let creates = plan.steps.iter().filter(|step| step.action == Action::Create);
     let named: Vec<_> =
         creates.filter_map(|step| Some((step, chosen_id(plan, step)?))).take(MAX_CHECKED).collect();
-    let mut warnings = Vec::new();
+    let mut errors = Vec::new();
     for (step, native_id) in named {
         for owner in assessor.locator.owners(&step.type_name, &native_id).await? {
             let is_planned = plan.stacks.iter().any(|stack| stack.id == owner.stack);
@@ -40,13 +40,16 @@ pub(super) async fn check(
                 step.label, owner.label
             );
             let path = Path::of(["resources"]).key(step.label.as_str());
-            let warning = Diagnostic::warning(DiagnosticCode::LooksRenamed, path, message).at_step(step);
+            let error = Diagnostic::error(DiagnosticCode::LooksRenamed, path, message).at_step(step);
             let renamed = stack_alias_advice(context, step, &owner.stack, &stack);
             let hint = format!("to move it here, add `alias = \"{stack}/{}\"`{renamed}", owner.label);
-            warnings.push(warning.hint(hint));
+            errors.push(error.hint(hint));
         }
     }
-    assessment.warn(warnings);
+    if !errors.is_empty() {
+        let message = "The plan creates objects that other stacks manage. Nothing was changed.";
+        assessment.refuse(RefusalKind::Rejected, ControlError::validation(message).with_diagnostics(errors));
+    }
     Ok(())
 }
 

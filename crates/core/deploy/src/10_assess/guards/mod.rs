@@ -21,6 +21,7 @@ mod displaced;
 mod drift;
 mod effects;
 mod environments;
+mod existing;
 mod generators;
 mod host;
 mod ignored_values;
@@ -148,6 +149,7 @@ static GUARDS: &[Guard] = &[
     guard!(changed_objects, Repeat::Always),
     guard!(reviewed_objects),
     // The guards above explain a failing step better.
+    guard!(existing),
     guard!(rehearsed, Repeat::Always),
     // Nobody should be sent for an approval of a plan that a guard above refuses.
     guard!(approval, Repeat::InEmergency),

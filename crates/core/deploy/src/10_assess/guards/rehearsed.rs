@@ -1,11 +1,11 @@
 //! Foresees the steps that the built-in platform would refuse, such as one with a taken name, by rehearsing them.
 //!
-//! A deploy with such a step still starts and then fails, as the API specifies. Only a return to an earlier revision is
-//! refused beforehand, since a partial return would match no revision.
+//! A template's deploy with such a step still starts and then fails, as the API specifies. The apply of a forma is refused
+//! beforehand. So is a return to an earlier revision, since a partial return would match no revision.
 
-use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::rehearsal::{MAX_CALLS, RefusedStep, Script, advice};
+use crate::assess::{GuardContext, PlannedCommand};
 use crate::shared::request::Intent;
 use formwork_core_model::{Action, Diagnostic, DiagnosticCode, Path, Severity, Step, WireCode};
 use formwork_platform::Platform;
@@ -19,9 +19,10 @@ pub(super) async fn check(
 ) -> Result<(), ControlError> {
     let prepared = context.prepared;
     let revision = prepared.notes.origin.as_ref().and_then(|origin| origin.revision);
-    // An ordinary run finds the refusals by itself. If an earlier guard has refused the plan, its message is better.
-    let is_needless =
-        context.intent == Intent::Run && !context.options.dry_run || assessment.has_failing_step();
+    let is_apply = matches!(context.front_end.command(), PlannedCommand::Apply);
+    // Any other run finds the refusals by itself. If an earlier guard has refused the plan, its message is better.
+    let is_needless = context.intent == Intent::Run && !context.options.dry_run && !is_apply
+        || assessment.has_failing_step();
     if is_needless && revision.is_none() || prepared.is_incomplete || assessment.facts.is_locked {
         return Ok(());
     }
@@ -53,7 +54,7 @@ pub(super) async fn check(
         } else {
             let meta = json!({ "logical_id": step.label, "resource_type": step.type_name });
             let error = ControlError::new(refused.code, &warning.message).with_meta(meta).about(step);
-            assessment.refuse(RefusalKind::Foreseen, error);
+            assessment.refuse(if is_apply { RefusalKind::Blocked } else { RefusalKind::Foreseen }, error);
             assessment.warn_before_start(warning);
         }
     }

@@ -116,7 +116,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
     pub(crate) fn plugin_findings(&self) -> PluginFindings {
         let mut findings = PluginFindings::default();
         for (index, opinion) in &self.relied_on {
-            for code in &opinion.findings {
+            for code in opinion.findings.keys() {
                 findings.add(*code, self.world.node(*index).name.clone());
             }
             if let Some(change) = &opinion.code {
