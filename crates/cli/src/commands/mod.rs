@@ -69,7 +69,7 @@ mod users;
 
 pub(crate) use environment::explain as explain_project;
 
-use crate::args::{Agent, Command, Commands, Invocation, Plugin, Schema, Static, Status};
+use crate::args::{Agent, Command, Commands, Invocation, Plugin, Review, Schema, Static, Status};
 use crate::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -294,6 +294,7 @@ fn reaches_objects(command: &Static) -> bool {
     matches!(command, Apply(_) | Destroy(_) | Rollback(_) | Rotate(_) | Drift(_) | Sync(_) | Discover(_))
         || matches!(command, Extract(_) | Export(_) | ApplyPlan(_) | PlanFormation(_))
         || matches!(command, CreateFormation(_) | UpdateFormation(_) | DeleteFormation(_))
+        || matches!(command, Static::Review(Review::Apply { .. }))
 }
 
 /// Runs a command that needs a session.

@@ -17,9 +17,9 @@ use formwork_core_model::{
     WireCode, target_stack,
 };
 use formwork_deploy::authorise::{Effect, Effects, Purpose};
-use formwork_deploy::locate::roots::Root;
 use formwork_deploy::locate::scopes::{Location, Scopes};
 use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::shared::roots::Root;
 use formwork_deploy::shared::secrets::former_secrets;
 use formwork_engine::versions::VersionChoice;
 use formwork_engine::{Clock, DiscoverRequest, Undiscovered};

@@ -3,7 +3,7 @@
 //! One target's root may be inside another's.
 
 use formwork_commands::forma::state::unmanaged::UnmanagedDoc;
-use formwork_deploy::locate::roots::Root;
+use formwork_deploy::shared::roots::Root;
 use std::path::PathBuf;
 
 /// The roots of a scanned target, and their relation to those of the other targets.

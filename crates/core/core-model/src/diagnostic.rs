@@ -3,7 +3,8 @@
 //! The *released* form is `formwork_model::Diagnostic`, which is public API and cannot gain fields.
 
 use crate::{
-    DiagnosticCode, DiagnosticDetail, ErrorCode, Path, Related, Severity, SourceRange, Step, Subject,
+    DiagnosticCode, DiagnosticDetail, ErrorCode, Path, Related, ReleasedCode, Severity, SourceRange, Step,
+    Subject,
 };
 use serde::{Deserialize, Serialize};
 
@@ -47,6 +48,21 @@ impl Diagnostic {
     /// A warning.
     pub fn warning(code: DiagnosticCode, path: Path, message: impl Into<String>) -> Self {
         Self::new(Severity::Warning, code, path, message.into())
+    }
+
+    /// An error about the resource of a step.
+    pub fn step_error(step: &Step, code: ErrorCode, message: impl Into<String>) -> Self {
+        let Some(ReleasedCode::Diagnostic(released)) = code.refines() else {
+            unreachable!("`{code}` is no code of a diagnostic")
+        };
+        Self::error(released, Path::of(["resources", step.label.as_str()]), message)
+            .refined(code)
+            .at_step(step)
+    }
+
+    /// A warning about the resource of a step.
+    pub fn step_warning(step: &Step, code: ErrorCode, message: impl Into<String>) -> Self {
+        Self { severity: Severity::Warning, ..Self::step_error(step, code, message) }
     }
 
     fn new(severity: Severity, code: DiagnosticCode, path: Path, message: String) -> Self {

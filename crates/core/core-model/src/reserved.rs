@@ -51,6 +51,8 @@ pub const REMAINS: &str = "$remains";
 pub const REPORT: &str = "$report";
 /// The member of a question's prior properties that asks only whether the object of a create exists.
 pub const FIND_EXISTING: &str = "$findExisting";
+/// The member beside it which says that the plan has just been shown, so that its answer still holds.
+pub const AS_SHOWN: &str = "$asShown";
 /// The member of a create's properties that says which existing objects it [may overwrite](crate::Overwrites).
 pub const OVERWRITES: &str = "$overwrites";
 

@@ -258,6 +258,11 @@ impl Row {
         self.current.is_some() || !self.deposed.is_empty() || self.intent.is_some()
     }
 
+    /// Whether its [target](Self::target) has this label.
+    pub fn is_at(&self, label: &str) -> bool {
+        self.target().is_some_and(|name| name.as_str() == label)
+    }
+
     /// Where its object lives, or may live; `None` for a tombstone.
     pub fn target(&self) -> Option<&TargetName> {
         let current = self.current.as_ref().map(|object| &object.target);

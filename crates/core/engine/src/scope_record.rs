@@ -211,9 +211,7 @@ impl ScopeRecord {
         let standing = self.compare(now, target);
         let Standing::Unrecorded(now) = &standing else { return standing };
         let here = Place::of_stored(target, hints).with_scope(now.as_str());
-        let has_left = |before: &TargetAddress| {
-            here.has_left(&here.clone().with_variables(before.clone()), &|_, _| false)
-        };
+        let has_left = |before: &TargetAddress| here.has_left(&here.clone().with_variables(before.clone()));
         if here.scope.is_none() && written.iter().any(has_left) {
             Standing::Elsewhere(now.clone())
         } else {

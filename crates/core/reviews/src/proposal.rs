@@ -79,36 +79,21 @@ impl Proposal {
 pub(crate) enum Request {
     PlanFile(String),
     Destroy(SavedDestroy),
-    Move {
-        source: String,
-        destination: String,
-        origin: Origin,
-    },
-    Forget {
-        resources: Vec<String>,
-        origin: Origin,
-    },
+    Move { source: String, destination: String, origin: Origin },
+    Forget { resources: Vec<String>, origin: Origin },
     RollBack(SavedRollBack),
-    Rotate {
-        generator: String,
-        is_scheduled: bool,
-        force: bool,
-        origin: Origin,
-    },
-    SavedPlan {
-        name: Option<String>,
-        inputs: Json,
-    },
-    DeleteFormation {
-        id: StackId,
-        #[serde(flatten)]
-        origin: Origin,
-    },
-    Lift {
-        stack: String,
-        from: Requirement,
-        to: Option<Requirement>,
-    },
+    Rotate { generator: String, is_scheduled: bool, force: bool, origin: Origin },
+    SavedPlan { name: Option<String>, inputs: Json },
+    DeleteFormation(SavedDeletion),
+    Lift { stack: String, from: Requirement, to: Option<Requirement> },
+}
+
+/// The deletion of a formation in its stored form.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SavedDeletion {
+    id: StackId,
+    #[serde(flatten)]
+    origin: Origin,
 }
 
 /// A [`RollBack`] in its stored form.
@@ -242,7 +227,8 @@ impl Reviews {
             Proposal::Deploy { plan, name } => return self.propose_deploy(principal, plan, name).await,
             Proposal::DeleteFormation { id, options } => {
                 let shown = self.formations.show_deletion(principal, &id, &options, Intent::Review).await?;
-                let request = Request::DeleteFormation { id: id.clone(), origin: Origin::of(&options) };
+                let request =
+                    Request::DeleteFormation(SavedDeletion { id: id.clone(), origin: Origin::of(&options) });
                 return Ok(Proposed {
                     planned: shown.into(),
                     request,
@@ -379,7 +365,7 @@ impl Reviews {
                     .apply_plan_with(principal, hash, name.as_deref(), &options, Some(inputs))
                     .await?;
             }
-            Request::DeleteFormation { id, origin } => {
+            Request::DeleteFormation(SavedDeletion { id, origin }) => {
                 self.formations.delete(principal, &id, &origin.restored(options)).await?;
             }
             Request::Lift { stack, from, to } => {

@@ -79,7 +79,7 @@ impl NewParents {
 
     /// Whether an object is a part of a new one: its id includes that one's, which it has in an attribute that is called after
     /// that one's type. They must be of one service, since the `group` of an IAM policy is no log group.
-    /// An object of any type is a part of the mount at which its path starts.
+    /// A setting [has](Self::has) the id of its parent. An object of any type is a part of the mount at which its path starts.
     pub(super) fn has_parent_of(&self, origin: &Origin, provider_type: &str, state: &Value) -> bool {
         let own_id = state.get("id").as_str().unwrap_or_default();
         let is_parent = |parent: &NewObject| {
@@ -93,7 +93,8 @@ impl NewParents {
             ["mount", "backend"].contains(&parent.kind.as_str())
                 && own_id.trim_start_matches("auth/").starts_with(&format!("{}/", parent.id))
         };
-        lock(&self.0).iter().any(|new| new.origin == *origin && (is_parent(new) || is_mount(new)))
+        self.has(origin, provider_type, own_id)
+            || lock(&self.0).iter().any(|new| new.origin == *origin && (is_parent(new) || is_mount(new)))
     }
 }
 

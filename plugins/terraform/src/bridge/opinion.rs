@@ -14,7 +14,7 @@ use crate::type_facts::ExistenceProbe;
 use crate::value::Value;
 use crate::value::changes::{Change, changes, same};
 use crate::value::paths::{SecretPatterns, is_write_only};
-use formwork_core_model::reserved::{FIND_EXISTING, REPORT};
+use formwork_core_model::reserved::{AS_SHOWN, FIND_EXISTING, REPORT};
 use formwork_model::{Json, Path};
 use formwork_plugin::{Finding, FindingCode, Opinion, PlanChangeRequest, PropertyChange};
 
@@ -86,8 +86,11 @@ impl Bridge {
             None => plan_with_guesses(session, &Object::default(), declared).await?.0,
         };
         let name = lookup.name(session, &planned);
-        recent.take_found(session, &name);
-        let found = self.look(&lookup, session, &planned, &request.target_config).await;
+        let is_shown = request.prior_properties.as_ref().is_some_and(|seen| seen[AS_SHOWN] == true);
+        let found = match recent.take_found(session, &name).filter(|_| is_shown) {
+            Some(found) => found,
+            None => self.look(&lookup, session, &planned, &request.target_config).await,
+        };
         let finding = match &found {
             Found::Nothing { .. } => None,
             Found::Unknown | Found::Expected => Some(Finding::new(FindingCode::MayOverwrite)),

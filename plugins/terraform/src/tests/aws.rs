@@ -30,7 +30,7 @@ async fn aws_on_an_emulator() {
     copies_of_a_secret_stay_hidden(&mut rig).await;
     assert_eq!(rig.scope().await, "aws:123456789012 > us-east-1");
     rig.target["skip_requesting_account_id"] = json!(true);
-    assert_eq!(rig.scope().await, "");
+    assert_eq!(rig.scope().await, "address:{}");
     rig.bridge.shut_down().await;
 }
 

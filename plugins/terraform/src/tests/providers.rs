@@ -98,7 +98,7 @@ async fn a_create_says_whether_its_file_existed() {
     context.operation = Some("op_1".into());
     context.step = Some(formwork_model::StepId(0));
     let other = rig.try_create(FILE, &json!({"filename": "old", "content": "x"})).await.result;
-    assert_eq!(other.error_code, Some(formwork_model::OperationErrorCode::AlreadyExists));
+    assert_eq!(other.error_code, Some(OperationErrorCode::AlreadyExists));
     for (filename, existed) in [("old", json!(true)), ("new/file", json!(null))] {
         let begun = rig.begin(&context, FILE, &json!({"filename": filename, "content": "by hand"})).await;
         assert_eq!(Row::of(FILE, rig.finish(FILE, begun).await).properties[EXISTED], existed, "{filename}");

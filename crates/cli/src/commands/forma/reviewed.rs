@@ -58,15 +58,8 @@ impl PlanWorkflow<'_> {
             if self.simulate {
                 query.push(("simulate", "true"));
             }
-            send_request(
-                session,
-                HttpMethod::Post,
-                &path,
-                &session.in_environment(&query),
-                Some(&body),
-                sources,
-            )
-            .await
+            let query = session.in_environment(&query);
+            send_request(session, HttpMethod::Post, &path, &query, Some(&body), sources).await
         };
         let mut response = lock_wait::retry(session, lock_wait::NEVER, send).await;
         if response.as_ref().is_err_and(|error| self.options.source.finds_moved(error)) {

@@ -68,7 +68,7 @@ fn older_agent() -> (RouterServer, Arc<Mutex<Vec<bool>>>) {
     let accepted = Arc::new(Mutex::new(Vec::new()));
     let log = Arc::clone(&accepted);
     let commands = move |uri: Uri, body: String| async move {
-        if let Some(query) = uri.query().filter(|query| !query.is_empty()) {
+        if let Some(query) = uri.query().filter(|query| !["", "source_project="].contains(query)) {
             let meta = json!({ "unknownFields": [query.split('=').next()] });
             let error = json!({ "code": "VALIDATION_FAILED", "message": "Unknown field(s)", "meta": meta });
             return (StatusCode::BAD_REQUEST, json!({ "error": error }).to_string());

@@ -227,12 +227,14 @@ fn a_second_file_that_deletes_nothing_is_applied() {
 }
 
 #[test]
-fn a_patch_destroys_what_it_has_added() {
-    let home = site();
+fn a_patch_destroys_what_it_has_added_but_another_project_does_not() {
+    let home = with_blog(None);
     declare(&home, "site/first.pkl", "web", &["a"]);
     run(&home, "apply first.pkl --yes").ok();
     declare(&home, "site/patch.pkl", "web", &["b"]);
     run(&home, "apply patch.pkl --mode patch --yes").ok();
+    declare(&home, "blog/patch.pkl", "web", &["b"]);
+    assert_owned_by_site(in_blog(&home, "destroy patch.pkl --yes"));
     run(&home, "destroy patch.pkl --yes").ok();
     assert_eq!(files(&home), ["a"]);
 }
@@ -396,7 +398,9 @@ fn a_local_server_with_another_cloud_profile_is_refused() {
     let home = site();
     declare(&home, "site/web.pkl", "web", &["a"]);
     let _server = home.agent_with(&[], &[("AWS_PROFILE", "prod")]);
-    for line in ["AWS_PROFILE=dev apply web.pkl --yes", "AWS_PROFILE=dev drift", "plan web.pkl"] {
+    for line in
+        ["AWS_PROFILE=dev apply web.pkl --yes", "AWS_PROFILE=dev drift", "plan web.pkl", "review apply r"]
+    {
         let stderr = run(&home, line).exits(1).stderr;
         assert!(stderr.contains("formwork server stop") && stderr.contains("`AWS_PROFILE=prod`"), "{stderr}");
     }

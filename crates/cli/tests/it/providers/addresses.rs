@@ -109,6 +109,10 @@ fn a_second_stack_does_not_redirect_a_target_with_the_same_label() {
     servers.declare("prod.pkl", "prod", &address_of(prod), &["billing"]);
     servers.refuses(prod, "apply prod.pkl --yes");
 
+    servers.run(prod, "apply prod.pkl --yes --take-over").unwrap();
+    servers.refuses(dev, "destroy lab.pkl --yes");
+    servers.run(prod, "destroy prod.pkl --yes").unwrap();
+    servers.run(dev, "apply lab.pkl --yes --readdress vault").unwrap();
     servers.run(dev, "destroy lab.pkl --yes").unwrap();
     assert!(has_policy(prod, "app") && !has_policy(dev, "app"));
 }

@@ -55,6 +55,8 @@ import "@tfvault/kv/secret_v2.pkl" as kv"#;
 
     fn with_aws(moto: &Moto) -> Option<Self> {
         let imports = r#"import "@tfaws/tfaws.pkl"
+import "@tfaws/default/security_group.pkl" as default_group
+import "@tfaws/s3/bucket_server_side_encryption_configuration.pkl" as encryption
 import "@tfaws/iam/role_policy_attachment.pkl" as attached
 import "@tfaws/s3/bucket_versioning.pkl" as versioning
 import "@tfaws/sns/topic.pkl" as topics
@@ -62,7 +64,7 @@ import "@tfaws/sns/topic_policy.pkl" as topic_policy
 import "@tfaws/ssm/parameter.pkl" as ssm"#;
         let url = moto.url();
         let endpoints =
-            ["iam", "s3", "s3control", "sns", "ssm", "sts"].map(|name| format!(r#"{name} = "{url}""#));
+            ["ec2", "iam", "s3", "s3control", "sns", "ssm", "sts"].map(|name| format!(r#"{name} = "{url}""#));
         let config = format!(
             r#"new tfaws.Config {{
   region = "us-east-1"; s3UsePathStyle = true; skipMetadataApiCheck = "true"; endpoints {{ new {{ {} }} }}
@@ -229,10 +231,20 @@ fn a_plan_and_its_apply_share_one_look() {
     let log = site.life.0.home().join("audit.log");
     server.write("sys/audit/file", &json!({ "type": "file", "options": { "file_path": log } })).unwrap();
     site.apply(0, &["generated", SECRET, &policy("app", "ours")]);
+    // A template is planned and started by two requests, as a forma is with a prompt.
+    let [_, (_, token)] = server.variables();
+    let config = json!({ "address": server.url(), "token": token, "skip_child_token": true });
+    let properties = json!({ "name": "other", "policy": THEIRS });
+    let resources = json!({
+        "Vault": { "type": "target", "properties": { "namespace": "TFVAULT", "config": config } },
+        "Other": { "type": "TFVAULT::Policy::Policy", "target": "Vault", "properties": properties },
+    });
+    site.write("other.yaml", &json!({ "resources": resources }).to_string());
+    site.run(0, "apply other.yaml --stack other --yes");
     let log = fs::read_to_string(log).unwrap();
     let entries: Vec<serde_json::Value> =
         log.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    for path in ["secret/data/login", "sys/policies/acl/app"] {
+    for path in ["secret/data/login", "sys/policies/acl/app", "sys/policies/acl/other"] {
         let requests =
             entries.iter().filter(|entry| entry["type"] == "request" && entry["request"]["path"] == path);
         assert_eq!(requests.take_while(|entry| entry["request"]["operation"] == "read").count(), 1, "{path}");
@@ -378,6 +390,7 @@ fn defaults_parts_and_attachments_on_aws_are_not_found() {
     let aws = |statements: &str| moto.python(statements).expect("an answer").trim().to_owned();
     aws(r#"for name in ['plain', 'versioned']: aws('s3').create_bucket(Bucket=name)
 aws('s3').put_bucket_versioning(Bucket='versioned', VersioningConfiguration={'Status': 'Enabled'})
+aws('s3').put_bucket_encryption(Bucket='plain', ServerSideEncryptionConfiguration={'Rules': [{'ApplyServerSideEncryptionByDefault': {'SSEAlgorithm': 'AES256'}}]})
 aws('sns').create_topic(Name='theirs')
 aws('ssm').put_parameter(Name='flag', Value='theirs', Type='String')
 aws('iam').create_role(RoleName='app', AssumeRolePolicyDocument='{}')
@@ -403,8 +416,21 @@ aws('iam').attach_role_policy(RoleName='app', PolicyArn=arn)"#);
   orders
   new topic_policy.TopicPolicy { label = "senders"; arn = orders.res.arn; policy = #"{"Version":"2012-10-17","Statement":[{"Sid":"second","Effect":"Allow","Principal":"*","Action":"SNS:Publish","Resource":"*"}]}"# }"##;
     let equal_attachment = r#"new attached.RolePolicyAttachment { label = "read"; role = "app"; policyArn = "arn:aws:iam::123456789012:policy/read" }"#;
-    let said = site
-        .apply(0, &[&setting_with_its_default, &told_to_overwrite, part_of_a_new_parent, equal_attachment]);
+    let default_encryption = r#"new encryption.BucketServerSideEncryptionConfiguration { label = "keys"; bucket = "plain"; rule { new { applyServerSideEncryptionByDefault { sseAlgorithm = "aws:kms" } } } }"#;
+    let network = aws("print(aws('ec2').create_vpc(CidrBlock='10.0.0.0/16')['Vpc']['VpcId'])");
+    let made_to_adopt =
+        format!(r#"new default_group.SecurityGroup {{ label = "default"; vpcId = "{network}" }}"#);
+    let said = site.apply(
+        0,
+        &[
+            &setting_with_its_default,
+            default_encryption,
+            &told_to_overwrite,
+            &made_to_adopt,
+            part_of_a_new_parent,
+            equal_attachment,
+        ],
+    );
     assert!(said.contains("1 to adopt"), "{said}");
     let listing = "print(aws('s3').get_bucket_versioning(Bucket='plain')['Status'], \
         aws('ssm').get_parameter(Name='flag')['Parameter']['Value'], 'second' in aws('sns').get_topic_attributes(\
@@ -483,9 +509,9 @@ fn the_result_of_an_interrupted_create_is_not_found() {
     apply.wait().unwrap();
 
     site.declare(&[&policy("app", "second")]);
-    assert!(site.run(1, "apply --yes").contains("--discard"));
-    site.run(0, "apply --yes --discard app");
-    assert!(rules_of(&server, "app").contains("second"));
+    let said = site.run(1, "apply --yes");
+    assert!(said.contains("--discard") && !said.contains("ALREADY_EXISTS"), "{said}");
+    assert!(site.run(0, "plan --discard app").contains("1 to create"));
 }
 
 /// A project of built-in types.

@@ -30,19 +30,29 @@ impl EarlierFile {
             return true;
         }
         // The path comes from the server, so nothing outside the project is evaluated.
+        let evaluated = json_file::is_json(&own).then(|| json_file::read(&own, &[]).ok()).flatten();
         file.starts_with(&root)
-            && self.is_declared(context, &FormaInput { file: &file, ..*input }) == Some(false)
+            && self.is_declared(context, &FormaInput { file: &file, ..*input }, evaluated.as_ref())
+                == Some(false)
     }
 
-    /// Whether a file declares the stack; `None` if it cannot be evaluated.
-    fn is_declared(&self, context: &Context, input: &FormaInput<'_>) -> Option<bool> {
+    /// Whether a file declares the stack; `None` if it cannot be evaluated. It does not count against `evaluated`, a JSON forma,
+    /// if that is its own output.
+    fn is_declared(
+        &self,
+        context: &Context,
+        input: &FormaInput<'_>,
+        evaluated: Option<&Forma>,
+    ) -> Option<bool> {
         if json_file::is_json(input.file) {
             return Some(self.is_in(&json_file::read(input.file, &[]).ok()?));
         }
         let context = &with_given(context, input);
         let (host, _) = host_for(context, input, &context.var_files(input.var_files)).ok()?;
         match host.evaluate_drafts(Vec::new()) {
-            Some(forma) => Some(self.is_in(&forma)),
+            Some(forma) => {
+                Some(self.is_in(&forma) && evaluated.is_none_or(|json| labels(json).ne(labels(&forma))))
+            }
             // Its values may need lookups.
             None => host
                 .outline()
@@ -57,4 +67,9 @@ impl EarlierFile {
         forma.resources.iter().any(|resource| *resource.stack == *self.stack)
             || forma.stacks.iter().any(|stack| *stack.label == *self.stack || is_variant(&*stack.label))
     }
+}
+
+/// The stack and the label of each resource.
+fn labels(forma: &Forma) -> impl Iterator<Item = (&str, &str)> {
+    forma.resources.iter().map(|resource| (&*resource.stack, resource.label.as_str()))
 }

@@ -267,7 +267,7 @@ async fn without_scopes_a_target_with_the_same_configuration_is_the_same_place()
     let world = World::with(Cloud::default(), at("here", "localhost")).await;
     world.apply(at("there", "localhost")).await.unwrap();
     for respelled in [at("there", "127.0.0.1"), at("third", "127.0.0.1")] {
-        assert_refused(world.apply(respelled).await, "move-not-verified");
+        world.apply(respelled).await.unwrap();
     }
     assert_eq!((world.provider.created(), world.provider.calls(Operation::Delete)), (1, 0));
 }

@@ -49,7 +49,7 @@ impl Place {
 
     /// Whether a target without a scope no longer leads to the place that it led to `before`. A part of the address that
     /// is set or unset counts too, since its default is not known.
-    pub fn has_left(&self, before: &Self, is_address: IsAddress<'_>) -> bool {
+    pub fn has_left(&self, before: &Self) -> bool {
         if self.name.is_some() && self.name == before.name {
             return false;
         }
@@ -57,7 +57,7 @@ impl Place {
             let mut successors = self.with_nested().filter(|new| new.namespace == old.namespace).peekable();
             successors.peek().is_some()
                 && successors.all(|new| {
-                    new.compare_settings(old, is_address).proven() == Sameness::Different
+                    new.compare_settings(old, &|_, _| false).proven() == Sameness::Different
                         || !new.is_open() && new.address().has_other_parts_than(&old.address())
                         || new.has_other_secret_host(old)
                 })

@@ -4,7 +4,7 @@ use super::{TargetAddress, usual_spelling};
 use crate::setting_names::AddressPart;
 use crate::target::{CONFIG, PLUGIN_NAMESPACE, TargetView};
 use crate::target_config::{Config, Opaque};
-use crate::{Digest, Json, Path, PluginHints, Sameness, Segment, Stored, Tree, as_text};
+use crate::{Digest, Json, Path, PluginHints, Row, Sameness, Segment, Stored, Tree, as_text};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -107,6 +107,11 @@ impl Place {
         Self { name, ..Self::of(&Config::stored(target), hints) }
     }
 
+    /// The same for the row of a target.
+    pub fn of_row(target: &Row, hints: &PluginHints) -> Self {
+        target.current.as_ref().map(|object| Self::of_stored(&object.sent, hints)).unwrap_or_default()
+    }
+
     /// The place of one configuration.
     pub fn configured(namespace: Option<String>, config: &Tree<Opaque>) -> Self {
         let mut settings = BTreeMap::new();
@@ -131,16 +136,20 @@ impl Place {
         Self { variables, ..self }
     }
 
-    /// The place of an object of a [global type](PluginHints::is_global): this one without its region.
+    /// The place of an object here. For a [global type](PluginHints::is_global), it has no region.
     #[must_use]
-    pub fn of_global_object(mut self, properties: Option<&Stored>) -> Self {
+    pub fn of_object(mut self, type_name: &str, properties: Option<&Stored>, hints: &PluginHints) -> Self {
+        if !hints.is_global(type_name) {
+            return self;
+        }
         let arn = properties.and_then(|properties| properties.at(&Path::of(["arn"]))?.into_plain());
         self.global_id = arn.as_ref().and_then(Json::as_str).filter(|arn| !arn.is_empty()).map(str::to_owned);
         self.is_global = true;
         self.scope = self.scope.and_then(|scope| Some(scope.split(PART).next()?.to_owned()));
         self.settings.retain(|key, _| AddressPart::named(key) != Some(AddressPart::Region));
         self.variables.remove_region();
-        self.nested = self.nested.into_iter().map(|nested| nested.of_global_object(None)).collect();
+        self.nested =
+            self.nested.into_iter().map(|nested| nested.of_object(type_name, None, hints)).collect();
         self
     }
 

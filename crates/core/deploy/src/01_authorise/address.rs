@@ -4,7 +4,7 @@
 //! configurations spell out: two names for one server are two addresses. Only the usual spellings of one name, and
 //! links in the file system, are recognised.
 
-use crate::locate::roots::Root;
+use crate::shared::roots::Root;
 use crate::shared::secrets::is_secret;
 use formwork_core_model::setting_names::is_in_address;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};

@@ -112,11 +112,7 @@ impl EffectAuthoriser {
             }
         }
         if before.as_ref() != Some(&address) {
-            effects.add(Effect::Place {
-                target: label,
-                address: address.into(),
-                before: before.map(Box::new),
-            });
+            effects.add(Effect::place(label, address, before));
         }
     }
 
@@ -127,11 +123,7 @@ impl EffectAuthoriser {
             let Some(object) = &row.current else { continue };
             let address = Connection::stored(&object.sent, &*self.catalog);
             effects.add(Effect::ChangeTarget(row.label.to_string()));
-            effects.add(Effect::Place {
-                target: row.label.to_string(),
-                address: address.into(),
-                before: None,
-            });
+            effects.add(Effect::place(row.label.to_string(), address, None));
         }
         effects
     }
@@ -224,11 +216,7 @@ impl EffectAuthoriser {
             effects.add(Effect::AffectGuests(label.clone()));
         }
         if before.as_ref() != Some(&address) {
-            effects.add(Effect::Place {
-                target: label,
-                address: address.into(),
-                before: before.map(Box::new),
-            });
+            effects.add(Effect::place(label, address, before));
         }
     }
 

@@ -62,6 +62,10 @@ pub enum Effect {
 }
 
 impl Effect {
+    pub(super) fn place(target: String, address: Connection, before: Option<Connection>) -> Self {
+        Self::Place { target, address: address.into(), before: before.map(Box::new) }
+    }
+
     /// The `reference` that stands for all secrets of a stack that is exported.
     pub fn exported_secrets(stack: &str) -> String {
         format!("{stack}/* (export)")

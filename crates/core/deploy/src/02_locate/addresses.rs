@@ -35,10 +35,7 @@ impl<'a> TargetUse<'a> {
         declared: Option<Place>,
     ) -> Self {
         let stacks: Vec<&StackId> = stacks.filter(|stack| !is_target_stack(stack)).collect();
-        let is_there = |row: &&Row| {
-            stacks.contains(&&row.stack)
-                && row.target().is_some_and(|name| name.as_str() == target.label.as_str())
-        };
+        let is_there = |row: &&Row| stacks.contains(&&row.stack) && row.is_at(target.label.as_str());
         Self { rows: rows.filter(is_there).collect(), stacks, declared }
     }
 
@@ -83,12 +80,11 @@ impl Locator {
         variables: &TargetAddress,
         used: &TargetUse<'_>,
     ) -> Result<PlaceFinding, ControlError> {
-        let Some(object) = &target.current else { return Ok(PlaceFinding::Same) };
-        let before = Place::of_stored(&object.sent, self.catalog.hints());
+        let before = Place::of_row(target, self.catalog.hints());
         let after = used.declared.as_ref().unwrap_or(&before);
         let has_left = |written: &TargetAddress, now: &TargetAddress| {
             let before = before.clone().with_variables(written.clone());
-            after.clone().with_variables(now.clone()).has_left(&before, &|_, _| false)
+            after.clone().with_variables(now.clone()).has_left(&before)
         };
         // An object without a recorded address is taken to be where the variables lead.
         let written = |row: &Row| {

@@ -6,7 +6,6 @@ pub mod place_records;
 pub mod places;
 pub(crate) mod redirected;
 pub mod relocations;
-pub mod roots;
 pub mod scopes;
 
 use crate::shared::conventions::StackConventions;
@@ -82,7 +81,7 @@ impl Locator {
     pub async fn rows_at(&self, project: &ProjectId, target: &Row) -> Result<Vec<Row>, ControlError> {
         let stacks = self.stacks_at(project, vec![target.label.as_str().into()]).await?;
         let mut rows = self.reader.rows_of_stacks(&stacks).await?;
-        rows.retain(|row| row.target().is_some_and(|name| name.as_str() == target.label.as_str()));
+        rows.retain(|row| row.is_at(target.label.as_str()));
         Ok(rows)
     }
 

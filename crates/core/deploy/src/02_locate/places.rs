@@ -368,6 +368,18 @@ impl Locator {
                     None => Ok(arrived(record, known(&now), is_reconfigured, Reason::First)),
                 };
             }
+            // The scope of a target for modules is that of its first provider.
+            (Some(_), Standing::Same)
+                if used.declared.as_ref().is_some_and(|place| place.nested.len() > 1) =>
+            {
+                let found =
+                    self.find_address(project, target, record, &TargetAddress::default(), used).await?;
+                return Ok(if matches!(found, PlaceFinding::Redirected { .. }) {
+                    found
+                } else {
+                    PlaceFinding::Same
+                });
+            }
             (None, _) | (_, Standing::Same) => return Ok(PlaceFinding::Same),
             (Some(recorded), Standing::Elsewhere(now)) => (recorded.clone(), Ok(now)),
             (Some(recorded), Standing::Unverified(failure)) => (recorded.clone(), Err(failure)),
@@ -415,7 +427,7 @@ impl Locator {
         mut rows: Vec<Row>,
         endpoint: &Endpoint,
     ) -> Result<bool, ControlError> {
-        rows.retain(|row| row.target().is_some_and(|name| name.as_str() == endpoint.row.label.as_str()));
+        rows.retain(|row| row.is_at(endpoint.row.label.as_str()));
         let request = self.observing(principal, project, rows, &[], Share::Whole);
         // The objects may be of any stack, so their number is not shown to the caller.
         let seen = progress::during(Phase::Checking, self.engine.observe_at(request, endpoint, None)).await;

@@ -5,8 +5,8 @@
 //! known even when the address stops responding.
 
 use super::Locator;
-use super::roots::Root;
 use crate::authorise::Clearance;
+use crate::shared::roots::Root;
 use crate::shared::stand_ins::{is_stand_in, target_stand_in};
 use crate::shared::targets::is_target_named;
 use formwork_core_model::{
@@ -60,17 +60,14 @@ pub struct Scopes<'a> {
 
 impl<'a> Scopes<'a> {
     pub fn new(locator: &'a Locator, source: ScopeSource) -> Self {
-        let projects = BTreeMap::new();
-        let targets = BTreeMap::new();
-        let scopes = BTreeMap::new();
         Self {
             locator,
             source,
             clearance: None,
-            projects,
-            targets,
+            projects: BTreeMap::new(),
+            targets: BTreeMap::new(),
             shared: BTreeMap::new(),
-            by_target: scopes,
+            by_target: BTreeMap::new(),
             unrecorded: Vec::new(),
             new_targets: Vec::new(),
         }
@@ -198,12 +195,10 @@ impl<'a> Scopes<'a> {
         let hints = self.locator.catalog.hints();
         let mut scopes = self.scopes(project, target).await?;
         scopes.extend(scopes.is_empty().then(Scope::default));
-        let place =
-            target.current.as_ref().map(|object| Place::of_stored(&object.sent, hints)).unwrap_or_default();
-        let place = place.with_variables(echo.and_then(TargetAddress::reported_in).unwrap_or_default());
+        let variables = echo.and_then(TargetAddress::reported_in).unwrap_or_default();
+        let place = Place::of_row(target, hints).with_variables(variables);
         let places = scopes.iter().map(|scope| place.clone().with_scope(scope.as_str()));
-        let is_global = hints.is_global(type_name.as_str());
-        Ok(places.map(|place| if is_global { place.of_global_object(echo) } else { place }).collect())
+        Ok(places.map(|place| place.of_object(type_name.as_str(), echo, hints)).collect())
     }
 
     /// The recorded scope of a target and, if plugins are asked, its current one. They differ once the server

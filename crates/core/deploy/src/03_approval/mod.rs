@@ -13,7 +13,7 @@ mod tally;
 pub(crate) use guarded_places::{GuardedPlace, PlaceInventory, PlaceRecord, SharedTargets, Sharers};
 pub use objects::RefusedChange;
 use place::overlaps;
-pub(crate) use place::{Roots, distinguishing_scope, leads_to};
+pub(crate) use place::{distinguishing_scope, leads_to};
 pub use requirements::{Coverage, Requirement, Requirements};
 pub use review::{Decision, Generations, NewResources, Participant, ReviewDoc, ReviewRecord, RootObjects};
 pub use tally::Triggerer;

@@ -1,33 +1,9 @@
 //! Decides whether a target may lead to a guarded place. A doubt counts as a yes, and no plugin is called.
 
-use crate::locate::roots::Root;
-use formwork_core_model::{Catalog as _, Evidence, Place, PluginHints, Setting};
+use crate::shared::roots::{Root, Roots};
+use formwork_core_model::{Catalog as _, Evidence, Place, PluginHints};
 use formwork_plugin::Scope;
 use formwork_services::types::catalog::TypeCatalog;
-
-/// The local directories in which a place's objects are kept.
-#[derive(Default)]
-pub(crate) struct Roots<'h> {
-    pub(crate) known: Vec<Root<'h>>,
-    /// Whether the path of one is secret, or known only during the run.
-    pub(crate) has_unknown: bool,
-}
-
-impl<'h> Roots<'h> {
-    /// The directories that the settings of a place name as roots.
-    pub(crate) fn of(place: &Place, hints: &'h PluginHints) -> Self {
-        let mut roots = Self::default();
-        let Some(namespace) = &place.namespace else { return roots };
-        for setting in hints.host_settings(namespace).iter().filter(|setting| !setting.root_of.is_empty()) {
-            match place.setting(&setting.key) {
-                Some(Setting::Text(path)) => roots.known.push(Root::new(path, &setting.root_of)),
-                Some(_) => roots.has_unknown = true,
-                None => {}
-            }
-        }
-        roots
-    }
-}
 
 /// The scope of a place, unless that stands for every target of a provider with nothing to configure.
 pub(crate) fn distinguishing_scope(place: &Place) -> Option<Scope> {
@@ -75,7 +51,7 @@ fn may_be_same(own: &Place, other: &Place, catalog: &TypeCatalog) -> bool {
     }
     // Roots are compared object by object, and nested places one by one.
     let has_roots = hints.host_settings(namespace).iter().any(|setting| !setting.root_of.is_empty());
-    found.may_be_same() && !has_roots && !hints.nests_targets(namespace)
+    own.namespace == other.namespace && found.may_be_same() && !has_roots && !hints.nests_targets(namespace)
 }
 
 /// Whether the configuration of a place says that its server is a copy of another.

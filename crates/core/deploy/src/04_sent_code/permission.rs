@@ -139,8 +139,7 @@ impl SentCode {
                 continue;
             }
             let rows = self.reader.rows(code.stack).await?;
-            let at_target =
-                rows.iter().filter(|row| row.target().is_some_and(|name| name.as_str() == code.target));
+            let at_target = rows.iter().filter(|row| row.is_at(code.target));
             if !at_target.filter_map(root_checksum).any(|stored| stored == checksum) {
                 let message = "This version of the root module is installed on the server, and would run with the server's \
                                credentials. Have an admin apply it to this stack first.";
@@ -169,8 +168,7 @@ impl SentCode {
     /// Whether a call's stack has this code at the call's target.
     async fn is_current(&self, code: &CodeUse<'_>, checksum: &str) -> Result<bool, ControlError> {
         let rows = self.reader.rows(code.stack).await?;
-        let at_target =
-            rows.iter().filter(|row| row.target().is_some_and(|name| name.as_str() == code.target));
+        let at_target = rows.iter().filter(|row| row.is_at(code.target));
         Ok(at_target
             .flat_map(|row| stored_checksums(std::slice::from_ref(row)))
             .any(|stored| stored == checksum))

@@ -175,9 +175,7 @@ impl Observer {
             let Some(endpoint) = endpoints.declared_in_place(stack, name, relocations.may_connect) else {
                 continue;
             };
-            let is_there = |row: &mut Row| {
-                row.current.is_some() && row.target().is_some_and(|target| target.as_str() == name)
-            };
+            let is_there = |row: &mut Row| row.current.is_some() && row.is_at(name);
             let (mut rows, others): (Vec<Row>, Vec<Row>) =
                 live.extract_if(.., is_there).partition(takes_part_in_planning);
             let as_stored =

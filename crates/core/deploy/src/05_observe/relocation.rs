@@ -270,7 +270,7 @@ impl RelocationCheck<'_> {
         let all = if is_target_stack(&old.stack) {
             self.observer.locator.rows_at(self.project, old).await?
         } else {
-            let is_there = |row: &&Row| row.target().is_some_and(|target| target.as_str() == name);
+            let is_there = |row: &&Row| row.is_at(name);
             self.endpoints.rows.iter().filter(is_there).cloned().collect()
         };
         let leaving = self.endpoints.moves.iter().filter(|moved| moved.target.is_some());
@@ -368,8 +368,7 @@ impl RelocationCheck<'_> {
             return None;
         }
         let catalog = &self.observer.catalog;
-        let mut before = Place::of_stored(&old.current.as_ref()?.sent, catalog.hints());
-        let mut after = Place::of_stored(&new.row.current.as_ref()?.sent, catalog.hints());
+        let [mut before, mut after] = [old, &new.row].map(|target| Place::of_row(target, catalog.hints()));
         after.name = self.place_of(&new.row).map(str::to_owned);
         if old.label != new.row.label {
             before.name = self.place_of(old).map(str::to_owned);

@@ -84,7 +84,7 @@ impl Observer {
                 types: &*self.catalog,
                 fresh: &fresh,
                 wants_reports: false,
-                finds_existing: false,
+                members: &[],
             };
             let answers =
                 self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.ask(request)).await;

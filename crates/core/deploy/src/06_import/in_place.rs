@@ -23,7 +23,7 @@ impl Importer {
         let mut places = Places::default();
         for target in targets {
             let name = target.label.as_str();
-            if asked.iter().any(|(row, _)| row.target().is_some_and(|target| target.as_str() == name)) {
+            if asked.iter().any(|(row, _)| row.is_at(name)) {
                 places.found.insert(name.to_owned(), self.locator.find_recorded(project, target).await?);
             }
         }

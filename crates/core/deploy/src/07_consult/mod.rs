@@ -132,7 +132,7 @@ impl Consultant {
                 types: request.catalog,
                 fresh: &consultation.fresh,
                 wants_reports: consultation.wants_reports,
-                finds_existing: false,
+                members: &[],
             };
             let answers =
                 self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.ask(asked)).await;

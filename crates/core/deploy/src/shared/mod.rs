@@ -8,6 +8,7 @@ pub mod omitted;
 pub mod outdated;
 pub mod request;
 pub mod restore;
+pub mod roots;
 pub(crate) mod same_object;
 pub mod secrets;
 pub mod stack_users;

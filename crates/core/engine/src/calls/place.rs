@@ -274,12 +274,8 @@ impl Observer {
                 }
                 let endpoint = target.clone().into();
                 let now = self.scope(&request.project, &request.actor, &endpoint, request.share).await?;
-                let why = match record.check(
-                    now,
-                    &target.current.as_ref()?.sent,
-                    &written,
-                    self.registry.hints(),
-                ) {
+                let sent = &target.current.as_ref()?.sent;
+                let why = match record.check(now, sent, &written, self.registry.hints()) {
                     Standing::Same | Standing::Unrecorded(_) => return None,
                     Standing::Elsewhere(now) => Misplaced::elsewhere(name.as_str(), &now),
                     Standing::Unverified(failure) => Misplaced::Unverified(failure),

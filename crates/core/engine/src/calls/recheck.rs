@@ -1,24 +1,20 @@
-//! Queries to a provider during an operation: the changes that an update would make now, the values of a data
-//! source, and the contents of an object that a rollback would delete.
+//! Queries to a provider during an operation: the changes that an update would make now, and the values of a data
+//! source.
 
 use crate::calls::Calls;
 use crate::calls::answer::{CallNotMade, QueryError, RawResponse};
 use crate::calls::receipts::{OpenCall, StopMode};
 use crate::private::{send_reads, with_requests};
-use crate::reads::contents::TIMEOUT_MILLIS as CONTENTS_MILLIS;
 use crate::secrets::data::DataSecrecy;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::redact::OperationRedactor;
 use crate::targets::TargetLocation;
 use formwork_core_model::reserved::GRACEFUL;
-use formwork_core_model::{ErrorCode, Failure, NativeId, OperationErrorCode, Secret, Step};
+use formwork_core_model::{Failure, OperationErrorCode, Secret};
 use formwork_engine_core::{AskAnswer, AskCall};
 use formwork_planner::data_id;
-use formwork_plugin::{
-    CallContext, CancelRequest, ContentsRequest, DataRequest, Fate, ManagedObject, PlanChangeRequest,
-    PropertyProblem,
-};
+use formwork_plugin::{CallContext, CancelRequest, DataRequest, PlanChangeRequest, PropertyProblem};
 
 /// How long a plugin may take to stop a call, in milliseconds.
 const CANCEL_MILLIS: u64 = 5_000;
@@ -86,28 +82,6 @@ impl Calls {
         check_no_problems(&opinion.problems, &redactor)?;
         let changes = opinion.changes.into_iter().map(|change| change.path).collect();
         Ok(AskAnswer::Opinion { changes, replaces: !opinion.replace_paths.is_empty() })
-    }
-
-    /// Fails with `unmanaged-contents` if an object that a rollback would delete contains others. The operation's own objects in it
-    /// were undone before.
-    pub(crate) async fn check_empty(
-        &self,
-        step: &Step,
-        native_id: NativeId,
-        location: &TargetLocation,
-    ) -> Result<(), Failure> {
-        let plugin = self.plugin(&step.type_name)?;
-        let config = self.target_config(&*plugin, location).await?;
-        let object = ManagedObject::new(step.type_name.clone(), Some(native_id), Fate::Deleted);
-        let context =
-            CallContext { step: Some(step.id), ..self.context(self.clock.now().plus(CONTENTS_MILLIS)) };
-        let redactor = self.secrets.of_step(Some(step.id));
-        let call = plugin.list_contents(&context, ContentsRequest::new(config, vec![object]));
-        let all = answer(self.bounded(&*plugin, context.deadline, call).await, &redactor)?;
-        let Some(first) = all.iter().find_map(|contents| contents.unmanaged.first()) else { return Ok(()) };
-        let message =
-            redactor.text(&format!("kept, because it contains unmanaged objects, such as {first}."));
-        Err(Failure { code: ErrorCode::UnmanagedContents.as_str().to_owned(), message, meta: None })
     }
 
     /// Asks a plugin to stop an unfinished call.

@@ -17,7 +17,7 @@ use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{SecretPlaces, is_listed, secret_places};
 use crate::targets::{Config, is_confinable};
-use formwork_core_model::reserved::{ANNOUNCED_HOOKS, CODE_CHANGE, FIND_EXISTING, PUBLIC_TEXTS, REPORT};
+use formwork_core_model::reserved::{ANNOUNCED_HOOKS, CODE_CHANGE, PUBLIC_TEXTS, REPORT};
 use formwork_core_model::{
     ActorId, Catalog, Desired, Failure, INPUT_DEPTH, Json, Path, ProjectId, ResourceKind, Row, Secret,
     Segment, TargetName, WireCode, depth, group,
@@ -56,8 +56,8 @@ pub struct AskRequest<'a> {
     pub fresh: &'a FreshPrivate,
     /// Whether the Terraform plugins are asked for their [reports](formwork_core_model::report).
     pub wants_reports: bool,
-    /// Whether the questions are about the creates of Terraform providers, and ask only whether their objects exist.
-    pub finds_existing: bool,
+    /// The [reserved members](formwork_core_model::reserved) that make each question a special one.
+    pub members: &'a [&'a str],
 }
 
 impl Observer {
@@ -208,8 +208,8 @@ impl Observer {
         if wants_report {
             ask_for(&mut request, REPORT);
         }
-        if resolver.request.finds_existing {
-            ask_for(&mut request, FIND_EXISTING);
+        for member in resolver.request.members {
+            ask_for(&mut request, member);
         }
         let ask = |context: CallContext| {
             let request = request.clone();

@@ -9,6 +9,7 @@
 //! can settle a doubt (`overrides.rs`).
 
 mod bystanders;
+mod contents;
 mod evidence;
 mod index;
 mod names;

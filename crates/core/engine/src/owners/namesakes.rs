@@ -38,7 +38,7 @@ pub struct Namesake {
     pub stack: StackId,
     /// Its label.
     pub label: Label,
-    /// What the plan does with it.
+    /// Its fate in the plan.
     pub fate: OwnerFate,
     /// Whether it has the type of the create.
     pub has_same_type: bool,
@@ -59,7 +59,7 @@ impl Namesake {
     }
 }
 
-/// What the plan of a create does with its namesake.
+/// The fate of a namesake in the plan of the create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OwnerFate {
     /// It keeps its object.

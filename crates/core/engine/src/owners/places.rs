@@ -7,7 +7,7 @@ use crate::targets::target_row;
 use crate::{Endpoint, ScopeRecord};
 use formwork_core_model::{
     Comparison, Evidence, Json, Label, Object, Observation, Path, PinnedType, Place, ProjectId, Row, RowId,
-    Sameness, StackId, Stored, TargetAddress, TargetName, TypeName, same, target_stack,
+    Sameness, StackId, TargetAddress, TargetName, same, target_stack,
 };
 use formwork_plugin::{EXISTED, Scope};
 use formwork_rules::{is_place_key, without_id_suffix};
@@ -188,29 +188,23 @@ impl OwnerSearch {
         let record = self.record_of(target, may_ask).await?;
         let variables = record.variables_of(&row.stack, &object.echo).unwrap_or_default();
         let place = self.place_at(target, &record.scope.unwrap_or_default()).with_variables(variables);
-        Ok(self.of_type(place, &object.type_name, Some(&object.echo)))
+        Ok(place.of_object(object.type_name.as_str(), Some(&object.echo), self.observer.registry.hints()))
     }
 
     /// The place of a side whose target has this scope.
     pub(super) fn place_of_side(&self, side: &ComparedObject<'_>, scope: &Scope) -> Place {
         let place = side.subject.target.as_ref().map(|target| self.place_at(target, scope));
-        self.of_type(place.unwrap_or_default(), &side.subject.type_name, None)
+        place.unwrap_or_default().of_object(
+            side.subject.type_name.as_str(),
+            None,
+            self.observer.registry.hints(),
+        )
     }
 
     fn place_at(&self, target: &Row, scope: &Scope) -> Place {
-        let hints = self.observer.registry.hints();
-        let mut place =
-            target.current.as_ref().map(|object| Place::of_stored(&object.sent, hints)).unwrap_or_default();
+        let mut place = Place::of_row(target, self.observer.registry.hints());
         place.name = self.place_name(target);
         place.with_scope(scope.as_str())
-    }
-
-    fn of_type(&self, place: Place, type_name: &TypeName, echo: Option<&Stored>) -> Place {
-        if self.observer.registry.hints().is_global(type_name.as_str()) {
-            place.of_global_object(echo)
-        } else {
-            place
-        }
     }
 
     /// The scope of a side's target; empty if it is not known.

@@ -16,7 +16,7 @@ use formwork_plugin::{CallContext, Contents, ContentsRequest, Fate, ManagedObjec
 use std::convert::Infallible;
 
 /// How long a plugin may take for all the deletes at one target, in milliseconds.
-pub(crate) const TIMEOUT_MILLIS: u64 = 60_000;
+const TIMEOUT_MILLIS: u64 = 60_000;
 /// The maximum number of unmanaged objects, and of warnings, kept for one delete.
 const MAX_TEXTS: usize = 20;
 /// The maximum number of characters in each.

@@ -24,8 +24,8 @@ use crate::shared::Shared;
 use crate::slots::StoredSlots;
 use crate::targets::{ConfigCache, TargetLocation, target_row};
 use formwork_core_model::{
-    ActorId, Failure, Handover, IntentKind, OperationId, OperationStatus, Plan, ProjectId, Row, RowId,
-    RowRef, SecretSlots, StackId, StepId, TargetName, TargetRev, Timestamp, TypeName,
+    ActorId, Failure, Handover, OperationId, OperationStatus, Plan, ProjectId, Row, RowId, RowRef,
+    SecretSlots, StackId, StepId, TargetName, TargetRev, Timestamp, TypeName,
 };
 use formwork_engine_core::{Act, Batch, Input, Operation, Records, SecretOutput};
 use formwork_store_core::{Finish, ObjectWrite, StoreError, Unit};
@@ -490,12 +490,7 @@ impl Driver {
                 Act::FindOwners(query) => {
                     let row = self.operation.row(&query.row).cloned();
                     let reads = self.bystanders.before_delete(&self.operation, &query);
-                    let undone = row
-                        .as_ref()
-                        .and_then(|row| row.current.as_ref())
-                        .filter(|_| query.kind == IntentKind::Undo);
-                    let location = undone.map(|object| self.locate_for_step(query.step, &object.target));
-                    self.work.find_owners(query, row, location, Arc::clone(&self.owners), reads);
+                    self.work.find_owners(query, row, Arc::clone(&self.owners), reads);
                 }
                 Act::CheckBystanders => self.work.check_bystanders(self.bystanders.check(&self.operation)),
                 Act::ReadSideEffects => self.work.read_side_effects(self.side_effects.find(&self.operation)),

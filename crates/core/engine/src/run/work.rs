@@ -308,18 +308,16 @@ impl Work {
     }
 
     /// Starts a search for the other owners of a row's object, and the `reads` that precede its delete. All apply the
-    /// targets' limits themselves. An undo also asks at `location` for the object's contents.
+    /// targets' limits themselves. An undo also asks for the object's contents.
     pub(crate) fn find_owners(
         &mut self,
         query: OwnerQuery,
         row: Option<Row>,
-        location: Option<TargetLocation>,
         search: Arc<OwnerSearch>,
         reads: Option<BoxFuture<'static, ()>>,
     ) {
         let OwnerQuery { step, kind, native_id, .. } = query;
         let requester = self.requester.clone();
-        let calls = Arc::clone(&self.calls);
         self.spawn(TaskKind::Owners(step, kind), async move {
             let _turn = requester.acquire(1).await;
             let mut found = match &row {
@@ -327,10 +325,10 @@ impl Work {
                 None => Ok(Vec::new()),
             };
             // An object that another row has is only forgotten.
-            if let Some((undone, location)) = calls.plan.step(step).zip(location)
+            if let Some(row) = row.filter(|_| kind == IntentKind::Undo)
                 && found.as_ref().is_ok_and(|others| others.iter().all(|other| !other.is_certain))
             {
-                found = calls.check_empty(undone, native_id, &location).await.and(found);
+                found = search.check_empty(&row).await.and(found);
             }
             if let Some(reads) = reads {
                 reads.await;

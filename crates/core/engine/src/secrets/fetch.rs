@@ -50,7 +50,7 @@ impl SecretFetcher<'_> {
         }
         let location = self.locate(row, object).await?;
         let choice = self.versions().for_reading(&row.stack).await;
-        let properties = choice.scope(self.read_unredacted(&row, object, &location, reference)).await?;
+        let properties = choice.scope(self.read_unredacted(row, object, &location, reference)).await?;
         match path.get(&properties) {
             Some(value) if !value.is_null() => part_of(value.clone(), reference),
             _ => match self.stored_write_only(row, object, &path).await? {

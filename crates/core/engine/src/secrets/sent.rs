@@ -35,7 +35,7 @@ impl SecretFetcher<'_> {
         let location = self.locate(row, object).await.ok()?;
         let reference = Ref::native_id(row.label.clone());
         let choice = self.versions().for_reading(&row.stack).await;
-        choice.scope(self.read_unredacted(&row, object, &location, &reference)).await.ok()
+        choice.scope(self.read_unredacted(row, object, &location, &reference)).await.ok()
     }
 }
 

@@ -82,7 +82,7 @@ async fn a_store_of_format_3_opens_whole_and_becomes_format_6() {
     migration::assert_whole(&open(&address).await.unwrap()).await;
     tamper(
         &address,
-        "DO $$ BEGIN ASSERT (SELECT value FROM formwork.meta WHERE key = 'format') = '11'; END $$",
+        "DO $$ BEGIN ASSERT (SELECT value FROM formwork.meta WHERE key = 'format') = '12'; END $$",
     )
     .await;
 }

@@ -130,16 +130,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Method::POST, "/commands", "submitCommand", "Apply or destroy a forma", post(submit))
             .tag("formae")
             .permission("stacks:ApplyStack")
-            .query([
-                UNKNOWN_OUTCOMES,
-                SOURCE_PROJECT,
-                SOURCE_MOVED,
-                SOURCE_ENVIRONMENT,
-                TAKE_OVER,
-                REFRESH,
-                AS_SAVED,
-            ])
-            .query([ON_FAILURE, TERRAFORM_PLAN, PLANNED_OUTPUTS])
+            .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, SOURCE_MOVED, SOURCE_ENVIRONMENT, TAKE_OVER])
+            .query([REFRESH, AS_SAVED, ON_FAILURE, TERRAFORM_PLAN, PLANNED_OUTPUTS])
             .body(reference("FormaCommand"))
             .form(command_form::schema())
             .answers(200, reference("FormaAnswer"))

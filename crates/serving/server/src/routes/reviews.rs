@@ -107,16 +107,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             post(apply),
         )
         .permission("stacks:ApplyStack")
-        .query([
-            UNKNOWN_OUTCOMES,
-            SIMULATE,
-            COMPARE,
-            SOURCE_ENVIRONMENT,
-            SOURCE_PROJECT,
-            SOURCE_MOVED,
-            TAKE_OVER,
-        ])
-        .query([REFRESH, REFRESH_RESOURCES, ON_FAILURE])
+        .query([UNKNOWN_OUTCOMES, SIMULATE, COMPARE, SOURCE_ENVIRONMENT, SOURCE_PROJECT, SOURCE_MOVED])
+        .query([TAKE_OVER, REFRESH, REFRESH_RESOURCES, ON_FAILURE])
         .optional_body(reference("SubmitReview"))
         .answers(200, reference("Review"))
         .answers(202, reference("Review"))

@@ -7,8 +7,7 @@ use crate::forma::Origin;
 use crate::forma::stacks::{StackRecord, records_among};
 use formwork_core_model::target::TargetEffect;
 use formwork_core_model::{
-    Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Plan, REAPED, ResourceKind, Row, Step,
-    is_target_stack,
+    Catalog as _, Diagnostic, ErrorCode, Patch, Path, Plan, REAPED, ResourceKind, Row, Step, is_target_stack,
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_services::error::ControlError;
@@ -41,8 +40,7 @@ pub(in crate::forma) async fn shared_targets(
         let rows = reader.rows(&stack.id).await?;
         // Report each target once, with the first stack that uses it.
         changed.retain(|step| {
-            let is_there =
-                |row: &&Row| row.target().is_some_and(|target| target.as_str() == step.label.as_str());
+            let is_there = |row: &&Row| row.is_at(step.label.as_str());
             let is_used = rows.iter().filter(is_there).any(has_object);
             if is_used {
                 found.push(finding(clearance, origin, step, stack));
@@ -92,14 +90,11 @@ fn finding(clearance: &Clearance, origin: &Origin, step: &Step, stack: &StackRec
         _ => "a stack that you may not list".to_owned(),
     };
     let message = format!("The plan changes the target `{target}`, at which {user} has resources");
-    let path = Path::of(["resources", target.as_str()]);
-    let diagnostic = if origin.may_take_over() {
-        Diagnostic::warning(DiagnosticCode::AmbiguousName, path, message)
-    } else {
-        Diagnostic::error(DiagnosticCode::AmbiguousName, path, message).hint(
-            "make the target's label depend on a variable that differs between the environments, or pass \
-             `--take-over` to change the target for all of them",
-        )
-    };
-    diagnostic.refined(ErrorCode::StackAppliedElsewhere).at_step(step)
+    if origin.may_take_over() {
+        return Diagnostic::step_warning(step, ErrorCode::StackAppliedElsewhere, message);
+    }
+    Diagnostic::step_error(step, ErrorCode::StackAppliedElsewhere, message).hint(
+        "make the target's label depend on a variable that differs between the environments, or pass \
+         `--take-over` to change the target for all of them",
+    )
 }

@@ -9,8 +9,8 @@ use crate::forma::undo::added::{added, sendable};
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{
-    Action, Catalog as _, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json,
-    Metadata, Object, Patch, Path, Plan, Row, RowRef, Step, StepId, Tree, stricter,
+    Action, Catalog as _, Certainty, Condition, DeletionPolicy, Diagnostic, ErrorCode, Json, Metadata,
+    Object, Patch, Path, Plan, Row, RowRef, Step, StepId, Tree, stricter,
 };
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::steps::stack_name;
@@ -62,9 +62,7 @@ pub(super) fn warnings(
             stack_name(plan, &step.stack),
             reasons.join("; ")
         );
-        let path = Path::of(["resources", step.label.as_str()]);
-        let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, path, message);
-        warnings.push(warning.refined(ErrorCode::CannotBeUndone).at_step(step));
+        warnings.push(Diagnostic::step_warning(step, ErrorCode::CannotBeUndone, message));
     }
     warnings
 }

@@ -413,18 +413,22 @@ pub(in crate::forma) async fn check_plan_deletes(
     let GuardContext { plan, prepared, options, .. } = *context;
     let is_added = |row: &&Row| PatchMark::of(row.declared_metadata()).is_some_and(|mark| mark.is_created);
     let added: BTreeSet<&RowId> = prepared.rows.iter().filter(is_added).map(|row| &row.id).collect();
-    let mut labels = BTreeSet::new();
+    // By label, whether the stack loses only what patches have added.
+    let mut labels = BTreeMap::new();
     for step in &plan.steps {
         let label = || stack_name(plan, &step.stack);
         let replaces = step.may_replace() && forma.is_some_and(|forma| label_in(forma, label()).is_some());
-        if (replaces || deletes_for_good(plan, step))
-            && step.row.existing().is_none_or(|row| !added.contains(row))
-        {
-            labels.insert(label().to_owned());
+        if replaces || deletes_for_good(plan, step) {
+            let is_added = step.row.existing().is_some_and(|row| added.contains(row));
+            *labels.entry(label().to_owned()).or_insert(true) &= is_added;
         }
     }
-    let losing = stacks.stacks_labelled(&plan.project, &labels).await?;
-    Origin::of(options).check_deletes(&NamedStack::docs(&losing), forma)
+    let losing = stacks.stacks_labelled(&plan.project, &labels.keys().cloned().collect()).await?;
+    let mut losing = NamedStack::docs(&losing);
+    for stack in losing.iter_mut().filter(|stack| labels.get(&stack.label) == Some(&true)) {
+        stack.resources_file = None;
+    }
+    Origin::of(options).check_deletes(&losing, forma)
 }
 
 /// A finding about a stack's origin, at its place in the forma.

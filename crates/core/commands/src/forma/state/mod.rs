@@ -95,7 +95,7 @@ pub fn find_row<'r>(name: &str, rows: &'r [ListedRow]) -> Result<&'r ListedRow, 
     };
     among(name, rows.iter().collect()).or_else(|error| {
         let Some((name, target)) = name.rsplit_once('@') else { return Err(error) };
-        let is_there = |(_, row): &&ListedRow| row.target().is_some_and(|own| own.as_str() == target);
+        let is_there = |(_, row): &&ListedRow| row.is_at(target);
         among(name, rows.iter().filter(is_there).collect()).map_err(|_| error)
     })
 }

@@ -118,8 +118,11 @@ fn the_stored_form_of_a_place_has_neither_its_name_nor_its_variables() {
 
 #[test]
 fn a_global_object_has_one_place_for_each_account() {
+    let mut hints = PluginHints::default();
+    hints.set_global("a_iam", true);
     let global = |config: Json, scope: &str, arn: &str| {
-        place(&config).with_scope(scope).of_global_object(Some(&Stored::Plain(json!({ "arn": arn }))))
+        let properties = Stored::Plain(json!({ "arn": arn }));
+        place(&config).with_scope(scope).of_object("A::Iam::User", Some(&properties), &hints)
     };
     let scoped = |scope| global(json!({}), scope, "");
     assert_eq!(answer(&scoped("aws:1 > east"), &scoped("aws:1 > west")), "Same Scope");
@@ -146,8 +149,8 @@ fn targets_for_modules_differ_if_one_of_their_providers_does() {
     };
     assert_eq!(answer(&modules("a"), &modules("b")), "Different Address");
     assert_eq!(answer(&modules("a"), &place(&json!({ "address": "a" }))), "Same Settings");
-    assert!(modules("b").has_left(&modules("a"), &is_address));
-    assert!(!modules("A/").has_left(&modules("a"), &is_address));
+    assert!(modules("b").has_left(&modules("a")));
+    assert!(!modules("A/").has_left(&modules("a")));
 }
 
 #[test]
@@ -164,12 +167,12 @@ fn a_target_leaves_its_place_only_with_another_address() {
         [{ "token": "!1" }, { "token": "!2" }, false],
     ]);
     for case in cases.as_array().expect("a list") {
-        assert_eq!(place(&case[1]).has_left(&place(&case[0]), &is_address), case[2], "{case}");
+        assert_eq!(place(&case[1]).has_left(&place(&case[0])), case[2], "{case}");
     }
     let named = |name: &str, host: &str| {
         target(&json!({ "namespace": "A", "place": name, "config": { "host": host } }))
     };
-    assert!(!named("x", "tunnel").has_left(&named("x", "db"), &is_address));
-    assert!(!named("y", "db").has_left(&named("x", "db"), &is_address));
-    assert!(named("y", "other").has_left(&named("x", "db"), &is_address));
+    assert!(!named("x", "tunnel").has_left(&named("x", "db")));
+    assert!(!named("y", "db").has_left(&named("x", "db")));
+    assert!(named("y", "other").has_left(&named("x", "db")));
 }

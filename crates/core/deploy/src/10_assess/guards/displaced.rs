@@ -1,5 +1,5 @@
 //! Refuses to delete or forget a *displaced* resource: one whose shared target was pointed at another place for another
-//! environment or project.
+//! stack.
 //!
 //! Suppose that dev points a target at its own directory with `--take-over`. Prod's destroy would then forget the files
 //! that it does not find there, and delete those that have the same names. So the change records prod's resources, and
@@ -133,14 +133,11 @@ impl<'a> TargetChange<'a> {
                 .collect(),
             None => settings.clone(),
         };
-        let addresses =
-            update.and_then(|step| assessor.locator.planned_place(step)).zip(target.current.as_ref());
         let is_redirected = if has_scope {
             new_scope.is_some() && new_scope != scope
         } else {
-            addresses.is_some_and(|(after, before)| {
-                after.has_left(&Place::of_stored(&before.sent, assessor.catalog.hints()), &|_, _| false)
-            })
+            let after = update.and_then(|step| assessor.locator.planned_place(step));
+            after.is_some_and(|after| after.has_left(&Place::of_row(target, assessor.catalog.hints())))
         };
         Ok(Self {
             context,
@@ -164,7 +161,7 @@ impl<'a> TargetChange<'a> {
         // Nothing is displaced if the objects were found at the new address, or the target already leads back.
         record.entries.retain(|entry| !self.is_readdressed && !self.before.is_at(&entry.from));
         for entry in &mut record.entries {
-            for row in prepared.rows.iter().filter(|row| !has_object_at(row, self.target)) {
+            for row in prepared.rows.iter().filter(|row| !row.is_at(self.target.label.as_str())) {
                 entry.rows.remove(&row.id);
             }
             // The entry stays until the target has really changed.
@@ -191,8 +188,8 @@ impl<'a> TargetChange<'a> {
         Ok(())
     }
 
-    /// Records the resources of other environments and projects that the plan leaves behind. Any other change is meant
-    /// for all stacks at the target.
+    /// Records the resources that the plan leaves behind: at another address those of all other stacks, and otherwise
+    /// those of other environments and projects.
     ///
     /// # Errors
     /// `VALIDATION_FAILED` if it redirects the target of another project without `--take-over`.
@@ -214,11 +211,15 @@ impl<'a> TargetChange<'a> {
             }
             let is_of_other_environment = environment.is_some() && !environments.contains(&environment);
             let is_recorded = record.entries.iter().any(|entry| entry.rows.contains(&row.id));
-            if (is_of_other_project || is_of_other_environment) && !is_recorded && !self.is_readdressed {
+            let is_at_old_address = self.is_redirected
+                && !self.has_scope
+                && plan.stacks.iter().all(|stack| stack.id != row.stack);
+            let is_left = is_at_old_address || is_of_other_project || is_of_other_environment;
+            if is_left && !is_recorded && !self.is_readdressed {
                 rows.insert(row.id);
             }
         }
-        record.entries.extend((!rows.is_empty()).then_some(Displacement { rows, from }));
+        record.entries.extend((!rows.is_empty()).then_some(Displacement { rows, from, is_strict: None }));
         Ok(())
     }
 
@@ -296,8 +297,4 @@ impl<'a> TargetChange<'a> {
 /// Whether a step acts through this target.
 fn is_at(step: &Step, target: &Row) -> bool {
     step.target.name.as_str() == target.label.as_str()
-}
-
-fn has_object_at(row: &Row, target: &Row) -> bool {
-    row.target().is_some_and(|name| name.as_str() == target.label.as_str())
 }

@@ -9,6 +9,7 @@ use crate::describe::details::ShownAction;
 use crate::prepare::PreparedPlan;
 use crate::shared::steps::{key_of, stack_name};
 use crate::shared::takeover::{naming_paths, required_paths};
+use formwork_core_model::reserved::{AS_SHOWN, FIND_EXISTING};
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     Action, Catalog as _, Condition, Diagnostic, DiagnosticCode, ErrorCode, FindingCode, IntentKind, Json,
@@ -17,7 +18,7 @@ use formwork_core_model::{
 };
 use formwork_engine::{AskRequest, FreshPrivate};
 use formwork_planner::{Question, with_plain_path};
-use formwork_rules::{is_place_key, shell_word};
+use formwork_rules::{is_in_id, is_place_key, shell_word};
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -94,7 +95,7 @@ pub(super) async fn check(
         }
     }
     if !errors.is_empty() {
-        assessment.refuse(RefusalKind::Rejected, refusal(prepared).with_diagnostics(errors));
+        assessment.refuse(RefusalKind::Rejected, refusal(prepared, errors));
     }
     Ok(())
 }
@@ -104,7 +105,7 @@ async fn look<'a>(
     context: &GuardContext<'a>,
     creates: impl Iterator<Item = &'a Step>,
 ) -> Result<BTreeMap<StepId, Findings>, ControlError> {
-    let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
+    let GuardContext { plan, prepared, clearance, options, assessor, .. } = *context;
     let new_targets: Vec<&Step> = plan.steps.iter().filter(|step| step.configures_target()).collect();
     let mut steps = HashMap::new();
     let mut questions = Vec::new();
@@ -121,6 +122,8 @@ async fn look<'a>(
         return Ok(BTreeMap::new());
     }
     assessor.host.check_host_for_questions(clearance, &plan.project, &questions, &prepared.rows).await?;
+    let is_just_shown =
+        options.plan_hash.is_some() && options.saved_at.is_none() && options.review_id.is_none();
     let request = AskRequest {
         project: &plan.project,
         actor: &clearance.actor,
@@ -131,7 +134,7 @@ async fn look<'a>(
         types: &*assessor.catalog,
         fresh: &FreshPrivate::default(),
         wants_reports: false,
-        finds_existing: true,
+        members: if is_just_shown { &[FIND_EXISTING, AS_SHOWN] } else { &[FIND_EXISTING] },
     };
     let answers =
         assessor.handler_limits.enter(&clearance.owner)?.read_batch(assessor.engine.ask(request)).await;
@@ -279,6 +282,9 @@ impl OwnObject<'_> {
             match after.at(path)?.comparable() {
                 None => open.push((path.clone(), value.clone())),
                 Some(declared) if with_plain_path(declared.clone()) == with_plain_path(value.clone()) => {}
+                // An interrupted create has left no id, so only the found one tells its name from its content.
+                Some(Json::String(text))
+                    if self.id.is_none() && found.is_some_and(|id| !is_in_id(&text, id)) => {}
                 Some(_) => return None,
             }
         }
@@ -298,16 +304,14 @@ fn place_paths(properties: &Stored) -> Vec<Path> {
 }
 
 /// The refusal of the plan. Without any record of its stacks, the likeliest cause is a missing state.
-fn refusal(prepared: &PreparedPlan) -> ControlError {
-    let cause = if prepared.rows.iter().all(Row::is_target) {
-        "This state has no resources of these stacks, so it may be the wrong one. If they were applied from another \
-         machine, share that state: set `server` or `database` in `formwork.json`. "
-    } else {
-        ""
-    };
-    ControlError::validation(format!(
-        "{cause}The plan creates objects that exist already. Nothing was changed."
-    ))
+fn refusal(prepared: &PreparedPlan, mut errors: Vec<Diagnostic>) -> ControlError {
+    if prepared.rows.iter().all(Row::is_target) {
+        let message = "This state has no resources of these stacks, so it may be the wrong one";
+        let hint = "if another machine has applied them, share that state: set `server` or `database` in `formwork.json`";
+        errors.insert(0, Diagnostic::error(DiagnosticCode::InvalidValue, Path::root(), message).hint(hint));
+    }
+    ControlError::validation("The plan creates objects that exist already. Nothing was changed.")
+        .with_diagnostics(errors)
 }
 
 /// The error for one create, with the way to manage its object.
@@ -329,9 +333,7 @@ fn already_exists(context: &GuardContext<'_>, step: &Step, import_id: Option<&st
         (None, false) => "Its type cannot be imported; to overwrite it, delete it first".to_owned(),
     };
     let message = format!("Cannot create `{label}`: its object exists already (ALREADY_EXISTS)");
-    Diagnostic::error(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message)
-        .refined(ErrorCode::ChangeRejected)
-        .at_step(step)
+    Diagnostic::step_error(step, ErrorCode::ChangeRejected, message)
         .hint(format!("give the new object another name. {remedy}"))
 }
 
@@ -346,10 +348,5 @@ fn not_undone(plan: &Plan, step: &Step) -> Option<Diagnostic> {
         step.label,
         stack_name(plan, &step.stack)
     );
-    let path = Path::of(["resources", step.label.as_str()]);
-    Some(
-        Diagnostic::warning(DiagnosticCode::InvalidValue, path, message)
-            .refined(ErrorCode::CannotBeUndone)
-            .at_step(step),
-    )
+    Some(Diagnostic::step_warning(step, ErrorCode::CannotBeUndone, message))
 }

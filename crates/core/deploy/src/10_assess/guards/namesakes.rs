@@ -12,8 +12,7 @@ use crate::locate::scopes::declared_target;
 use crate::prepare::PreparedPlan;
 use crate::shared::working_directory::WorkingDirectory;
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Evidence, Path, Row, Step, TargetName,
-    WireCode,
+    Action, Diagnostic, Diagnostics, ErrorCode, Evidence, Row, Step, TargetName, WireCode,
 };
 use formwork_engine::{DeclaredTargets, Namesake, OwnerFate, may_take_over};
 use formwork_rules::shell_word;
@@ -127,44 +126,37 @@ fn declared_targets(prepared: &PreparedPlan) -> DeclaredTargets {
 
 /// The error for a create that would certainly overwrite the object of `owner`.
 fn overwrites(step: &Step, namesake: &Namesake, owner: &str) -> Diagnostic {
-    let label = step.label.as_str();
+    let label = &step.label;
     let object = if namesake.fate == OwnerFate::Retained { "retained object" } else { "object" };
     let message = format!("Cannot create `{label}`: it would overwrite the {object} of {owner}");
-    Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
-        .refined(ErrorCode::SharedObject)
-        .at_step(step)
+    Diagnostic::step_error(step, ErrorCode::SharedObject, message)
 }
 
 /// The warning for a create that overwrites the object of `owner` if their targets lead to the same place.
 fn may_overwrite(step: &Step, owner: &str) -> Diagnostic {
-    let label = step.label.as_str();
+    let label = &step.label;
     let message = format!(
         "`{label}` has the name of the object of {owner}, and overwrites that if both are in one place"
     );
-    Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
-        .refined(ErrorCode::SharedObject)
-        .at_step(step)
+    Diagnostic::step_warning(step, ErrorCode::SharedObject, message)
         .hint("the targets do not show whether they are; say so with `place` on both, or give the object another name")
 }
 
 /// The warning for a create that may only write another part of the object of `owner`.
 fn shares_name(step: &Step, owner: &str) -> Diagnostic {
-    let label = step.label.as_str();
+    let label = &step.label;
     let message = format!("`{label}` has the name of the object of {owner}, and may overwrite it");
-    Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
-        .refined(ErrorCode::SharedObject)
-        .at_step(step)
-        .hint("give the object another name. If they do not overlap, set `formwork { distinct = true }` on either")
+    Diagnostic::step_warning(step, ErrorCode::SharedObject, message).hint(
+        "give the object another name. If they do not overlap, set `formwork { distinct = true }` on either",
+    )
 }
 
 /// The warning for a new object that has the name of the retained object of `owner`.
 fn inherits(step: &Step, owner: &str) -> Diagnostic {
-    let label = step.label.as_str();
+    let label = &step.label;
     let message =
         format!("The new `{label}` has the name of the retained object of {owner}, and may overwrite it");
-    Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
-        .refined(ErrorCode::SharedObject)
-        .at_step(step)
+    Diagnostic::step_warning(step, ErrorCode::SharedObject, message)
         .hint("to keep the old object as it is, give the new one another name")
 }
 

@@ -8,8 +8,8 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use formwork_core_model::{
-    Action, Catalog, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json,
-    Object, Path, Plan, Row, RowId, Step, TargetName, TypeName,
+    Action, Catalog, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Json, Object, Path, Plan,
+    Row, RowId, Step, TargetName, TypeName,
 };
 use formwork_engine_core::{OtherOwner, may_be_shared, object_for_step};
 use formwork_planner::ObjectName;
@@ -106,14 +106,12 @@ fn judge(
     for (deletion, owners) in deletions.iter().zip(owners) {
         let step = deletion.step;
         let label = &deletion.step.label;
-        let path = Path::of(["resources"]).key(label.as_str());
-        let error =
-            |message: String| Diagnostic::error(DiagnosticCode::BlockedDeletion, path.clone(), message);
+        let error = |message: String| Diagnostic::step_error(step, ErrorCode::SharedObject, message);
         let mut staying = owners.iter().filter(|owner| !leaving.contains(&owner.row));
         let diagnostic = if let Some(owner) = staying.clone().find(|owner| owner.is_certain) {
             let message =
                 format!("`{label}` is only forgotten, and not deleted: {} has the same object", owner.name);
-            Diagnostic::warning(DiagnosticCode::BlockedDeletion, path.clone(), message)
+            Diagnostic::step_warning(step, ErrorCode::SharedObject, message)
         } else if let Some(owner) = staying.next() {
             let (message, hint) = owner.doubt(step);
             error(message).hint(hint)
@@ -132,7 +130,7 @@ fn judge(
         } else {
             continue;
         };
-        found.push(diagnostic.refined(ErrorCode::SharedObject).at_step(step));
+        found.push(diagnostic);
     }
     found
 }

@@ -9,7 +9,7 @@ use crate::locate::places::PlaceFinding;
 use crate::locate::scopes::declared_target;
 use crate::shared::request::{Intent, Refresh};
 use crate::shared::targets::is_target_named;
-use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, Step};
+use formwork_core_model::{Action, Diagnostic, ErrorCode, Plan, Step};
 use formwork_engine::Endpoint;
 use formwork_services::error::ControlError;
 use futures_util::future::join_all;
@@ -87,8 +87,6 @@ fn warning(step: &Step, reason: &str) -> Diagnostic {
     let target = step.target.name.as_str();
     let message =
         format!("The target `{target}` cannot be reached, so creating `{label}` may fail: {reason}");
-    Diagnostic::warning(DiagnosticCode::UnreadableResource, Path::of(["resources", label]), message)
-        .refined(ErrorCode::CheckFailed)
-        .at_step(step)
+    Diagnostic::step_warning(step, ErrorCode::CheckFailed, message)
         .hint("check the target's settings, or make it reachable before you apply")
 }

@@ -4,12 +4,12 @@ use super::adjustment::only_adjusts;
 use super::is_target_named;
 use super::replacement::changed_keys;
 use crate::shared::conventions::StackConventions;
+use crate::shared::stand_ins::target_stand_in;
 use formwork_core_model::reserved::CONFINED;
 use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
-    Certainty, Desired, Expr, ExprLeaf, InstanceKey, Json, Object, Operand, Path, Ref, RefTarget,
-    ResourceDesired, Row, SecretSlots, SlotId, StackId, Stored, StoredLeaf, TargetRev, Visibility, digest_of,
-    is_target_stack,
+    Desired, Expr, ExprLeaf, InstanceKey, Json, Operand, Path, Ref, RefTarget, ResourceDesired, Row,
+    SecretSlots, SlotId, StackId, Stored, StoredLeaf, Visibility, digest_of, is_target_stack,
 };
 use formwork_engine::Endpoint;
 use formwork_planner::{Move, referred_operand, referred_value};
@@ -84,20 +84,7 @@ impl<'a> Endpoints<'a> {
         }
         // Reuse the stored row's id, so that its stored secrets can be decrypted.
         let id = stored.map_or_else(|| "".into(), |row| row.id.clone());
-        let mut row = Row::new(id, stack.clone(), declared.label.clone(), declared.type_name.clone(), 0);
-        row.current = Some(Object {
-            native_id: "".into(),
-            type_name: declared.type_name.clone(),
-            target: TargetRev::default(),
-            deletion_policy: declared.deletion_policy,
-            sent,
-            echo: Stored::empty_object(),
-            observed: None,
-            drifted_since: None,
-            kept_marks: std::collections::BTreeMap::new(),
-            unset: Vec::new(),
-            certainty: Certainty::Certain,
-        });
+        let row = Row { id, ..target_stand_in(stack, &declared.label, sent) };
         NewEndpoint::Declared(Endpoint { row, secrets: builder.secrets })
     }
 

@@ -60,9 +60,7 @@ impl PlanDraft<'_, '_> {
         let Some((new, stack)) = world.new_target(at).zip(world.row_stacks[at]) else {
             return references.cloned().map(RowRef::Existing).collect();
         };
-        let is_old = |other: &Row| {
-            other.is_target() && row.target().is_some_and(|old| old.as_str() == other.label.as_str())
-        };
+        let is_old = |other: &Row| other.is_target() && row.is_at(other.label.as_str());
         let kept = references
             .filter(|id| !world.row_index.get(id).is_some_and(|at| is_old(&world.request.rows[*at])));
         let mut after: Vec<RowRef> = kept.cloned().map(RowRef::Existing).collect();

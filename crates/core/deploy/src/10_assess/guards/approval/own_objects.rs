@@ -7,10 +7,11 @@ use super::other_types::TypedId;
 use super::places::{LocatedTarget, is_directory};
 use super::properties::UNKNOWN;
 use super::touched::{ObjectId, TouchedObject, TouchedObjects};
-use crate::approval::{GuardedPlace, Roots};
+use crate::approval::GuardedPlace;
 use crate::assess::Assessor;
 use crate::assess::guards::contents::parents::{Container, containers, dotted};
 use crate::shared::history::leaves;
+use crate::shared::roots::Roots;
 use crate::shared::same_object::{compare_objects, has_same_global_id};
 use formwork_core_model::group::module_call_type;
 use formwork_core_model::{

@@ -5,13 +5,13 @@ use super::own_objects::OwnObjects;
 use super::own_updates;
 use super::touched::{TouchedObject, TouchedObjects, UsedTarget};
 use crate::approval::{
-    GuardedPlace, PlaceInventory, RefusedChange, Requirements, Roots, SharedTargets, Sharers,
-    distinguishing_scope, leads_to,
+    GuardedPlace, PlaceInventory, RefusedChange, Requirements, SharedTargets, Sharers, distinguishing_scope,
+    leads_to,
 };
 use crate::assess::assessment::GuardFacts;
 use crate::assess::{Assessor, GuardContext};
-use crate::locate::roots::Root;
 use crate::shared::request::Intent;
+use crate::shared::roots::{Root, Roots};
 use crate::shared::steps::changes_state;
 use formwork_core_model::{Action, Catalog as _, ProjectId, Step, TypeName};
 use formwork_engine::ClosedScope;

@@ -4,8 +4,9 @@
 use super::destinations::Destination;
 use super::places::{LocatedTarget, covered_changes, guarded_changes};
 use super::touched::TouchedObjects;
-use crate::approval::{Requirements, Roots, Sharers};
+use crate::approval::{Requirements, Sharers};
 use crate::assess::Assessor;
+use crate::shared::roots::Roots;
 use formwork_core_model::ProjectId;
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;

@@ -3,7 +3,7 @@
 use super::properties::Properties;
 use crate::assess::GuardContext;
 use crate::locate::Locator;
-use crate::locate::roots::Root;
+use crate::shared::roots::Root;
 use crate::shared::steps::changes_state;
 use formwork_core_model::{
     Action, Catalog as _, InputLeaf, InputPart, Json, Label, LookupRule, NativeId, Path, Row, RowId, StackId,

@@ -99,7 +99,7 @@ impl Loss<'_> {
                  does not report",
                 deletion.object.target.name, resident.target
             );
-            return warning(step, ErrorCode::ContentsUnknown, message);
+            return Diagnostic::step_warning(step, ErrorCode::ContentsUnknown, message);
         }
         let cannot =
             |state: &str| format!("Cannot delete `{outer}`: it {relation} {inner}, which is {state}");
@@ -107,7 +107,7 @@ impl Loss<'_> {
             DeletionPolicy::Protect => "protected",
             DeletionPolicy::Retain => "retained",
             DeletionPolicy::Delete => {
-                return error(step, ErrorCode::DeclaredContents, cannot("still declared"))
+                return Diagnostic::step_error(step, ErrorCode::DeclaredContents, cannot("still declared"))
                     .hint(self.remedy());
             }
         };
@@ -124,9 +124,9 @@ impl Loss<'_> {
         if same_scope != Sameness::Same {
             let message =
                 format!("`{outer}` {relation} {HIDDEN_RESOURCE}, if their targets lead to the same place");
-            return warning(step, ErrorCode::ContentsUnknown, message);
+            return Diagnostic::step_warning(step, ErrorCode::ContentsUnknown, message);
         }
-        error(
+        Diagnostic::step_error(
             step,
             ErrorCode::DeclaredContents,
             format!("Cannot delete `{outer}`: it {relation} {HIDDEN_RESOURCE}"),
@@ -159,8 +159,9 @@ pub(super) fn answer(plan: &Plan, deletion: &Deletion<'_>, contents: &Contents) 
     let step = deletion.step;
     let label = &deletion.step.label;
     let verb = if step.action == (Action::Delete { replacing: true }) { "Replacing" } else { "Deleting" };
-    let of_plugin =
-        |text: &String| warning(step, ErrorCode::PluginWarning, format!("{verb} `{label}` {text}"));
+    let of_plugin = |text: &String| {
+        Diagnostic::step_warning(step, ErrorCode::PluginWarning, format!("{verb} `{label}` {text}"))
+    };
     let mut found: Vec<Diagnostic> = contents.warnings.iter().map(of_plugin).collect();
     if let Some(reason) = &contents.refusal {
         let message = format!("Cannot delete `{label}`: {reason}");
@@ -181,12 +182,12 @@ pub(super) fn answer(plan: &Plan, deletion: &Deletion<'_>, contents: &Contents) 
         matches!(other.action, Action::Create | Action::Replace) && other.after_steps.contains(&step.id)
     };
     if contents.blocks && plan.steps.iter().any(needs_it) && step.when == Condition::Always {
-        let error = Diagnostic::error(DiagnosticCode::BlockedDeletion, path_of(step), message);
         found.push(
-            error.refined(ErrorCode::UnmanagedContents).at_step(step).hint("move or delete them first"),
+            Diagnostic::step_error(step, ErrorCode::UnmanagedContents, message)
+                .hint("move or delete them first"),
         );
     } else {
-        found.push(warning(step, ErrorCode::UnmanagedContents, message));
+        found.push(Diagnostic::step_warning(step, ErrorCode::UnmanagedContents, message));
     }
     found
 }
@@ -198,9 +199,9 @@ pub(super) fn unknown(deletions: &[&Deletion<'_>], reason: &str, is_at_stake: bo
         if deletions.len() == 1 { String::new() } else { format!(" and {} more", deletions.len() - 1) };
     let message = format!("Cannot find out what deleting `{}`{more} would take along: {reason}", step.label);
     if !is_at_stake {
-        return warning(step, ErrorCode::ContentsUnknown, message);
+        return Diagnostic::step_warning(step, ErrorCode::ContentsUnknown, message);
     }
-    error(step, ErrorCode::ContentsUnknown, message).hint(format!(
+    Diagnostic::step_error(step, ErrorCode::ContentsUnknown, message).hint(format!(
         "fix that and try again. If this plan repairs the target, first apply it with `--exclude {}`",
         step.label
     ))
@@ -221,18 +222,4 @@ pub(super) fn errors(found: &Diagnostics) -> Vec<Diagnostic> {
 
 fn path_of(step: &Step) -> Path {
     Path::of(["resources"]).key(step.label.as_str())
-}
-
-fn error(step: &Step, code: ErrorCode, message: String) -> Diagnostic {
-    Diagnostic::error(DiagnosticCode::BlockedDeletion, path_of(step), message).refined(code).at_step(step)
-}
-
-fn warning(step: &Step, code: ErrorCode, message: String) -> Diagnostic {
-    // `code` refines one of the broader codes that are already released.
-    let released = if code == ErrorCode::PluginWarning {
-        DiagnosticCode::InvalidValue
-    } else {
-        DiagnosticCode::BlockedDeletion
-    };
-    Diagnostic::warning(released, path_of(step), message).refined(code).at_step(step)
 }

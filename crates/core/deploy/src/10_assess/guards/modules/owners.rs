@@ -16,9 +16,9 @@ use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::target::CONFIG;
 use formwork_core_model::target_config::Config;
 use formwork_core_model::{
-    Action, ActorId, Catalog as _, Comparison, Condition, DeletionPolicy, Diagnostic, DiagnosticCode,
-    ErrorCode, Evidence, Json, Path, Place, Plan, ProjectId, Row, RowRef, Sameness, StackId, Step, TypeName,
-    is_target_stack, target_stack, usual_spelling,
+    Action, ActorId, Catalog as _, Comparison, Condition, DeletionPolicy, Diagnostic, ErrorCode, Evidence,
+    Json, Place, Plan, ProjectId, Row, RowRef, Sameness, StackId, Step, TypeName, is_target_stack,
+    target_stack, usual_spelling,
 };
 use formwork_engine::{Reach, Registry};
 use formwork_plugin::ResourcePlugin;
@@ -223,8 +223,7 @@ impl Assessor {
             return Ok(has_one_scope);
         }
         let [here, there] = [affected, other].map(|object| {
-            let place = Place::of(&target_of(object, plan, targets), hints);
-            if hints.is_global(&type_name) { place.of_global_object(None) } else { place }
+            Place::of(&target_of(object, plan, targets), hints).of_object(&type_name, None, hints)
         });
         // A relative path starts at the directory that its provider is given.
         let has_other_directory = |key: &str| {
@@ -266,10 +265,8 @@ fn unidentified(step: &Step, reason: &str) -> Diagnostic {
     let label = step.label.as_str();
     let message =
         format!("Cannot find out whether another resource has an object that `{label}` would lose: {reason}");
-    Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
-        .refined(ErrorCode::ContentsUnknown)
+    Diagnostic::step_error(step, ErrorCode::ContentsUnknown, message)
         .hint("run `formwork plugin list`, and repair or upgrade the plugin that runs this project's modules")
-        .at_step(step)
 }
 
 /// The warning for the names that a root's step shares with other roots, with a clause for each.
@@ -277,9 +274,7 @@ fn names_warning(step: &Step, clauses: &BTreeSet<String>) -> Diagnostic {
     let label = step.label.as_str();
     let clauses: Vec<&str> = clauses.iter().map(String::as_str).collect();
     let message = format!("{}. If the roots lead to one place, this plan affects both", clauses.join("; "));
-    Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
-        .refined(ErrorCode::SharedObject)
-        .at_step(step)
+    Diagnostic::step_warning(step, ErrorCode::SharedObject, message)
         .hint(format!("if they do not, `formwork {{ distinct = true }}` on `{label}` turns this warning off"))
 }
 
@@ -565,9 +560,7 @@ impl Conflict<'_, '_> {
         };
         let refusal = |code: ErrorCode, reason: &str, hint: String| {
             let message = format!("Cannot delete {}: {reason}", affected.description());
-            let error =
-                Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message);
-            error.refined(code).at_step(step).hint(hint)
+            Diagnostic::step_error(step, code, message).hint(hint)
         };
         let or_distinct = |hint: &str| {
             if is_hidden {
@@ -591,14 +584,7 @@ impl Conflict<'_, '_> {
                     "give the object another name",
                 )
             };
-            return Diagnostic::error(
-                DiagnosticCode::BlockedDeletion,
-                Path::of(["resources", label]),
-                message,
-            )
-            .refined(ErrorCode::SharedObject)
-            .at_step(step)
-            .hint(or_distinct(hint));
+            return Diagnostic::step_error(step, ErrorCode::SharedObject, message).hint(or_distinct(hint));
         }
         if self.is_inside() {
             let hint = format!("keep {}, or first move or remove its contents", affected.description());

@@ -1,9 +1,7 @@
 //! Roots: the directories of targets whose objects have relative paths as their ids. If one root is inside another, the
 //! same object has a different id under each.
 
-use formwork_core_model::target::PLUGIN_NAMESPACE;
-use formwork_core_model::target_config::{Config, keys_of};
-use formwork_core_model::{PluginHints, Row, TypeName};
+use formwork_core_model::{Place, PluginHints, Row, Setting, TypeName};
 use formwork_rules::Wildcards;
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
@@ -38,13 +36,7 @@ impl<'h> Root<'h> {
 
     /// The roots of a stored target.
     pub fn all_of(target: &Row, hints: &'h PluginHints) -> Vec<Self> {
-        let Some(object) = &target.current else { return Vec::new() };
-        let config = Config::stored(&object.sent);
-        let Some(namespace) = config.text(&[PLUGIN_NAMESPACE]) else { return Vec::new() };
-        let settings = hints.host_settings(&namespace).iter().filter(|setting| !setting.root_of.is_empty());
-        let roots = settings
-            .filter_map(|setting| Some(Self::new(&config.text(&keys_of(&setting.key))?, &setting.root_of)));
-        roots.collect()
+        Roots::of(&Place::of_row(target, hints), hints).known
     }
 
     /// Whether the native ids of a type are relative to it.
@@ -85,6 +77,30 @@ impl<'h> Root<'h> {
                 }
             }
         }
+    }
+}
+
+/// The local directories in which a place's objects are kept.
+#[derive(Default)]
+pub(crate) struct Roots<'h> {
+    pub(crate) known: Vec<Root<'h>>,
+    /// Whether the path of one is secret, or known only during the run.
+    pub(crate) has_unknown: bool,
+}
+
+impl<'h> Roots<'h> {
+    /// The directories that the settings of a place name as roots.
+    pub(crate) fn of(place: &Place, hints: &'h PluginHints) -> Self {
+        let mut roots = Self::default();
+        let Some(namespace) = &place.namespace else { return roots };
+        for setting in hints.host_settings(namespace).iter().filter(|setting| !setting.root_of.is_empty()) {
+            match place.setting(&setting.key) {
+                Some(Setting::Text(path)) => roots.known.push(Root::new(path, &setting.root_of)),
+                Some(_) => roots.has_unknown = true,
+                None => {}
+            }
+        }
+        roots
     }
 }
 
