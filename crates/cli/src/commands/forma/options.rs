@@ -6,6 +6,7 @@ use crate::context::context;
 use crate::error::CommandError;
 use formwork_api::view::decode;
 use formwork_client::forma::{EarlierFile, FormaInput};
+use formwork_client::project::Project;
 use formwork_client::project::id::Source;
 use std::cell::Cell;
 
@@ -63,7 +64,7 @@ impl<'a> RequestSource<'a> {
         let listed = error.body.meta.as_ref().and_then(|meta| meta.get("earlier_files"));
         let earlier: Vec<EarlierFile> = listed.and_then(|listed| decode(listed).ok()).unwrap_or_default();
         let context = context();
-        let of_project = context.project().ok().flatten().map(|project| project.path());
+        let of_project = context.project().ok().flatten().map(Project::path);
         let Some(file) = given.file.as_deref().or(of_project) else { return false };
         let input = FormaInput {
             file,

@@ -415,10 +415,12 @@ fn a_local_server_with_another_cloud_profile_is_refused() {
 }
 
 #[test]
-fn an_unset_profile_is_the_default_one() {
+fn an_unset_profile_is_the_default_one_and_an_unset_address_is_any() {
     let home = site();
     declare(&home, "site/web.pkl", "web", &["a"]);
-    let _server = home.agent();
+    let _server = home.agent_with(&[], &[("VAULT_ADDR", "http://127.0.0.1:1")]);
     run(&home, "AWS_PROFILE=default plan web.pkl").ok();
+    run(&home, "VAULT_ADDR=http://127.0.0.1:1/ plan web.pkl").ok();
+    says(&home, "VAULT_ADDR=http://127.0.0.1:2 plan web.pkl", 1, "its own `VAULT_ADDR`");
     says(&home, "AWS_PROFILE=dev plan web.pkl", 1, "and not this shell's `dev`");
 }

@@ -116,3 +116,26 @@ fn a_second_stack_does_not_redirect_a_target_with_the_same_label() {
     servers.run(dev, "destroy lab.pkl --yes").unwrap();
     assert!(has_policy(prod, "app") && !has_policy(dev, "app"));
 }
+
+#[test]
+fn a_move_to_another_stack_or_target_keeps_the_address_of_its_object() {
+    let Some(servers) = Servers::start() else { return };
+    let Servers { dev, prod, project } = &servers;
+    let edit = |file: &str, old: &str, new: &str| {
+        let path = project.directory().join(file);
+        std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace(old, new)).unwrap();
+    };
+    servers.declare("main.pkl", "shop", "", &["app"]);
+    servers.run(dev, "apply main.pkl --yes").unwrap();
+
+    edit("main.pkl", r#"label = "vault""#, r#"label = "renamed""#);
+    let error = servers.run(prod, "apply main.pkl --yes").unwrap_err();
+    assert!(error.contains("move-not-verified"), "{error}");
+    servers.run(dev, "apply main.pkl --yes").unwrap();
+
+    edit("main.pkl", r#"label = "shop""#, r#"label = "split""#);
+    edit("main.pkl", r#"label = "app""#, r#"label = "app"; alias = "shop/app""#);
+    servers.refuses(prod, "apply main.pkl --yes");
+    servers.run(dev, "apply main.pkl --yes").unwrap();
+    servers.refuses(prod, "destroy main.pkl --yes");
+}

@@ -280,7 +280,9 @@ fn site_that_may(server: &Vault, capabilities: &str) -> Option<Site> {
         "limited",
         &format!(r#"path "sys/policies/acl/app" {{ capabilities = [{capabilities}] }}"#),
     );
-    server.write("auth/token/create", &json!({ "id": "limited-token", "policies": ["limited"] })).unwrap();
+    server
+        .write("auth/token/create", &json!({ "id": "limited-token", "policies": ["limited"] }))
+        .expect("a token");
     Site::with_vault(server, "limited-token")
 }
 
@@ -388,7 +390,7 @@ fn defaults_parts_and_attachments_on_aws_are_not_found() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let Some(site) = Site::with_aws(&moto) else { return };
     let aws = |statements: &str| moto.python(statements).expect("an answer").trim().to_owned();
-    aws(r#"for name in ['plain', 'versioned']: aws('s3').create_bucket(Bucket=name)
+    aws(r"for name in ['plain', 'versioned']: aws('s3').create_bucket(Bucket=name)
 aws('s3').put_bucket_versioning(Bucket='versioned', VersioningConfiguration={'Status': 'Enabled'})
 aws('s3').put_bucket_encryption(Bucket='plain', ServerSideEncryptionConfiguration={'Rules': [{'ApplyServerSideEncryptionByDefault': {'SSEAlgorithm': 'AES256'}}]})
 aws('sns').create_topic(Name='theirs')
@@ -396,7 +398,7 @@ aws('ssm').put_parameter(Name='flag', Value='theirs', Type='String')
 aws('iam').create_role(RoleName='app', AssumeRolePolicyDocument='{}')
 rules = {'Version': '2012-10-17', 'Statement': [{'Effect': 'Allow', 'Action': 's3:GetObject', 'Resource': '*'}]}
 arn = aws('iam').create_policy(PolicyName='read', PolicyDocument=json.dumps(rules))['Policy']['Arn']
-aws('iam').attach_role_policy(RoleName='app', PolicyArn=arn)"#);
+aws('iam').attach_role_policy(RoleName='app', PolicyArn=arn)");
     let versioning = |bucket: &str, status: &str| {
         format!(
             r#"new versioning.BucketVersioning {{ label = "versions"; bucket = "{bucket}"; versioningConfiguration {{ status = "{status}" }} }}"#
@@ -470,23 +472,24 @@ resource "local_file" "it" {{
 
 /// A proxy for a Vault that delivers the first write of a policy, signals that, and never answers it.
 fn proxy_that_loses_a_write(server: &Vault) -> (String, mpsc::Receiver<()>) {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let url = format!("http://{}", listener.local_addr().expect("an address"));
     let address = server.url().replace("http://", "");
     let (written, signal) = mpsc::channel();
     let written = Arc::new(Mutex::new(Some(written)));
     thread::spawn(move || {
         for mut client in listener.incoming().flatten() {
             let Ok(mut vault) = TcpStream::connect(&address) else { return };
-            let (mut requests, mut to_vault) = (client.try_clone().unwrap(), vault.try_clone().unwrap());
+            let (mut requests, mut to_vault) =
+                (client.try_clone().expect("cloned"), vault.try_clone().expect("cloned"));
             thread::spawn(move || io::copy(&mut requests, &mut to_vault));
             let written = Arc::clone(&written);
             thread::spawn(move || {
-                let mut buffer = [0; 65536];
+                let mut buffer = vec![0; 65536];
                 while let Ok(count @ 1..) = vault.read(&mut buffer) {
                     let is_write = buffer.starts_with(b"HTTP/1.1 204");
-                    match written.lock().unwrap().take_if(|_| is_write) {
-                        Some(written) => written.send(()).unwrap(),
+                    match written.lock().expect("not poisoned").take_if(|_| is_write) {
+                        Some(written) => written.send(()).expect("the test waits"),
                         None => drop(client.write_all(&buffer[..count])),
                     }
                 }

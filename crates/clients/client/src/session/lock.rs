@@ -39,15 +39,21 @@ pub struct Holder {
 const PROFILE_VARIABLES: [&str; 4] =
     ["AWS_PROFILE", "AWS_DEFAULT_PROFILE", "CLOUDSDK_ACTIVE_CONFIG_NAME", "ARM_SUBSCRIPTION_ID"];
 
+/// The variables that choose a server. They count only if both processes set them, since a target's settings may replace them.
+const ADDRESS_VARIABLES: [&str; 3] = ["VAULT_ADDR", "VAULT_NAMESPACE", "CONSUL_HTTP_ADDR"];
+
 /// The profile that a cloud's tools use if its variable is unset.
 const DEFAULT_PROFILE: &str = "default";
 
-/// The values of the [`PROFILE_VARIABLES`] in this process, cut so that they fit into the lock's file.
+/// The values of those variables in this process, cut so that they fit into the lock's file. A URL with a login is left out.
 pub(super) fn profiles() -> BTreeMap<String, String> {
     let environment = Environment::from_process();
-    let value =
-        |name| environment.text(name).ok().flatten().unwrap_or(DEFAULT_PROFILE).chars().take(128).collect();
-    PROFILE_VARIABLES.into_iter().map(|name| (name.to_owned(), value(name))).collect()
+    let value = |name| environment.text(name).ok().flatten();
+    let profiles = PROFILE_VARIABLES.map(|name| (name, value(name).unwrap_or(DEFAULT_PROFILE)));
+    let addresses =
+        ADDRESS_VARIABLES.into_iter().filter_map(|name| Some((name, value(name)?.trim_end_matches('/'))));
+    let all = addresses.filter(|(_, address)| !address.contains('@')).chain(profiles);
+    all.map(|(name, value)| (name.to_owned(), value.chars().take(128).collect())).collect()
 }
 
 impl Holder {

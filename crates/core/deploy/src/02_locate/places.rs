@@ -215,12 +215,16 @@ impl Locator {
         let stacks = endpoints.desired.stacks.iter().map(|stack| &stack.id);
         let moving = moving_rows(state);
         let staying = endpoints.rows.iter().filter(|row| !moving.contains(&row.id));
-        let used = TargetUse::new(
+        let mut used = TargetUse::new(
             target,
             stacks,
             staying,
             in_place.map(|declaration| self.declared_place(declaration)),
         );
+        // A row that arrives from another stack brings its address along.
+        let arriving: BTreeSet<&RowId> =
+            state.moves.iter().filter(|moved| moved.target.is_none()).map(|moved| &moved.row).collect();
+        used.rows.extend(endpoints.rows.iter().filter(|row| arriving.contains(&row.id) && row.is_at(name)));
         let record = self.scope_record(target, state.take_over).await?;
         let borrower = only_borrower(endpoints, name);
         let mut finding =

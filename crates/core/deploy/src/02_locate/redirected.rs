@@ -23,7 +23,7 @@ pub(crate) fn check_none_redirected(places: &Places) -> Result<(), ControlError>
                 String::new()
             };
             format!(
-                "switch back, or give the target of the other server its own label. Pass {readdress}`--take-over` to \
+                "switch back, or give the other server its own target and resources. Pass {readdress}`--take-over` to \
                  leave the resources behind"
             )
         } else if *may_readdress {

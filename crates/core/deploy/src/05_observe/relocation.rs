@@ -6,16 +6,16 @@
 
 use crate::authorise::Clearance;
 use crate::locate::relocations::Relocations;
-use crate::locate::scopes::recorded;
+use crate::locate::scopes::{ACTOR, recorded};
 use crate::observe::Observer;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Evidence, Json, Observation,
-    OperationKind, Place, ProjectId, ResourceDesired, Row, RowId, Sameness, StackId, TargetName,
-    is_target_stack, same,
+    OperationKind, Place, ProjectId, ResourceDesired, Row, RowId, Sameness, StackId, TargetAddress,
+    TargetName, is_target_stack, same,
 };
 use formwork_engine::progress::{self, Phase};
-use formwork_engine::{Endpoint, FreshPrivate, Share};
+use formwork_engine::{Endpoint, FreshPrivate, ScopeRecord, Share, Standing};
 use formwork_planner::{Imports, KnownStacks, MoveFacts, PlanRequest, possible_moves};
 use formwork_plugin::Scope;
 use formwork_services::error::ControlError;
@@ -342,7 +342,8 @@ impl RelocationCheck<'_> {
         };
         // Without a scope for the old target, only the configurations can be compared.
         if first.as_ref().map_or(old.is_reaped(), Scope::is_empty) {
-            let Some(verified) = self.compare_configs(old, new, rows) else { return Ok(None) };
+            let variables = self.variables(old, new, rows).await?;
+            let Some(verified) = self.compare_configs(old, new, rows, variables) else { return Ok(None) };
             return Ok(self.connect(new).await?.map(|endpoint| (endpoint, verified)));
         }
         let Some(endpoint) = self.connect(new).await? else { return Ok(None) };
@@ -360,8 +361,39 @@ impl RelocationCheck<'_> {
         Ok(verified.map(|verified| (endpoint, verified)))
     }
 
+    /// The addresses in a provider's variables when some rows were written, and at their new target.
+    async fn variables(
+        &self,
+        old: &Row,
+        new: &NewEndpoint,
+        rows: &[&Row],
+    ) -> Result<[TargetAddress; 2], ControlError> {
+        let record = ScopeRecord::read_effective(&*self.observer.reader, old).await?;
+        let Some(written) = record.variables_of_rows(rows.iter().copied()).pop_last() else {
+            return Ok(Default::default());
+        };
+        let Some(endpoint) = self.connect(new).await? else { return Ok(Default::default()) };
+        let unrecorded = ScopeRecord::default();
+        let now = match self
+            .observer
+            .engine
+            .standing(self.project, &ACTOR.into(), endpoint, &unrecorded, None)
+            .await
+        {
+            Standing::Unrecorded(now) => TargetAddress::in_scope(now.as_str()),
+            _ => None,
+        };
+        Ok([written, now.unwrap_or_default()])
+    }
+
     /// Compares two targets whose plugin reports no scope; `None` if they are different places.
-    fn compare_configs(&self, old: &Row, new: &NewEndpoint, rows: &[&Row]) -> Option<Verified> {
+    fn compare_configs(
+        &self,
+        old: &Row,
+        new: &NewEndpoint,
+        rows: &[&Row],
+        variables: [TargetAddress; 2],
+    ) -> Option<Verified> {
         let (NewEndpoint::Stored(new) | NewEndpoint::Declared(new)) = new else { return None };
         // Without reads, a move could not be verified.
         if old.is_reaped() || !rows.iter().any(|row| self.observer.locator.can_be_read(row)) {
@@ -369,6 +401,7 @@ impl RelocationCheck<'_> {
         }
         let catalog = &self.observer.catalog;
         let [mut before, mut after] = [old, &new.row].map(|target| Place::of_row(target, catalog.hints()));
+        [before.variables, after.variables] = variables;
         after.name = self.place_of(&new.row).map(str::to_owned);
         if old.label != new.row.label {
             before.name = self.place_of(old).map(str::to_owned);

@@ -303,9 +303,9 @@ fn place_paths(properties: &Stored) -> Vec<Path> {
     names.filter(|name| is_place_key(name)).map(|name| Path::root().key(name)).collect()
 }
 
-/// The refusal of the plan. Without any record of its stacks, the likeliest cause is a missing state.
+/// The refusal of the plan. Without any record, even of a target, the likeliest cause is a missing state.
 fn refusal(prepared: &PreparedPlan, mut errors: Vec<Diagnostic>) -> ControlError {
-    if prepared.rows.iter().all(Row::is_target) {
+    if prepared.rows.is_empty() {
         let message = "This state has no resources of these stacks, so it may be the wrong one";
         let hint = "if another machine has applied them, share that state: set `server` or `database` in `formwork.json`";
         errors.insert(0, Diagnostic::error(DiagnosticCode::InvalidValue, Path::root(), message).hint(hint));
