@@ -75,11 +75,6 @@ impl<'a> VariableView<'a> {
         &self.0["Value"]
     }
 
-    /// Whether its type is `Float` or `Number`.
-    pub fn is_float(self) -> bool {
-        self.0["Type"] == "Float"
-    }
-
     /// Whether it is secret or has a secret part. Its value and default are then left out.
     pub fn is_sensitive(self) -> bool {
         self.0["Sensitive"] == true

@@ -58,7 +58,6 @@ mod two_clouds;
 mod unread;
 mod unused_targets;
 mod upstream;
-mod whole_numbers;
 mod world;
 
 use formwork_control::{

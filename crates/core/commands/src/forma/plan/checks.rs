@@ -1,10 +1,9 @@
 //! The parts of the guards that need a command's source, or the records of stacks.
 
-use super::command::{Apply, Command};
+use super::command::Command;
 use super::drift::{drift_error, rollback_drift_error, rotation_drift_error};
 use super::shared_targets::shared_targets;
 use super::stack_labels;
-use super::whole_numbers::{NumberCheck, WholeNumber};
 use crate::forma::stacks::NamedStack;
 use crate::forma::stacks::origin::check_plan_deletes;
 use crate::forma::undo::created::{Confirmation, unconfirmed_deletes};
@@ -112,39 +111,19 @@ impl FrontEndChecks for CommandChecks<'_> {
         }
     }
 
-    /// Refuses an apply that deletes an object which an undo has kept, or that loses data or relabels a stack because of how a
-    /// whole number is formatted.
+    /// Refuses an apply that deletes an object which an undo has kept.
     async fn check_blockers(
         &self,
         context: &GuardContext<'_>,
         assessment: &mut Assessment,
     ) -> Result<(), ControlError> {
-        let Command::Apply(Apply { request, .. }) = &self.command else { return Ok(()) };
+        if !matches!(self.command, Command::Apply(_)) {
+            return Ok(());
+        }
         if let Some(error) =
             unconfirmed_deletes(context.prepared, &self.marked, &self.planner.catalog, Confirmation::Force)
         {
             assessment.refuse(RefusalKind::Rejected, error);
-        }
-        if WholeNumber::all(&request.forma).is_empty() {
-            return Ok(());
-        }
-        let files: Vec<_> = request.forma.files().collect();
-        for forma in &files {
-            let numbers = WholeNumber::all(forma);
-            if numbers.is_empty() {
-                continue;
-            }
-            let check = NumberCheck {
-                numbers: &numbers,
-                stacks: &self.planner.stacks,
-                reader: &*self.planner.reader,
-            };
-            let losses = check.losses(forma, context.prepared, &assessment.changes).await?;
-            let origin = request.origin().of_part(forma.parts.first());
-            let relabelled = check.relabelled_stacks(forma, &origin, context.plan).await?;
-            for error in losses.into_iter().chain(relabelled) {
-                assessment.refuse(RefusalKind::Rejected, error);
-            }
         }
         Ok(())
     }

@@ -57,6 +57,6 @@ impl<'p> ValueSources<'p> {
 }
 
 /// Whether a step removes its resource, and does not replace it.
-pub(in crate::forma) fn is_removal(step: &Step) -> bool {
+fn is_removal(step: &Step) -> bool {
     matches!(step.action, Action::Delete { replacing: false } | Action::Forget)
 }

@@ -44,7 +44,6 @@ mod stored_variables;
 pub(super) mod targets;
 pub(super) mod unchanged_stacks;
 pub(super) mod validate;
-mod whole_numbers;
 
 use super::generators::Rotations;
 use super::local_files::LocalFiles;

@@ -470,25 +470,15 @@ async fn a_retained_object_is_not_replaced_by_a_namesake_elsewhere() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_number_that_loses_its_point_replaces_only_on_request() {
-    // The second pair stands for a hash of the number.
-    for (old, new) in [("zone-3.0", "zone-3"), ("a416ea84", "4e074085")] {
-        let scene = Scene::with(&json!({ "b": {} })).await;
-        let apply = async |number: Json, zone: &str, replace: &[&str]| {
-            let mut declared = forma(&json!({ "a": { "zone": zone } }));
-            declared["Properties"] = json!({ "n": { "Flag": "n", "Type": "Float", "Value": number } });
-            declared["Selection"] = json!({ "Replace": replace });
-            let declared = formwork_forma_model::wire::from_json(declared, &scene.project).unwrap();
-            let applied = scene.control.formae().apply(&scene.admin, World::reconciling(declared)).await?;
-            scene.control.operations().wait(&applied.operation.unwrap()).await
-        };
-        apply(json!(3.0), old, &[]).await.unwrap();
+async fn a_whole_number_variable_does_not_block_a_replacement() {
+    let scene = Scene::with(&json!({ "b": {} })).await;
+    for zone in ["zone-3.0", "zone-3"] {
         scene.calls();
-        let refused = apply(json!(3), new, &[]).await.unwrap_err();
-        let hint = refused.diagnostics[0].hint.as_deref().unwrap();
-        assert!(hint.contains("-p n=3.0") && hint.contains("--replace s/a"), "{refused:?}");
-        assert_eq!(scene.writes(), [""; 0]);
-        apply(json!(3), new, &["s/a"]).await.unwrap();
-        assert_eq!(scene.writes(), ["delete a", "create a"]);
+        let mut declared = forma(&json!({ "a": { "zone": zone } }));
+        declared["Properties"] = json!({ "n": { "Flag": "n", "Type": "Float", "Value": 3 } });
+        let declared = formwork_forma_model::wire::from_json(declared, &scene.project).unwrap();
+        let applied = scene.control.formae().apply(&scene.admin, World::reconciling(declared)).await.unwrap();
+        scene.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
     }
+    assert_eq!(scene.writes(), ["delete a", "create a"]);
 }
