@@ -173,7 +173,11 @@ impl Logins {
         Box::pin(async move {
             let id = match (id, &principal.via.login_id) {
                 (CURRENT, Some(own)) => own.as_str(),
-                (CURRENT, None) => return self.end_signed_logins(principal).await,
+                (CURRENT, None) => {
+                    return Err(ControlError::validation(
+                        "The credential is not a login. Revoke it with `formwork delete-token` or `formwork delete-api-key`.",
+                    ));
+                }
                 _ => id,
             };
             let found = self.reader.object(id).await?.filter(|object| object.type_name == TYPE);
@@ -198,23 +202,6 @@ impl Logins {
             self.store.domain(None, None, job).await?;
             Ok(())
         })
-    }
-
-    /// Logs out a signed login of an earlier release. Those have no records, so all of the user's end together.
-    async fn end_signed_logins(&self, principal: &Principal) -> Result<(), ControlError> {
-        let id = principal.actor.clone();
-        let record = own_decision(principal, self.clock.now(), DELETE, CURRENT);
-        let job = Box::new(move |tx: &mut dyn DomainTx| {
-            let Some(mut user) = UserRecord::decode_found(tx.get(id.as_str())?)? else {
-                let message = "The credential is not a login. Revoke it with `formwork delete-token` or `formwork delete-api-key`.";
-                return Err(crate::users::refused(WireCode::ValidationFailed, message.to_owned()));
-            };
-            user.end_signed_logins(record.at);
-            tx.update(user.into_change())?;
-            tx.audit(record).map(|()| Json::Null)
-        });
-        self.store.domain(None, None, job).await?;
-        Ok(())
     }
 
     /// Describes the caller.

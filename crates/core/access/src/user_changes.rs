@@ -238,8 +238,6 @@ impl Users {
                 if let Some(password) = password {
                     user.set_password(password);
                 }
-                // Logins of earlier releases are signed tokens without a record, so they are ended separately.
-                user.end_signed_logins(now);
                 tx.update(user.into_change())?;
                 logins::end_all_of(tx, before.id())?;
                 caller.check_an_admin_remains(tx, &before)?;

@@ -11,7 +11,7 @@ use crate::passwords::Passwords;
 use crate::sign_on::{Aliases, Grant, RuleDoc, SignedOn};
 use crate::tokens::{TokenDoc, TokenRecord, digest_key};
 use crate::users::UserRecord;
-use crate::{Principal, Role, Via, jwt};
+use crate::{Principal, Role, Via};
 use async_trait::async_trait;
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
 use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Secret, Timestamp};
@@ -114,9 +114,6 @@ impl Authenticator {
         default_project: Option<&ProjectId>,
         now: Timestamp,
     ) -> Result<Principal, IdentityError> {
-        if jwt::looks_like_jwt(bearer.expose()) {
-            return self.signed_login(bearer, now).await;
-        }
         let principal = if bearer.expose().starts_with(logins::PREFIX) {
             let login = self.login_of(bearer).await?.ok_or(InvalidToken)?;
             // A console link made with a data directory's token gets the default project, as that token does.
@@ -157,26 +154,6 @@ impl Authenticator {
         let mut principal = granted(actor, grant, None, Limits { layers, ..Limits::default() })?;
         principal.via.is_job = true;
         Ok(principal)
-    }
-
-    /// The principal of a signed login, as earlier releases issued them.
-    async fn signed_login(
-        &self,
-        bearer: &Secret<String>,
-        now: Timestamp,
-    ) -> Result<Principal, IdentityError> {
-        let claims = jwt::verify(self.login_key(), bearer.expose(), now).ok_or(InvalidToken)?;
-        if !self.accepts_passwords() {
-            return Err(InvalidToken);
-        }
-        let moment = |seconds: i64| Timestamp(seconds.saturating_mul(1_000));
-        // The subject must be a user, so that another holder of the signing key cannot act as a token.
-        let user = self.user(&claims.sub).await?;
-        if !user.accepts_signed_login(moment(claims.iat)) {
-            return Err(InvalidToken);
-        }
-        let limits = Limits { expires_at: Some(moment(claims.exp)), ..Limits::default() };
-        Ok(self.principal_of_user(user, limits, now).await?)
     }
 
     /// The principal of a login, unless it has ended. Sign-on rules are evaluated against the claims that it was issued

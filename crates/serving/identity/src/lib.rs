@@ -10,7 +10,6 @@ mod authenticate;
 mod chain;
 mod commit_url;
 mod error;
-mod jwt;
 pub mod logins;
 mod passwords;
 mod principal;

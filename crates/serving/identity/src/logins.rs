@@ -3,12 +3,13 @@
 //! A login's holder is a user, the sign-on rule that a CI job acts as, or a data directory's admin token.
 
 use crate::sign_on::SignedOn;
-use crate::{Authenticator, IdentityError, jwt};
+use crate::{Authenticator, IdentityError};
 use formwork_model::{ActorId, Secret, Timestamp};
 use formwork_secret::{hex, random_bytes};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, Record, UniqueKey};
-use hmac::Mac as _;
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Serialize};
+use sha2::Sha256;
 
 /// The object type of the records.
 pub const TYPE: &str = "login";
@@ -176,15 +177,20 @@ impl Authenticator {
     /// The key under which a login's token is stored. Unlike the digests of tokens and API keys, it changes with the
     /// instance key, so a rotation ends all logins.
     fn login_digest(&self, token: &str) -> UniqueKey {
-        UniqueKey {
-            key: "digest".to_owned(),
-            value: hex(&jwt::mac(self.login_key(), token).finalize().into_bytes()),
-        }
+        UniqueKey { key: "digest".to_owned(), value: hex(&self.login_mac(token)) }
     }
 
     /// A fingerprint of the current login key, by which logins under an earlier key are recognised.
     fn login_key_id(&self) -> String {
-        hex(&jwt::mac(self.login_key(), "key id").finalize().into_bytes()[..8])
+        hex(&self.login_mac("key id")[..8])
+    }
+
+    /// The HMAC-SHA-256 of a text under the login key.
+    fn login_mac(&self, text: &str) -> [u8; 32] {
+        let mut mac =
+            Hmac::<Sha256>::new_from_slice(self.login_key()).expect("HMAC takes a key of any length");
+        mac.update(text.as_bytes());
+        mac.finalize().into_bytes().into()
     }
 }
 

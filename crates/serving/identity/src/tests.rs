@@ -2,10 +2,10 @@
 
 use crate::admin_token::{Home, Registration, revoke};
 use crate::sign_on::{Conditions, RuleDoc, SignedOn};
-use crate::users::{UserRecord, record_sign_in};
+use crate::users::record_sign_in;
 use crate::{
-    ApiKey, Authenticator, Directory, IdentityError, NewUser, Person, Principal, Proof, Role, Standing,
-    TokenRecord, jwt, logins,
+    ApiKey, Authenticator, Directory, IdentityError, Person, Principal, Proof, Role, Standing, TokenRecord,
+    logins,
 };
 use formwork_iam::{Context, Srn, decide};
 use formwork_model::{InstanceKey, Json, Secret, Timestamp};
@@ -243,33 +243,6 @@ async fn a_login_ends_after_twelve_hours_or_with_its_key_and_is_then_pruned() {
     assert!(world.who(&second, end).await.is_some());
     world.authenticator.sign_logins_with(Secret::new(vec![8; 32]));
     assert_eq!(world.who(&second, end).await, None);
-}
-
-#[tokio::test]
-async fn a_signed_login_of_a_release_lasts_until_it_expires_or_the_password_changes() {
-    let world = World::new().await;
-    let new = NewUser { username: "ada".to_owned(), password: secret("correct horse"), role: Role::User };
-    let object = world.authenticator.new_user("user_1".to_owned(), new).await.expect("hashed");
-    world.write(|tx| tx.insert(object)).await;
-    let admin = world.register("first", "a", true).await.expect("accepted");
-    let signed = |key: &[u8], sub: &str| {
-        let iat = NOW.0 / 1_000;
-        Secret::new(jwt::sign(key, &jwt::Claims { sub: sub.into(), role: Role::Admin, iat, exp: iat + 600 }))
-    };
-    let key = InstanceKey::from_bytes([7; 32]).signing_key(b"login");
-    let login = signed(&key, "user_1");
-    assert_eq!(world.who(&login, NOW).await.expect("valid").role, Role::User);
-    assert_eq!(world.who(&login, NOW.plus(600_000)).await, None);
-    assert_eq!(world.who(&signed(&[8; 32], "user_1"), NOW).await, None);
-    assert_eq!(world.who(&signed(&key, &admin), NOW).await, None, "it cannot name a token");
-    world
-        .write(|tx| {
-            let mut user = UserRecord::decode_found(tx.get("user_1")?)?.expect("stored");
-            user.end_signed_logins(NOW.plus(1));
-            tx.update(user.into_change())
-        })
-        .await;
-    assert_eq!(world.who(&login, NOW.plus(2)).await, None);
 }
 
 #[tokio::test]

@@ -113,9 +113,6 @@ pub(crate) struct UserDoc {
     pub(crate) policy_ids: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) external: Option<External>,
-    /// Signed logins from up to this time are void. They have no record that could be deleted.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    signed_logins_ended_at: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     ci_accounts: Vec<CiAccount>,
 }
@@ -128,7 +125,6 @@ impl UserDoc {
             password: None,
             policy_ids: Vec::new(),
             external: None,
-            signed_logins_ended_at: None,
             ci_accounts: Vec::new(),
         }
     }
@@ -233,11 +229,6 @@ impl UserRecord {
         self.doc.password == earlier.doc.password
     }
 
-    /// Whether a signed login (a JWT from an earlier release) that was issued at this time is still valid.
-    pub(crate) fn accepts_signed_login(&self, issued_at: Timestamp) -> bool {
-        self.doc.password.is_some() && self.doc.signed_logins_ended_at.is_none_or(|ended| ended < issued_at)
-    }
-
     /// Replaces the policies.
     pub fn set_policies(&mut self, policy_ids: Vec<String>) {
         self.doc.policy_ids = policy_ids;
@@ -251,11 +242,6 @@ impl UserRecord {
     /// Replaces the password.
     pub fn set_password(&mut self, password: PasswordHash) {
         self.doc.password = Some(password);
-    }
-
-    /// Voids the signed logins that were issued until now.
-    pub fn end_signed_logins(&mut self, now: Timestamp) {
-        self.doc.signed_logins_ended_at = Some(now);
     }
 
     /// The write that stores the changes. It fails if the record has changed since it was read.

@@ -156,7 +156,7 @@ fn access_object(table: &Table, record: &Record) -> Result<Option<Entry>, AdminE
 fn with_later_password(mut user: StoredObject, later: &Json) -> StoredObject {
     let is_demoted = later["role"] == "user";
     if let Some(members) = user.doc.as_object_mut() {
-        for name in ["password", "signed_logins_ended_at"].into_iter().chain(is_demoted.then_some("role")) {
+        for name in std::iter::once("password").chain(is_demoted.then_some("role")) {
             members.extend(later.get(name).map(|value| (name.to_owned(), value.clone())));
         }
     }
