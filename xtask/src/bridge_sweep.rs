@@ -31,7 +31,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     }
     let formwork = cargo::formwork(bin, cargo::FAST)?;
     let in_flight = sweep_bridge(&formwork, sweep, &|line| println!("{line}")).map_err(|error| {
-        TaskError::Run { command: "bridge-sweep".to_owned(), source: io::Error::other(error) }
+        TaskError::Run { command: "sweep bridge".to_owned(), source: io::Error::other(error) }
     })?;
     println!(
         "{} kills, with up to {in_flight} requests in flight: nothing doubled or orphaned, and no process left",

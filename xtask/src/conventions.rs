@@ -266,7 +266,7 @@ mod tests {
         for text in [
             "/// HKDF-Expand (RFC 5869 §2.3).",
             "/// The header (W3C Trace Context §3.2).",
-            "cargo xtask blackbox --seed 1",
+            "cargo xtask sweep blackbox --seed 1",
             "// Found with seed 4711.",
             "let seed = 3;",
             "// Reading 1000 files is slow.",

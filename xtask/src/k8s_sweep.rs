@@ -124,5 +124,5 @@ fn destroy(project: &Project, name: &str) -> Result<(), TaskError> {
 }
 
 fn failed(stderr: String) -> TaskError {
-    TaskError::Failed { command: "k8s-sweep".to_owned(), stderr }
+    TaskError::Failed { command: "sweep kubernetes".to_owned(), stderr }
 }

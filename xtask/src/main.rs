@@ -34,7 +34,6 @@ mod quick;
 mod review_sweep;
 mod rig;
 mod rotation_sweep;
-mod semver;
 mod site;
 mod smoke_model;
 mod soat_tutorials;
@@ -52,42 +51,6 @@ mod workspace;
 use std::process::ExitCode;
 
 const USAGE: &str = include_str!("usage.txt");
-
-/// Names that scripts use and the usage text does not list, each with the words that it stands for.
-const ALIASES: &[(&str, &str)] = &[
-    ("console", "test --suite console"),
-    ("lsp", "test --suite lsp"),
-    ("lsp-corpus", "test --suite lsp-corpus"),
-    ("mcp", "test --suite mcp"),
-    ("example-rules", "test --suite example-rules"),
-    ("corpus", "test --suite corpus"),
-    ("mutants", "test --suite mutants"),
-    ("webapp", "test --suite webapp"),
-    ("modules", "test --suite modules"),
-    ("import-examples", "test --suite import-examples"),
-    ("translate", "test --suite translate"),
-    ("round-trip", "test --suite round-trip"),
-    ("operators", "test --suite operators"),
-    ("model-schemas", "test --suite model-schemas"),
-    ("smoke-model", "test --suite smoke-model"),
-    ("soat-tutorials", "test --suite soat-tutorials"),
-    ("blackbox", "sweep blackbox"),
-    ("edits", "sweep edits"),
-    ("versus", "sweep versus"),
-    ("versus-helm", "sweep versus-helm"),
-    ("tenants", "sweep tenants"),
-    ("metamorphic", "sweep metamorphic"),
-    ("fleet", "sweep fleet"),
-    ("pg-sweep", "sweep postgres"),
-    ("bridge-sweep", "sweep bridge"),
-    ("k8s-sweep", "sweep kubernetes"),
-    ("rotation-sweep", "sweep rotation"),
-    ("work-sweep", "sweep work"),
-    ("dist", "release dist"),
-    ("dist-check", "release check"),
-    ("cross", "release cross"),
-    ("semver", "release semver"),
-];
 
 /// Why a task failed.
 #[derive(Debug, thiserror::Error)]
@@ -110,8 +73,6 @@ enum TaskError {
     Tests(Vec<String>),
     #[error("FORMWORK_TEST_REQUIRE_ALL is set, and tests were skipped:\n{}", .0.join("\n"))]
     Skipped(Vec<String>),
-    #[error("`{0}` is not installed: run `cargo install --locked {0}`")]
-    NoTool(&'static str),
     #[error(transparent)]
     Oracle(#[from] pkl_corpus::OracleError),
     #[error(transparent)]
@@ -132,7 +93,6 @@ impl TaskError {
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let arguments = expand_alias(&arguments);
     let done = match arguments.as_slice() {
         ["docs"] => docs::write(),
         ["site", rest @ ..] => site::run(rest),
@@ -205,7 +165,6 @@ fn main() -> ExitCode {
         ["release", "check", rest @ ..] => dist::check::run(rest),
         ["release", "cross", rest @ ..] => cross::run(rest),
         ["release", "features"] => other_features::check(|_| true),
-        ["release", "semver", rest @ ..] => semver::run(rest),
         _ => Err(TaskError::Usage),
     };
     match done {
@@ -222,18 +181,6 @@ fn check() -> Result<(), TaskError> {
     docs::check()?;
     workspace::check()?;
     conventions::check()
-}
-
-/// Replaces the first argument by the task's full name, if it is one of [`ALIASES`].
-fn expand_alias<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
-    for &(alias, name) in ALIASES {
-        if arguments.first() == Some(&alias) {
-            let mut expanded: Vec<&'a str> = name.split(' ').collect();
-            expanded.extend_from_slice(&arguments[1..]);
-            return expanded;
-        }
-    }
-    arguments.to_vec()
 }
 
 /// Builds the Pkl program generator with deliberate bugs in the evaluator, which nothing else turns on, and checks that
@@ -267,16 +214,4 @@ fn output(program: &str, arguments: &[&str]) -> Result<String, TaskError> {
         });
     }
     Ok(String::from_utf8_lossy(&ran.stdout).into_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::expand_alias;
-
-    #[test]
-    fn only_the_first_argument_can_be_an_alias() {
-        assert_eq!(expand_alias(&["pg-sweep", "--kills", "3"]), ["sweep", "postgres", "--kills", "3"]);
-        assert_eq!(expand_alias(&["test", "console"]), ["test", "console"]);
-        assert!(expand_alias(&[]).is_empty());
-    }
 }

@@ -42,7 +42,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let Options { kills, seed, bin } = options(arguments).ok_or(TaskError::Usage)?;
     let bin = cargo::programs(bin.as_deref(), cargo::FAST, &["formwork", "postgres"])?;
     let swept = Sweep::new(&bin).and_then(|sweep| sweep.run(kills, seed));
-    swept.map_err(|source| TaskError::Run { command: "pg-sweep".to_owned(), source })
+    swept.map_err(|source| TaskError::Run { command: "sweep postgres".to_owned(), source })
 }
 
 fn options(arguments: &[&str]) -> Option<Options> {

@@ -45,7 +45,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let Options { kills, seed, bin } = options(arguments).ok_or(TaskError::Usage)?;
     let bin = cargo::programs(bin.as_deref(), cargo::FAST, &["formwork"])?;
     let swept = Sweep::new(&bin).and_then(|sweep| sweep.run(kills, seed));
-    swept.map_err(|source| TaskError::Run { command: "work-sweep".to_owned(), source })
+    swept.map_err(|source| TaskError::Run { command: "sweep work".to_owned(), source })
 }
 
 fn options(arguments: &[&str]) -> Option<Options> {

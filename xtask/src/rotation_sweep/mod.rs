@@ -66,7 +66,7 @@ pub(crate) fn run(mut arguments: &[&str]) -> Result<(), TaskError> {
     let formwork = cargo::formwork(bin, cargo::FAST)?;
     let store = Store::start(store).ok_or(TaskError::Usage)?;
     let swept = store.and_then(|store| Sweep::new(formwork, store)?.run(rotations, seed));
-    swept.map_err(|source| TaskError::Run { command: "rotation-sweep".to_owned(), source })
+    swept.map_err(|source| TaskError::Run { command: "sweep rotation".to_owned(), source })
 }
 
 impl Sweep {
