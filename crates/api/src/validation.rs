@@ -1,6 +1,6 @@
 //! The errors and warnings about a template or a Pkl source, with their source locations, as they are sent to clients.
 
-use formwork_model::{Diagnostic, SourceRange};
+use formwork_core_model::{Diagnostic, SourceRange};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -24,7 +24,6 @@ pub struct Validation {
 /// One thing that is wrong. `path` and `message` are always there; the rest lets a client draw the
 /// source, and each is there only where it is known.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[serde(from = "SentDetail", into = "SentDetail")]
 pub struct Detail {
     /// Where in the value (`resources.Bot.properties.nmae`).
     pub path: String,
@@ -33,6 +32,9 @@ pub struct Detail {
     /// The error code (`unknown-property`); `formwork explain` describes each.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
+    /// A code that is more precise than `code`; `formwork explain` describes each.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub precise_code: Option<String>,
     /// The file, where there are several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
@@ -57,14 +59,14 @@ pub struct Detail {
     /// Other places that belong to it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub related: Vec<RelatedPlace>,
+    /// Excerpts of the template with secrets masked by the server, for resource types whose secrets a client cannot identify.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(inline)]
+    pub source_lines: Vec<SourceLine>,
 }
 
-/// The beginning of a note that holds a [`SourceLine`]. A field would break callers that construct a [`Detail`].
-const SOURCE_LINE_NOTE: &str = "source line: ";
-
 /// A part of a line of the template that was sent, with its secrets masked by the server.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SourceLine {
     /// The line, from 1.
     pub line: u32,
@@ -74,97 +76,10 @@ pub struct SourceLine {
     pub text: String,
 }
 
-impl SourceLine {
-    /// Reads the line that one of a [`Detail`]'s notes holds; `None` for a note that is meant for people.
-    pub fn of_note(note: &str) -> Option<Self> {
-        serde_json::from_str(note.strip_prefix(SOURCE_LINE_NOTE)?).ok()
-    }
-}
-
 impl Detail {
-    /// Returns the member `precise_code`, which may name a code of a newer server. In this struct it is one of the
-    /// `notes`, as in a [`Diagnostic`].
+    /// Returns the precise code, which may be one that only a newer server knows.
     pub fn precise_code(&self) -> Option<&str> {
-        self.notes.iter().find_map(|note| note.strip_prefix(Diagnostic::PRECISE_CODE_NOTE))
-    }
-}
-
-/// A [`Detail`] as it is sent, with the precise code and the source lines in members of their own.
-#[derive(Serialize, Deserialize)]
-struct SentDetail {
-    path: String,
-    message: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    code: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    precise_code: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    file: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    line: Option<u32>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    column: Option<u32>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    end_line: Option<u32>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    end_column: Option<u32>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    hint: Option<String>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    notes: Vec<String>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    related: Vec<RelatedPlace>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    source_lines: Vec<SourceLine>,
-}
-
-impl From<Detail> for SentDetail {
-    fn from(mut detail: Detail) -> Self {
-        let precise_code = detail.precise_code().map(str::to_owned);
-        detail.notes.retain(|note| !note.starts_with(Diagnostic::PRECISE_CODE_NOTE));
-        let source_lines = detail.notes.iter().filter_map(|note| SourceLine::of_note(note)).collect();
-        detail.notes.retain(|note| !note.starts_with(SOURCE_LINE_NOTE));
-        let Detail { path, message, code, file, line, column, end_line, end_column, hint, notes, related } =
-            detail;
-        Self {
-            path,
-            message,
-            code,
-            precise_code,
-            file,
-            line,
-            column,
-            end_line,
-            end_column,
-            hint,
-            notes,
-            related,
-            source_lines,
-        }
-    }
-}
-
-impl From<SentDetail> for Detail {
-    fn from(mut sent: SentDetail) -> Self {
-        sent.notes
-            .extend(sent.precise_code.take().map(|code| format!("{}{code}", Diagnostic::PRECISE_CODE_NOTE)));
-        let lines = sent.source_lines.iter();
-        sent.notes.extend(lines.map(|line| format!("{SOURCE_LINE_NOTE}{}", serde_json::json!(line))));
-        let SentDetail {
-            path,
-            message,
-            code,
-            file,
-            line,
-            column,
-            end_line,
-            end_column,
-            hint,
-            notes,
-            related,
-            ..
-        } = sent;
-        Self { path, message, code, file, line, column, end_line, end_column, hint, notes, related }
+        self.precise_code.as_deref()
     }
 }
 
@@ -222,6 +137,7 @@ impl From<&Diagnostic> for Detail {
             path: diagnostic.path.to_string(),
             message: diagnostic.message.clone(),
             code: Some(diagnostic.code.as_str().to_owned()),
+            precise_code: diagnostic.precise_code.map(|code| code.as_str().to_owned()),
             file: place.and_then(named_file),
             line: place.map(|place| place.line),
             column: place.map(|place| place.column),
@@ -230,6 +146,7 @@ impl From<&Diagnostic> for Detail {
             hint: diagnostic.hint.clone(),
             notes: diagnostic.notes.clone(),
             related: related.collect(),
+            source_lines: Vec::new(),
         }
     }
 }
@@ -241,7 +158,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_precise_code_is_a_member_beside_the_released_code() {
+    fn a_precise_code_is_a_member_beside_the_broader_code() {
         let diagnostic = Diagnostic::error(DiagnosticCode::AmbiguousName, Path::of(["a"]), "elsewhere");
         let mut expected = json!({ "path": "a", "message": "elsewhere", "code": "ambiguous-name" });
         assert_eq!(json!(Detail::from(&diagnostic)), expected);

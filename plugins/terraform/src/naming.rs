@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 pub const DEPENDS_ON_KEY: &str = "depends_on";
 /// The key of a declaration's list of paths whose changes are ignored, such as `"tags.Owner"` or `"rule[0].port"`; the
 /// path `"all"` ignores every attribute. The bridge removes it before calling the provider.
-pub const LIFECYCLE_KEY: &str = formwork_model::Lifecycle::PROPERTY;
+pub const LIFECYCLE_KEY: &str = formwork_core_model::Lifecycle::PROPERTY;
 /// The key of a target's configuration that names the directory in which the provider runs.
 pub const WORKING_DIRECTORY_KEY: &str = "workingDirectory";
 

@@ -279,9 +279,8 @@ pub(crate) fn diagnostic(detail: &Detail, severity: Severity, source: Option<&So
     };
     diagnostic.place = location(detail).and_then(|location| place(&location, source));
     diagnostic.hint = detail.hint.as_deref().map(crate::ui::hint::with_profile);
-    diagnostic.set_released_notes(detail.notes.iter().cloned());
-    // Some notes only carry a source line for the excerpt, and are not shown as notes.
-    diagnostic.notes.retain(|note| formwork_api::SourceLine::of_note(note).is_none());
+    diagnostic.notes.clone_from(&detail.notes);
+    diagnostic.precise_code = detail.precise_code().and_then(formwork_core_model::ErrorCode::parse);
     for RelatedPlace { message, place: location } in &detail.related {
         diagnostic = diagnostic.related(message.as_str(), place(location, source));
     }

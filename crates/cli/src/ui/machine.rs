@@ -128,7 +128,7 @@ pub(crate) fn detail(error: &CommandError) -> ErrorDetail {
 }
 
 fn details(found: &Diagnostics) -> serde_json::Value {
-    let details: Vec<Detail> = found.errors().map(|error| Detail::from(&error.to_released())).collect();
+    let details: Vec<Detail> = found.errors().map(Detail::from).collect();
     serde_json::json!({ "details": details })
 }
 

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 
 /// The template with the source lines of these details.
 pub(super) fn overlaid<'m>(map: &'m SourceMap, details: &[Detail]) -> Cow<'m, SourceMap> {
-    let mut parts: BTreeMap<u32, Vec<SourceLine>> = BTreeMap::new();
-    for part in details.iter().flat_map(|detail| &detail.notes).filter_map(|note| SourceLine::of_note(note)) {
+    let mut parts: BTreeMap<u32, Vec<&SourceLine>> = BTreeMap::new();
+    for part in details.iter().flat_map(|detail| &detail.source_lines) {
         parts.entry(part.line).or_default().push(part);
     }
     let [file] = map.files.as_slice() else { return Cow::Borrowed(map) };

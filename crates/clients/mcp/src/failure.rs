@@ -2,7 +2,7 @@
 
 use crate::limit;
 use formwork_api::{Detail, KnownRefusal};
-use formwork_model::{Diagnostic, WireCode};
+use formwork_model::WireCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -135,7 +135,6 @@ fn problem(detail: &Detail) -> Value {
 fn problem_for(audience: Audience, detail: &Detail) -> Value {
     // A `Detail` is the API's type, and has no member for an audience.
     let hint_for_anyone = detail.hint.as_deref().filter(|hint| *hint != CONFINED_HINT);
-    let is_note = |note: &&String| !note.starts_with(Diagnostic::PRECISE_CODE_NOTE);
     limit::without_empty(json!({
         "file": detail.file,
         "line": detail.line,
@@ -145,7 +144,7 @@ fn problem_for(audience: Audience, detail: &Detail) -> Value {
         "message": detail.message,
         "hint": detail.hint,
         "note": flag_note(audience, [Some(&*detail.message), hint_for_anyone]),
-        "notes": detail.notes.iter().filter(is_note).collect::<Vec<_>>(),
+        "notes": detail.notes,
     }))
 }
 

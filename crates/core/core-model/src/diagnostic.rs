@@ -1,6 +1,4 @@
 //! Errors and warnings with their source location and a suggested fix.
-//!
-//! The *released* form is `formwork_model::Diagnostic`, which is public API and cannot gain fields.
 
 use crate::{
     DiagnosticCode, DiagnosticDetail, ErrorCode, Path, Related, ReleasedCode, Severity, SourceRange, Step,
@@ -8,16 +6,13 @@ use crate::{
 };
 use serde::{Deserialize, Serialize};
 
-/// The beginning of the note in which the released form holds a precise code.
-const PRECISE_CODE_NOTE: &str = formwork_model::Diagnostic::PRECISE_CODE_NOTE;
-
-/// One error or warning. It is stored in the released form.
+/// One error or warning.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(from = "formwork_model::Diagnostic", into = "formwork_model::Diagnostic")]
+#[serde(from = "StoredDiagnostic", into = "StoredDiagnostic")]
 pub struct Diagnostic {
     /// Error or warning.
     pub severity: Severity,
-    /// The released code, which clients match on.
+    /// The code that scripts match on.
     pub code: DiagnosticCode,
     /// The code that [refines](Self::refined) `code`.
     pub precise_code: Option<ErrorCode>,
@@ -33,7 +28,7 @@ pub struct Diagnostic {
     pub notes: Vec<String>,
     /// Other places that belong to it: the edges of a cycle, a first definition.
     pub related: Vec<Related>,
-    /// The facts that other code acts on. The released form has no place for them.
+    /// The facts that other code acts on. They are not stored.
     pub detail: Option<DiagnosticDetail>,
     /// The resource that it is about.
     pub subject: Option<Box<Subject>>,
@@ -141,24 +136,6 @@ impl Diagnostic {
         self.precise_code.map_or(self.code.as_str(), ErrorCode::as_str)
     }
 
-    /// Sets the notes and the precise code from notes in the released form, as the API's `Detail` has them. A code that
-    /// only a newer version knows is dropped.
-    pub fn set_released_notes(&mut self, notes: impl IntoIterator<Item = String>) {
-        self.notes.clear();
-        self.precise_code = None;
-        for note in notes {
-            match note.strip_prefix(PRECISE_CODE_NOTE) {
-                Some(code) => self.precise_code = self.precise_code.or_else(|| ErrorCode::parse(code)),
-                None => self.notes.push(note),
-            }
-        }
-    }
-
-    /// The diagnostic as the released type, from which the API's `Detail` is made.
-    pub fn to_released(&self) -> formwork_model::Diagnostic {
-        self.clone().into()
-    }
-
     /// Adds a related location. Does nothing if `place` is `None`.
     #[must_use]
     pub fn related(mut self, message: impl Into<String>, place: Option<SourceRange>) -> Self {
@@ -167,7 +144,27 @@ impl Diagnostic {
     }
 }
 
-impl From<Diagnostic> for formwork_model::Diagnostic {
+/// The beginning of the note that holds a precise code in a [`StoredDiagnostic`].
+const PRECISE_CODE_NOTE: &str = "precise code: ";
+
+/// The stored form of a [`Diagnostic`], in which the precise code is the last note.
+#[derive(Serialize, Deserialize)]
+struct StoredDiagnostic {
+    severity: Severity,
+    code: DiagnosticCode,
+    message: String,
+    path: Path,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    place: Option<SourceRange>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    hint: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    related: Vec<Related>,
+}
+
+impl From<Diagnostic> for StoredDiagnostic {
     fn from(diagnostic: Diagnostic) -> Self {
         let Diagnostic {
             severity,
@@ -187,13 +184,19 @@ impl From<Diagnostic> for formwork_model::Diagnostic {
     }
 }
 
-impl From<formwork_model::Diagnostic> for Diagnostic {
-    fn from(released: formwork_model::Diagnostic) -> Self {
-        let formwork_model::Diagnostic { severity, code, message, path, place, hint, notes, related } =
-            released;
+impl From<StoredDiagnostic> for Diagnostic {
+    fn from(stored: StoredDiagnostic) -> Self {
+        let StoredDiagnostic { severity, code, message, path, place, hint, notes, related } = stored;
         let mut diagnostic =
             Self { message, place, hint, related, ..Self::new(severity, code, path, String::new()) };
-        diagnostic.set_released_notes(notes);
+        for note in notes {
+            match note.strip_prefix(PRECISE_CODE_NOTE) {
+                Some(name) => {
+                    diagnostic.precise_code = diagnostic.precise_code.or_else(|| ErrorCode::parse(name));
+                }
+                None => diagnostic.notes.push(note),
+            }
+        }
         diagnostic
     }
 }
@@ -310,14 +313,12 @@ mod tests {
     }
 
     #[test]
-    fn a_precise_code_is_shown_and_the_released_one_stays() {
+    fn a_precise_code_is_shown_and_the_broader_one_stays() {
         let plain =
             Diagnostic::error(DiagnosticCode::AmbiguousName, Path::root(), "elsewhere").note("a fact");
-        let refined = plain.clone().refined(ErrorCode::WrongCluster);
+        let refined = plain.refined(ErrorCode::WrongCluster);
         assert_eq!((refined.code, refined.shown_code()), (DiagnosticCode::AmbiguousName, "wrong-cluster"));
         assert_eq!(refined.notes, ["a fact"]);
-        let newer = Diagnostic::from(plain.to_released().note("precise code: from-a-newer-server"));
-        assert_eq!(newer, plain);
     }
 
     #[test]

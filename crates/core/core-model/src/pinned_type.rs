@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 /// A type as it was when the plan was made.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
-#[serde(from = "formwork_model::PinnedType")]
+#[serde(from = "ReadType")]
 pub struct PinnedType {
     /// Its schema.
     pub schema: Arc<Schema>,
@@ -88,24 +88,30 @@ impl PinnedType {
     }
 }
 
-impl From<formwork_model::PinnedType> for PinnedType {
-    fn from(stored: formwork_model::PinnedType) -> Self {
-        let mut pinned = Self {
-            abilities: stored.abilities(),
-            provider_version: stored.provider_version().map(Arc::from),
-            has_tiers: stored.has_tiers(),
-            schema: stored.schema,
-            capabilities: stored.capabilities,
-            list_parameters: stored.list_parameters,
-        };
-        let properties = &mut Arc::make_mut(&mut pinned.schema).properties;
-        properties.shift_remove(PROVIDER);
-        properties.shift_remove(TIERS);
+/// The stored form of a [`PinnedType`], as it is read.
+#[derive(Deserialize)]
+struct ReadType {
+    schema: Schema,
+    capabilities: TypeCapabilities,
+    #[serde(default)]
+    list_parameters: Vec<Arc<str>>,
+}
+
+impl From<ReadType> for PinnedType {
+    fn from(ReadType { mut schema, capabilities, list_parameters }: ReadType) -> Self {
+        let provider = schema.properties.shift_remove(PROVIDER);
+        let has_tiers = schema.properties.shift_remove(TIERS).is_some();
+        let mut pinned = Self { list_parameters, has_tiers, ..Self::new(Arc::new(schema), capabilities) };
+        if let Some(PropertySchema { default: abilities, doc: version, .. }) = provider {
+            pinned.abilities =
+                abilities.and_then(|abilities| serde_json::from_value(abilities).ok()).unwrap_or_default();
+            pinned.provider_version = Some(version).filter(|version| !version.is_empty());
+        }
         pinned
     }
 }
 
-/// The stored form of a [`PinnedType`]. It borrows, because a schema can be large and every hash of a plan writes it.
+/// The stored form of a [`PinnedType`], as it is written. It borrows, because a schema can be large and every hash of a plan writes it.
 #[derive(Serialize)]
 struct StoredType<'a> {
     schema: StoredSchema<'a>,

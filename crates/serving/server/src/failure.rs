@@ -195,7 +195,7 @@ impl IntoResponse for ApiFailure {
 
 /// Converts a diagnostic to its form in a response.
 pub(crate) fn detail(diagnostic: &formwork_core_model::Diagnostic) -> Detail {
-    Detail::from(&diagnostic.to_released())
+    Detail::from(diagnostic)
 }
 
 /// Gives the diagnostics of a refusal the form that they have in an error.

@@ -334,11 +334,6 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     extend::<wire::Behind>(&mut all, "StackDrift");
     // After the types that contain it, since each of those adds its plain schema again.
     extend::<wire::DriftOrigin>(&mut all, "ResourceDrift");
-    if let Some(detail) = all.get_mut("Detail") {
-        let description = "A code that is more precise than `code`; `formwork explain` describes each.";
-        detail["properties"]["precise_code"] = json!({ "type": "string", "description": description });
-        detail["properties"]["source_lines"] = source_lines();
-    }
     // The platform's types (agents, tools…) have generated schemas for responses, creates and updates.
     let mut types = openapi_schemas();
     for route in rest_routes() {
@@ -371,23 +366,6 @@ fn extend_plans(all: &mut Map<String, Json>) {
         let property = all["PlanResult"]["properties"][name].clone();
         all["SavedPlan"]["properties"][name] = property;
     }
-}
-
-/// The schema of the member `source_lines` of a `Detail`.
-fn source_lines() -> Json {
-    json!({
-        "type": "array",
-        "description": "Excerpts of the template with secrets masked by the server, for resource types whose secrets a client cannot identify.",
-        "items": {
-            "type": "object",
-            "required": ["line", "column", "text"],
-            "properties": {
-                "line": { "type": "integer" },
-                "column": { "type": "integer" },
-                "text": { "type": "string" },
-            },
-        },
-    })
 }
 
 /// Gives a published schema the optional members of `T`, which are sent in the same object.

@@ -274,7 +274,7 @@ mod tests {
         let warning = |message| {
             Diagnostic::warning(DiagnosticCode::ProtectedResource, formwork_core_model::Path::root(), message)
         };
-        let sent = |warning: Diagnostic| json!(Detail::from(&warning.to_released()));
+        let sent = |warning: Diagnostic| json!(Detail::from(&warning));
         let [submit, emergency] =
             ["submit", "emergency"].map(|message| sent(warning(message).refined(ErrorCode::NeedsApproval)));
         let [old, rule] = ["old", "rule"].map(|message| sent(warning(message)));

@@ -169,7 +169,7 @@ fn to_detail(diagnostic: &Diagnostic) -> Detail {
         diagnostic.hint =
             Some("look for a loop that never ends; the command line allows more time".to_owned());
     }
-    Detail::from(&diagnostic.to_released())
+    Detail::from(&diagnostic)
 }
 
 /// Removes the internal encoding of references and secrets from messages, which may quote strings that contain them.

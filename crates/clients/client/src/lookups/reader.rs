@@ -74,7 +74,8 @@ pub(crate) fn diagnostic(detail: Detail) -> Diagnostic {
     let mut error =
         Diagnostic::error(code.unwrap_or(DiagnosticCode::EvaluationFailed), Path::root(), detail.message);
     error.hint = detail.hint;
-    error.set_released_notes(detail.notes);
+    error.notes = detail.notes;
+    error.precise_code = detail.precise_code.as_deref().and_then(formwork_core_model::ErrorCode::parse);
     error
 }
 

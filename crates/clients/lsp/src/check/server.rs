@@ -8,8 +8,8 @@ use super::live::Stacks;
 use super::{Check, Finding, with_causes};
 use formwork_api::view::decode;
 use formwork_api::{
-    Client, ClientError, Detail, Divergence, GraphForma, HttpMethod, LastSync, SourceLine, SourcePlace,
-    StackOutputs, StateEntry,
+    Client, ClientError, Detail, Divergence, GraphForma, HttpMethod, LastSync, SourcePlace, StackOutputs,
+    StateEntry,
 };
 use formwork_client::context::BoxFuture;
 use formwork_client::error::{ProjectError, SessionError};
@@ -318,8 +318,8 @@ fn diagnostic(detail: &Detail) -> Diagnostic {
     let code = detail.code.as_deref().and_then(DiagnosticCode::parse).unwrap_or(DiagnosticCode::InvalidValue);
     let mut diagnostic = Diagnostic::error(code, Path::root(), detail.message.clone()).at(own);
     diagnostic.hint.clone_from(&detail.hint);
-    diagnostic
-        .set_released_notes(detail.notes.iter().filter(|note| SourceLine::of_note(note).is_none()).cloned());
+    diagnostic.notes.clone_from(&detail.notes);
+    diagnostic.precise_code = detail.precise_code().and_then(formwork_core_model::ErrorCode::parse);
     detail
         .related
         .iter()

@@ -1,29 +1,60 @@
-//! The precise code of a diagnostic, against the released encoding.
+//! The stored form of a diagnostic.
 
 use crate::released::round_trip;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, SourceRange};
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, SourceRange, read_stored};
+use serde_json::json;
+
+fn place() -> SourceRange {
+    SourceRange { file: "main.pkl".into(), line: 1, column: 2, end_line: 3, end_column: 4 }
+}
+
+fn plain() -> Diagnostic {
+    Diagnostic::warning(DiagnosticCode::AmbiguousName, Path::of(["a"]), "elsewhere")
+        .at(Some(place()))
+        .hint("a hint")
+        .note("a fact")
+        .related("here too", Some(place()))
+}
+
+/// The stored text of [`plain`], with these notes.
+fn stored(notes: &[&str]) -> String {
+    let stored = json!({
+        "severity": "warning",
+        "code": "ambiguous-name",
+        "message": "elsewhere",
+        "path": Path::of(["a"]),
+        "place": place(),
+        "hint": "a hint",
+        "notes": notes,
+        "related": [{ "message": "here too", "place": place() }],
+    });
+    stored.to_string()
+}
 
 #[test]
-fn a_precise_code_is_stored_as_the_released_note() {
-    let place = SourceRange { file: "main.pkl".into(), line: 1, column: 2, end_line: 3, end_column: 4 };
-    let plain =
-        formwork_model::Diagnostic::warning(DiagnosticCode::AmbiguousName, Path::of(["a"]), "elsewhere")
-            .at(Some(place.clone()))
-            .hint("a hint")
-            .note("a fact")
-            .related("here too", Some(place));
-    for released in [plain.clone(), plain.refined(ErrorCode::WrongCluster)] {
-        let diagnostic: Diagnostic = round_trip(&serde_json::to_string(&released).expect("JSON"));
-        assert_eq!(diagnostic.precise_code, released.precise_code());
-        assert_eq!(diagnostic.notes, ["a fact"]);
-    }
+fn a_precise_code_is_stored_as_the_last_note() {
+    assert_eq!(round_trip::<Diagnostic>(&stored(&["a fact"])), plain());
+    let refined: Diagnostic = round_trip(&stored(&["a fact", "precise code: wrong-cluster"]));
+    assert_eq!(refined, plain().refined(ErrorCode::WrongCluster));
+}
+
+#[test]
+fn empty_members_are_not_stored() {
+    let stored = json!({ "severity": "error", "code": "drifted", "message": "m", "path": Path::root() });
+    let expected = Diagnostic::error(DiagnosticCode::Drifted, Path::root(), "m");
+    assert_eq!(round_trip::<Diagnostic>(&stored.to_string()), expected);
 }
 
 #[test]
 fn a_stored_precise_code_is_found_before_other_notes() {
-    let released =
-        formwork_model::Diagnostic::error(DiagnosticCode::AmbiguousName, Path::root(), "elsewhere");
-    let diagnostic = Diagnostic::from(released.refined(ErrorCode::WrongCluster).note("a fact"));
-    assert_eq!(diagnostic.precise_code, Some(ErrorCode::WrongCluster));
-    assert_eq!(diagnostic.notes, ["a fact"]);
+    let diagnostic: Diagnostic =
+        read_stored(&stored(&["precise code: wrong-cluster", "a fact"])).expect("it is read");
+    assert_eq!(diagnostic, plain().refined(ErrorCode::WrongCluster));
+}
+
+#[test]
+fn an_unknown_precise_code_is_dropped() {
+    let diagnostic: Diagnostic =
+        read_stored(&stored(&["a fact", "precise code: newer"])).expect("it is read");
+    assert_eq!(diagnostic, plain());
 }

@@ -1,45 +1,40 @@
-//! Formulas in the inputs of a step, against the released encoding.
+//! The stored form of formulas in the inputs of a step.
 
 use crate::released::round_trip;
-use formwork_core_model::{Formula, Function, InputLeaf, InstanceKey, Operand, Ref, Term, read_stored};
-use formwork_model as released;
+use formwork_core_model::{Formula, Function, InputLeaf, InstanceKey, Json, Operand, Ref, Term, read_stored};
 use serde_json::json;
 
-fn stored(leaf: &released::InputLeaf) -> String {
-    serde_json::to_string(leaf).expect("JSON")
+fn digest() -> Json {
+    json!(InstanceKey::from_bytes([7; 32]).digest(b"secret"))
 }
 
-fn bound() -> released::BoundRef {
-    released::BoundRef { row: released::RowRef::New(1), reference: Ref::native_id("db").into() }
+fn reference() -> Json {
+    json!({ "ref": { "row": { "new": 1 }, "reference": Ref::native_id("db") } })
 }
 
-fn operands() -> [released::InputPart; 2] {
-    let digest = InstanceKey::from_bytes([7; 32]).digest(b"secret");
-    [released::InputPart::Ref(bound()), released::InputPart::Secret { slot: "slot".into(), digest }]
+fn secret() -> Json {
+    json!({ "secret": { "slot": "slot", "digest": digest() } })
 }
 
 #[test]
-fn a_formula_is_stored_as_the_released_template() {
+fn a_formula_is_stored_as_a_template_that_begins_with_its_program() {
     let literal = Term::Literal(json!({ "z": 0.1, "a": "\"é\n" }));
     let term = Term::Call(Function::Array, vec![Term::Operand(0), literal, Term::Operand(1)]);
-    let header = released::Formula::new(term.clone()).expect("it is shallow").header();
-    let parts = header.map(released::InputPart::Text).into_iter().chain(operands());
-    let leaf = round_trip(&stored(&released::InputLeaf::Template(parts.collect())));
+    let program = r#"{"call":["array",[{"operand":0},{"literal":{"z":0.1,"a":"\"é\n"}},{"operand":1}]]}"#;
+    let leaf =
+        round_trip(&json!({ "template": [{ "formula": program }, reference(), secret()] }).to_string());
     let InputLeaf::Formula(formula, operands) = leaf else { panic!("{leaf:?}") };
     assert_eq!(Some(formula), Formula::new(term));
     assert_eq!(operands.len(), 2);
 }
 
 #[test]
-fn other_leaves_are_stored_as_the_released_ones() {
-    let parts = std::iter::once(released::InputPart::Text("at ".into())).chain(operands());
-    let template = round_trip(&stored(&released::InputLeaf::Template(parts.collect())));
+fn other_leaves_keep_their_bytes() {
+    let template = round_trip(&json!({ "template": [{ "text": "at " }, reference(), secret()] }).to_string());
     assert!(matches!(template, InputLeaf::Template(parts) if parts.len() == 3));
 
-    let digest = InstanceKey::from_bytes([7; 32]).digest(b"secret");
-    let secret = released::InputLeaf::Secret { slot: "slot".into(), digest };
-    for leaf in [released::InputLeaf::Ref(bound()), secret, released::InputLeaf::Kept(digest)] {
-        round_trip::<InputLeaf>(&stored(&leaf));
+    for leaf in [reference(), secret(), json!({ "kept": digest() })] {
+        round_trip::<InputLeaf>(&leaf.to_string());
     }
 }
 
