@@ -1,4 +1,4 @@
-//! The parts of a diagnostic that the core's type shares with the released one.
+//! The severity and the related locations of a diagnostic.
 
 use crate::SourceRange;
 use serde::{Deserialize, Serialize};

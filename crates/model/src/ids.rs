@@ -139,7 +139,7 @@ impl StackKey {
     }
 }
 
-/// The number of a step: its index in [`Plan::steps`](crate::Plan).
+/// The number of a step: its index among its plan's steps.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct StepId(pub u32);

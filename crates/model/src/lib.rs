@@ -1,17 +1,7 @@
 //! The data types that Formwork shares with plugins and clients of its API.
 //!
-//! A value has one type for each phase, so that phases cannot be confused: [`Expr`] is a declared value, [`Planned`] a
-//! value in a plan, [`Inputs`] one that a step will send, and [`Stored`] one in the state.
-//!
-//! The server does not use all of these types. It has its own, which can grow, in place of the following. They stay here
-//! as they were released, and read the records of those releases:
-//!
-//! - [`Desired`] and its parts, [`Lifecycle`], [`Expr`] and its leaves;
-//! - [`Plan`], [`Step`] and their parts, [`PinnedType`], [`Inputs`] and its leaves, and the functions of [`module_call`]
-//!   that take a step;
-//! - [`Row`] and its parts, [`JournalEntry`] and its parts;
-//! - [`TypeRules`], [`Catalog`], [`CheckContext`] and [`UnknownType`];
-//! - [`Diagnostic`] and [`Diagnostics`], apart from the conversion to the API's form.
+//! A value has one type for each phase, so that phases cannot be confused: [`Planned`] is a value in a plan, and [`Stored`]
+//! one in the state.
 //!
 //! **Architecture invariant:** no I/O, no clock, no randomness, no async runtime in this crate or
 //! below it. Time and ids come in as values.
@@ -45,7 +35,6 @@ mod path_pattern;
 mod readiness;
 mod reference;
 mod registry;
-mod released;
 mod retry_advice;
 mod row_status;
 mod schema;
@@ -78,19 +67,6 @@ pub use path::{Path, Segment};
 pub use path_pattern::{NotAPath, PathPattern, Selector};
 pub use reference::{Ref, RefPath, RefTarget, Visibility};
 pub use registry::{ErrorCode, ReleasedCode};
-pub use released::desired::{Dependency, Desired, PlanOverrides, ResourceDesired, StackDesired};
-pub use released::diagnostic::{Diagnostic, Diagnostics};
-pub use released::journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
-pub use released::lifecycle::Lifecycle;
-pub use released::moves::MoveSource;
-pub use released::plan::{
-    Action, BaseRow, Cause, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, PinnedType, Plan,
-    PlannedStack, RowRef, RowState, Step, Undo, fingerprint,
-};
-pub use released::row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
-pub use released::type_rules::{Catalog, CheckContext, TypeRules};
-pub use released::unknown_type::UnknownType;
-pub use released::value::{BoundRef, Expr, ExprLeaf, InputLeaf, InputPart, Inputs, Part};
 pub use row_status::RowStatus;
 pub use schema::{FieldHint, IndexBy, Kind, NestedHints, NestedKey, PropertySchema, Schema, UpdateMethod};
 pub use source::{Children, SourceFile, SourceMap, SourceNode, SourceRange, Span};
@@ -108,9 +84,3 @@ pub use value::{
 };
 
 pub use formwork_secret::{Digest, InstanceKey, Sealed, Secret};
-
-// Earlier names. They are not `doc(hidden)`, because hiding a public name is a breaking change.
-#[doc(no_inline)]
-pub use released::desired::PlanOverrides as Handling;
-#[doc(no_inline)]
-pub use source::SourceRange as Place;

@@ -3,7 +3,7 @@
 //! Its objects are the members of the property [`RESOURCES`], by address. A step's patch has their changes, and for each
 //! changed object an entry at [`ACTION`] that says what happens to it.
 
-use crate::{Action, Json, Patch, PatchOp, Path, Segment, Step, TypeName};
+use crate::{Json, Path, Segment, TypeName};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ pub const DECLARED_AT: &str = "$declaredAt";
 pub const PLANNED: &str = "$planned";
 /// The property with a mark for each secret output, which changes with the output.
 pub const SECRET_MARKS: &str = "secretMarks";
-/// The property in which a create or update is sent its [`approved`] changes.
+/// The property in which a create or update is sent its [`Approved`] changes.
 pub const APPROVED: &str = "$approved";
 /// The property with the objects that a killed run may have created without saving them: their ids or null, by address.
 pub const UNSAVED: &str = "$unsaved";
@@ -167,24 +167,6 @@ impl Decided {
     }
 }
 
-/// The changes of a module call's step; none for any other step.
-pub fn changes(step: &Step) -> &[PatchOp] {
-    match &step.patch {
-        Patch::Final(patch) if is_module(&step.type_name) => patch,
-        _ => &[],
-    }
-}
-
-/// The address of each object that a step changes inside a module, with what happens to it.
-pub fn inner_actions(step: &Step) -> impl Iterator<Item = (&str, InnerAction)> {
-    changes(step).iter().filter_map(|change| match inner_path(&change.path)? {
-        (address, [Segment::Key(key)]) if &**key == ACTION => {
-            Some((address, InnerAction::deserialize(change.after.as_ref()?.as_plain()?).ok()?))
-        }
-        _ => None,
-    })
-}
-
 /// One change of an object that a plan showed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -195,23 +177,6 @@ pub struct Approved {
     pub after: Json,
     /// Whether the new value is unknown or secret, so that any will do.
     pub is_open: bool,
-}
-
-/// Whether a step creates a call that could not be planned beforehand, because its target was not known.
-pub fn is_unplanned(step: &Step) -> bool {
-    is_module(&step.type_name)
-        && matches!(step.action, Action::Create | Action::Replace)
-        && changes(step).iter().all(|change| change.path != Path::of([PLANNED]))
-}
-
-/// The changes of objects that a step may make; `None` if it [is unplanned](is_unplanned), and may create any.
-pub fn approved(step: &Step) -> Option<Vec<Approved>> {
-    let of = |change: &PatchOp| {
-        let after = change.after.as_ref().map_or(Some(Json::Null), |after| after.as_plain().cloned());
-        Approved { path: change.path.clone(), is_open: after.is_none(), after: after.unwrap_or_default() }
-    };
-    let inner = changes(step).iter().filter(|change| inner_path(&change.path).is_some());
-    (!is_unplanned(step)).then(|| inner.map(of).collect())
 }
 
 #[cfg(test)]

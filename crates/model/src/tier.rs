@@ -1,6 +1,6 @@
 //! An order among the objects of one target that do not refer to each other.
 
-use crate::{Action, Path, PinnedType, Plan, Step};
+use crate::Path;
 
 /// Returns the string at a path of a resource's properties, if it is written out and not secret.
 pub type TextAt<'a> = &'a dyn Fn(&Path) -> Option<String>;
@@ -26,24 +26,5 @@ impl Tier {
     /// A tier whose objects may need one of a higher rank to become ready.
     pub const fn not_awaited(rank: u8) -> Self {
         Self { rank, is_awaited: false }
-    }
-}
-
-impl Plan {
-    /// Whether `step` waits for `on`, one of its [`after_steps`](Step::after_steps), only because both are
-    /// writes that their types order by tier.
-    ///
-    /// Such a step does not depend on `on`: it starts once the provider has accepted `on`, or `on` has ended in
-    /// any way.
-    pub fn only_follows(&self, step: &Step, on: &Step) -> bool {
-        let is_tiered_write = |step: &Step| {
-            matches!(step.action, Action::Create | Action::Update | Action::Replace)
-                && self.types.get(&step.type_name).is_some_and(PinnedType::has_tiers)
-        };
-        is_tiered_write(step)
-            && is_tiered_write(on)
-            && step.stack == on.stack
-            && step.row != on.row
-            && !step.references.contains(&on.row)
     }
 }

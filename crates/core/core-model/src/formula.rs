@@ -1,6 +1,6 @@
 //! Values that are computed from references and secrets: documents, and operations such as `split`.
 //!
-//! The released crate evaluates them. Its terms and functions can grow, so the core needs no copy of those.
+//! `formwork-model` evaluates them. This type adds the stored text.
 
 use crate::{Digest, FormulaError, InstanceKey, Json, Operand, Part, Secret, Term, read_stored};
 use std::sync::Arc;
@@ -19,9 +19,9 @@ impl Formula {
         formwork_model::Formula::new(term).map(Self::of)
     }
 
-    /// Wraps a released formula, and caches its stored text.
+    /// Wraps a formula, and caches its stored text.
     fn of(parsed: formwork_model::Formula) -> Self {
-        let [_, program] = parsed.header();
+        let program = parsed.program().into();
         Self { parsed: Arc::new(parsed), program }
     }
 

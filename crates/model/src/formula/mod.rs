@@ -1,27 +1,19 @@
 //! Values that are computed from references and secrets: documents, and operations such as `split`.
-//!
-//! A formula travels as a template. The first part is empty text, the second is the formula's program, and the others
-//! are its operands. No front end writes empty text into an ordinary template, so no user's text can pass for a program.
-//! Code that visits the references or secrets of a template therefore finds those of a formula too. Code that joins the
-//! parts must ask [`Formula::of_parts`] or [`Formula::of_inputs`] first.
 
 mod documents;
 mod error;
 mod functions;
-mod parts;
 mod patterns;
 mod preview;
-pub(crate) mod stored;
 #[cfg(test)]
 mod tests;
 mod traces;
 
 pub use error::FormulaError;
 
-use crate::{Digest, InputPart, InstanceKey, Json, Part, canonical_bytes, digest_of, read_stored};
+use crate::{Digest, InstanceKey, Json, canonical_bytes, digest_of};
 use error::Problem;
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
 /// The most bytes that one evaluation may produce, intermediate results included.
 const MAX_BYTES: usize = 64 << 20;
@@ -188,35 +180,9 @@ impl Formula {
         &self.0
     }
 
-    /// The formula of a declared template, with its operands; `None` for an ordinary template.
-    pub fn of_parts(parts: &[Part]) -> Option<(Self, &[Part])> {
-        match parts {
-            [Part::Text(mark), Part::Text(program), operands @ ..] if mark.is_empty() => {
-                Some((Self::read(program), operands))
-            }
-            _ => None,
-        }
-    }
-
-    /// The formula of a step's template, with its operands; `None` for an ordinary template.
-    pub fn of_inputs(parts: &[InputPart]) -> Option<(Self, &[InputPart])> {
-        stored::split(parts).map(|(program, operands)| (Self::read(program), operands))
-    }
-
-    /// The two texts that precede the operands in a template.
-    pub fn header(&self) -> [Arc<str>; 2] {
-        [Arc::default(), self.program().into()]
-    }
-
     /// The term as JSON, which is the form that is stored.
-    fn program(&self) -> String {
+    pub fn program(&self) -> String {
         serde_json::to_string(&self.0).unwrap_or_default()
-    }
-
-    /// Parses a stored program. One that cannot be read becomes a formula that fails, so that it is never sent
-    /// as text.
-    fn read(program: &str) -> Self {
-        Self(read_stored(program).unwrap_or(Term::Operand(usize::MAX)))
     }
 
     /// The same formula with null in place of some operands. The others keep their positions.

@@ -1,5 +1,4 @@
 use super::*;
-use crate::{BoundRef, InputLeaf, Ref, RowRef};
 use serde_json::json;
 
 fn call<const N: usize>(function: Function, arguments: [Term; N]) -> Term {
@@ -85,24 +84,6 @@ fn every_form_of_a_secret_is_traced_and_no_public_value() {
     let formula = Formula(call(Function::Json, [list]));
     let traces = formula.traces(&[Operand::Known(json!("user,pa\"ss"))], &|_| true);
     assert_eq!(traces.expose(), &json!(["pa\"ss", "pa\\\"ss", "user,pa\"ss", "user,pa\\\"ss"]));
-}
-
-#[test]
-fn a_stored_formula_is_no_template_of_the_releases() {
-    let bound = BoundRef { row: RowRef::New(0), reference: Ref::native_id("db").into() };
-    let mut parts: Vec<InputPart> = Formula(element(0)).header().map(InputPart::Text).into();
-    parts.push(InputPart::Ref(bound));
-    let leaf = InputLeaf::Template(parts);
-    let stored = json!(leaf);
-    assert!(serde_json::from_value::<Vec<InputPart>>(stored["template"].clone()).is_err());
-    assert_eq!(serde_json::from_value::<InputLeaf>(stored).expect("it reads"), leaf);
-}
-
-#[test]
-fn a_damaged_program_fails() {
-    let parts = [Part::Text("".into()), Part::Text("{".into())];
-    let (formula, _) = Formula::of_parts(&parts).expect("it has the header");
-    assert!(formula.evaluate(&[]).is_err());
 }
 
 /// The expected values are those of `tofu console`.
