@@ -3,7 +3,7 @@
 //! Plugins and stored records have these spellings, so none may change. The keys of an evaluated forma, such as `$res` and
 //! `$ref`, are part of that format, which `formwork-forma-model` defines.
 
-// The keys that the released API defines.
+// The keys that the plugin SDK defines.
 pub use formwork_model::module_call::{
     ACTION, APPROVED, DECIDED, DECLARED_AT, FORCED_BY, MOVED_FROM, ON_DESTROY, PLANNED, READS, UNSAVED,
 };

@@ -1,6 +1,6 @@
 //! The comparison of values under a schema's hints, which plans and the conformance suite share.
 //!
-//! It is public only for those two, and is no part of the stable API.
+//! It is public only for those two, and is not meant for plugins.
 
 pub mod compare;
 pub mod compare_hinted;
