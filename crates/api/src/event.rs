@@ -52,7 +52,7 @@ impl OperationEvent {
 
     /// The note of a delete, cleanup or rollback that was planned but not sent, as when another resource has the object.
     pub fn unsent_delete_note(&self) -> Option<&str> {
-        // Events are released structs, which cannot gain a field. The beginning of the note is part of their format.
+        // The beginning of the note is part of the stored format of events.
         self.note.as_deref().filter(|note| note.starts_with(Event::SHARED))
     }
 }

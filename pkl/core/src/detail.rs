@@ -154,8 +154,7 @@ impl Detail {
     }
 }
 
-/// An [`Error`] with its [`Detail`]. It is a type of its own because callers construct an `Error`, which therefore
-/// cannot gain a field. [`Evaluator::detailed_session`](crate::Evaluator::detailed_session) returns these.
+/// An [`Error`] with its [`Detail`]. [`Evaluator::detailed_session`](crate::Evaluator::detailed_session) returns these.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DetailedError {

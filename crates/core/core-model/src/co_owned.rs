@@ -1,7 +1,6 @@
 //! Collections that others write to as well, such as labels that a platform adds to.
 //!
-//! The released [`FieldHint`](crate::FieldHint) cannot gain a member, so they are listed under a keyword of their property's
-//! shape. A plan pins them with the schema.
+//! They are listed under a keyword of their property's shape. A plan pins them with the schema.
 
 use crate::{Json, PropertySchema, Schema};
 use serde::{Deserialize, Serialize};
