@@ -57,6 +57,15 @@ async fn a_stored_rule_stops_an_apply_an_earlier_plan_file_and_a_review() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rejected_plan_is_shown_and_gets_no_plan_file() {
+    let world = World::with(Cloud::default(), site("a")).await;
+    world.store_rule("private", "public").await;
+    let request = world.request(valued("a", "public"));
+    let (planned, text) = world.control.formae().seal_plan(&world.admin, &request).await.unwrap();
+    assert_eq!((planned.refusals.len(), text), (1, None));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_plan_and_its_file_count_the_rules_and_their_changes_under_the_same_hash() {
     let world = World::with(Cloud::default(), site("a")).await;
     let formae = world.control.formae();
