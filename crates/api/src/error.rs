@@ -1,7 +1,6 @@
 //! The body of error responses, which has the same shape on every route.
 //!
-//! Released clients know only the codes of their time. A newer, more precise code is therefore sent in `meta`, beside
-//! the released code that it *refines*.
+//! A precise code is sent in `meta`, beside the broader code that scripts match on.
 
 use formwork_model::{ErrorCode, Failure, Json};
 use serde::{Deserialize, Serialize};
@@ -31,10 +30,10 @@ pub struct ErrorDetail {
 const PRECISE_CODE: &str = "precise_code";
 
 impl ErrorDetail {
-    /// Builds the error for a code of the registry. If the code refines a released one, `code` is the released one
-    /// and `meta.precise_code` is this one. A `meta` that is not an object is then dropped.
-    pub fn registered(code: ErrorCode, message: impl Into<String>, mut meta: Option<Json>) -> Self {
-        if code.refines().is_some() {
+    /// Builds an error. For a precise code, `code` is the broader one and `meta.precise_code` is this one. A `meta` that
+    /// is not an object is then dropped.
+    pub fn new(code: ErrorCode, message: impl Into<String>, mut meta: Option<Json>) -> Self {
+        if code.broader().is_some() {
             let mut members = meta.filter(Json::is_object).unwrap_or_default();
             members[PRECISE_CODE] = code.as_str().into();
             meta = Some(members);
@@ -42,11 +41,12 @@ impl ErrorDetail {
         Self { code: code.sent_as().to_owned(), message: message.into(), meta }
     }
 
-    /// Returns the error's code in the registry. It is `None` for a released code that nothing refines, and for a
-    /// code of a newer server.
-    pub fn registered_code(&self) -> Option<ErrorCode> {
-        let precise = self.meta.as_ref().and_then(|meta| ErrorCode::parse(meta[PRECISE_CODE].as_str()?));
-        precise.filter(|code| code.sent_as() == self.code).or_else(|| ErrorCode::parse(&self.code))
+    /// Returns the precise code, if it has one that this version knows. The failure of a step can have it as its `code`.
+    pub fn precise_code(&self) -> Option<ErrorCode> {
+        let in_meta = self.meta.as_ref().and_then(|meta| ErrorCode::parse(meta[PRECISE_CODE].as_str()?));
+        let code =
+            in_meta.filter(|code| code.sent_as() == self.code).or_else(|| ErrorCode::parse(&self.code));
+        code.filter(|code| code.broader().is_some())
     }
 
     /// Returns the code to show to people: the precise one if this version knows it, or else `code`.

@@ -51,20 +51,16 @@ impl Exit {
         }
     }
 
-    /// The exit code for an error of this wire code.
+    /// The exit code for an error with this code.
     pub(crate) fn for_code(code: &str) -> Self {
-        match code {
-            "UNAUTHORIZED" | "FORBIDDEN" | "API_KEY_PROJECT_SCOPE" => Self::Unauthorised,
-            "OPERATION_IN_PROGRESS" => Self::Conflict,
-            "DRIFTED" | "PLAN_OUTDATED" => Self::Drifted,
-            _ => ErrorCode::parse(code).map_or(Self::Failed, Self::for_registered),
+        match ErrorCode::parse(code).map(|code| code.broader().unwrap_or(code)) {
+            Some(ErrorCode::Unauthorized | ErrorCode::Forbidden | ErrorCode::ApiKeyProjectScope) => {
+                Self::Unauthorised
+            }
+            Some(ErrorCode::OperationInProgress) => Self::Conflict,
+            Some(ErrorCode::Drifted | ErrorCode::PlanOutdated) => Self::Drifted,
+            _ => Self::Failed,
         }
-    }
-
-    /// The variant with the exit code that the registry of error codes gives `code`.
-    fn for_registered(code: ErrorCode) -> Self {
-        let others = [Self::Usage, Self::Drifted, Self::Conflict, Self::Unauthorised];
-        others.into_iter().find(|exit| exit.number(false) == code.exit_code()).unwrap_or(Self::Failed)
     }
 }
 
@@ -99,9 +95,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_command_exits_with_the_number_in_the_registry() {
-        for code in ErrorCode::ALL.iter().filter(|code| code.exit_code() != 0) {
-            assert_eq!(Exit::for_code(code.sent_as()).number(false), code.exit_code(), "{code}");
+    fn a_precise_code_has_the_exit_code_of_the_broader_one() {
+        for (code, number) in [
+            ("FORBIDDEN", 5),
+            ("APPROVAL_REQUIRED", 5),
+            ("TOO_MANY_OPERATIONS", 4),
+            ("PLAN_OUTDATED", 3),
+            ("plan-outdated", 1),
+            ("FROM_A_NEWER_SERVER", 1),
+        ] {
+            assert_eq!(Exit::for_code(code).number(false), number, "{code}");
         }
     }
 }

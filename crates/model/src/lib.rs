@@ -47,7 +47,7 @@ mod value;
 
 pub use abilities::TypeAbilities;
 pub use amendment::{Amend, Amendment, DriftedProperty, Unabsorbed, amend};
-pub use codes::{DiagnosticCode, OperationErrorCode, WireCode};
+pub use codes::OperationErrorCode;
 pub use depth::{INPUT_DEPTH, STORED_DEPTH, Unreadable, depth, is_storable, read_stored};
 pub use diagnostic_parts::{Related, Severity};
 pub use event::{Event, EventAction, EventStatus, EventSubject};
@@ -66,7 +66,7 @@ pub use operation::{Failure, OperationKind, OperationRecord, OperationStatus};
 pub use path::{Path, Segment};
 pub use path_pattern::{NotAPath, PathPattern, Selector};
 pub use reference::{Ref, RefPath, RefTarget, Visibility};
-pub use registry::{ErrorCode, ReleasedCode};
+pub use registry::ErrorCode;
 pub use row_status::RowStatus;
 pub use schema::{FieldHint, IndexBy, Kind, NestedHints, NestedKey, PropertySchema, Schema, UpdateMethod};
 pub use source::{Children, SourceFile, SourceMap, SourceNode, SourceRange, Span};

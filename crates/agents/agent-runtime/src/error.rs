@@ -14,7 +14,7 @@ use serde_json::json;
 /// The result of a call of the runtime.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// A refusal or a failure, as the API shows it. Its code is a [`Code`] or a [`WireCode`].
+/// A refusal or a failure, as the API shows it. Its code is a [`Code`] or an [`ErrorCode`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, thiserror::Error)]
 #[error("{code}: {message}")]
 pub struct Error {
@@ -127,7 +127,7 @@ impl From<ControlError> for Error {
             return Self::internal(formwork_http::with_causes(&error)).transient(true);
         }
         let mut meta = error.meta.unwrap_or_default();
-        // A wire code can cover several errors, so the more specific code is passed on in `meta`.
+        // A code can cover several errors, so the more specific code is passed on in `meta`.
         if let Some(precise) = error.registered
             && (meta.is_null() || meta.is_object())
         {

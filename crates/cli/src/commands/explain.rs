@@ -7,7 +7,7 @@ use crate::args::Explain;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::json;
-use formwork_core_model::{DiagnosticCode, ErrorCode, OperationErrorCode, Suggest, WireCode};
+use formwork_core_model::{ErrorCode, OperationErrorCode, Suggest};
 
 /// Prints the page of a code, or without one, every code with its title.
 pub(crate) fn run(arguments: &Explain) -> Result<Exit, CommandError> {
@@ -30,7 +30,7 @@ pub(super) fn page_of(code: &str) -> Result<String, CommandError> {
 
 /// The page of a code: a compiled-in file, or else one generated from the table of agent errors.
 fn page(code: &str) -> Option<String> {
-    let embedded = pages::page(code).or_else(|| pages::registered_page(code));
+    let embedded = pages::page(code).or_else(|| pages::provider_page(code));
     embedded.map(with_short_links).or_else(|| agent_errors::page(code))
 }
 
@@ -39,16 +39,14 @@ fn with_short_links(page: &str) -> String {
     page.replace("](../../../docs/reference/", "](../").replace("](../../../docs/", "](../../")
 }
 
-/// All diagnostic, wire, registered, provider and agent runtime codes.
+/// All codes: Formwork's own, those of providers, and those of the agent runtime.
 pub(crate) fn codes() -> impl Iterator<Item = &'static str> {
-    let diagnostics = DiagnosticCode::ALL.iter().map(|code| code.as_str());
-    let wire = WireCode::ALL.iter().map(|code| code.as_str());
-    let registered = ErrorCode::ALL.iter().map(|code| code.as_str());
+    let own = ErrorCode::ALL.iter().map(|code| code.as_str());
     let providers = OperationErrorCode::ALL
         .iter()
         .map(|code| code.as_str())
         .chain([formwork_core_model::Failure::NOT_READY]);
-    diagnostics.chain(wire).chain(registered).chain(providers).chain(agent_errors::codes())
+    own.chain(providers).chain(agent_errors::codes())
 }
 
 /// A page's title: the text after the code on its first line.
@@ -74,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_of_a_registered_code_names_the_released_one() {
+    fn the_page_of_a_precise_code_names_the_broader_one() {
         for code in ErrorCode::ALL {
             assert!(page(code.as_str()).is_some_and(|page| page.contains(code.sent_as())), "{code}");
         }

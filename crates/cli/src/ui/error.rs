@@ -280,7 +280,7 @@ pub(crate) fn diagnostic(detail: &Detail, severity: Severity, source: Option<&So
     diagnostic.place = location(detail).and_then(|location| place(&location, source));
     diagnostic.hint = detail.hint.as_deref().map(crate::ui::hint::with_profile);
     diagnostic.notes.clone_from(&detail.notes);
-    diagnostic.precise_code = detail.precise_code().and_then(formwork_core_model::ErrorCode::parse);
+    diagnostic.precise_code = detail.precise_code().and_then(ErrorCode::parse);
     for RelatedPlace { message, place: location } in &detail.related {
         diagnostic = diagnostic.related(message.as_str(), place(location, source));
     }

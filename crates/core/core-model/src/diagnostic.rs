@@ -1,8 +1,7 @@
 //! Errors and warnings with their source location and a suggested fix.
 
 use crate::{
-    DiagnosticCode, DiagnosticDetail, ErrorCode, Path, Related, ReleasedCode, Severity, SourceRange, Step,
-    Subject,
+    DiagnosticCode, DiagnosticDetail, ErrorCode, Path, Related, Severity, SourceRange, Step, Subject,
 };
 use serde::{Deserialize, Serialize};
 
@@ -47,12 +46,7 @@ impl Diagnostic {
 
     /// An error about the resource of a step.
     pub fn step_error(step: &Step, code: ErrorCode, message: impl Into<String>) -> Self {
-        let Some(ReleasedCode::Diagnostic(released)) = code.refines() else {
-            unreachable!("`{code}` is no code of a diagnostic")
-        };
-        Self::error(released, Path::of(["resources", step.label.as_str()]), message)
-            .refined(code)
-            .at_step(step)
+        Self::error(code, Path::of(["resources", step.label.as_str()]), message).at_step(step)
     }
 
     /// A warning about the resource of a step.
@@ -61,10 +55,11 @@ impl Diagnostic {
     }
 
     fn new(severity: Severity, code: DiagnosticCode, path: Path, message: String) -> Self {
+        let (code, precise_code) = code.sent_members();
         Self {
             severity,
             code,
-            precise_code: None,
+            precise_code,
             message: truncate_message(message),
             subject: Subject::at(&path).map(Box::new),
             path,
@@ -126,7 +121,7 @@ impl Diagnostic {
     /// Adds a precise code, which must refine the diagnostic's `code`.
     #[must_use]
     pub fn refined(mut self, code: ErrorCode) -> Self {
-        debug_assert_eq!(code.sent_as(), self.code.as_str(), "`{code}` refines another code");
+        debug_assert_eq!(code.broader(), Some(self.code), "`{code}` refines another code");
         self.precise_code = Some(code);
         self
     }
@@ -318,7 +313,10 @@ mod tests {
             Diagnostic::error(DiagnosticCode::AmbiguousName, Path::root(), "elsewhere").note("a fact");
         let refined = plain.refined(ErrorCode::WrongCluster);
         assert_eq!((refined.code, refined.shown_code()), (DiagnosticCode::AmbiguousName, "wrong-cluster"));
-        assert_eq!(refined.notes, ["a fact"]);
+        assert_eq!(
+            refined,
+            Diagnostic::error(ErrorCode::WrongCluster, Path::root(), "elsewhere").note("a fact")
+        );
     }
 
     #[test]

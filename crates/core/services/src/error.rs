@@ -1,7 +1,7 @@
 //! The error type of the use cases.
 
 use formwork_core_model::{
-    Diagnostic, Diagnostics, ErrorCode, Failure, Json, ReleasedCode, Step, StepId, Subject, WireCode,
+    Diagnostic, Diagnostics, ErrorCode, Failure, Json, Step, StepId, Subject, WireCode,
 };
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::IdentityError;
@@ -17,10 +17,10 @@ pub const OAUTH_ERROR: &str = "oauth_error";
 /// A rejected request or an internal failure, as the API reports it.
 #[derive(Debug)]
 pub struct ControlError {
-    /// The code.
+    /// The code that scripts match on.
     pub code: WireCode,
-    /// The code in the registry, if it has one. `code` is then the one that it refines, or `UNKNOWN`.
-    pub registered: Option<ErrorCode>,
+    /// The code that names one cause of `code`.
+    pub precise_code: Option<ErrorCode>,
     /// The message for the user.
     pub message: String,
     /// Structured details.
@@ -43,9 +43,10 @@ pub struct Refusal(pub Box<AuditRecord>);
 impl ControlError {
     /// An error without details.
     pub fn new(code: WireCode, message: impl Into<String>) -> Self {
+        let (code, precise_code) = code.sent_members();
         Self {
             code,
-            registered: None,
+            precise_code,
             message: message.into(),
             meta: None,
             diagnostics: Vec::new(),
@@ -54,15 +55,6 @@ impl ControlError {
             refusal: None,
             source: None,
         }
-    }
-
-    /// An error with a code of the registry.
-    pub fn of(code: ErrorCode, message: impl Into<String>) -> Self {
-        let released = match code.refines() {
-            Some(ReleasedCode::Wire(released)) => released,
-            _ => WireCode::Unknown,
-        };
-        Self { registered: Some(code), ..Self::new(released, message) }
     }
 
     /// A malformed request.
@@ -123,7 +115,7 @@ impl ControlError {
     /// A decision on a create with an unknown outcome is too early: the call can still take effect for `millis`.
     pub fn may_land(step: StepId, plan: &formwork_core_model::Plan, millis: u64) -> Self {
         let label = plan.step(step).map_or("?", |step| step.label.as_str());
-        Self::of(
+        Self::new(
             ErrorCode::DecisionTooEarly,
             format!(
                 "It is too early to decide about '{label}': the call that may have created it can still take \
@@ -145,7 +137,7 @@ impl ControlError {
         let error = if Unavailable::caused(&source) {
             let message = "The database that stores the state is unavailable. Try again later; a change that was \
                  requested may still take effect.";
-            Self::of(ErrorCode::StateUnavailable, message)
+            Self::new(ErrorCode::StateUnavailable, message)
                 .with_meta(serde_json::json!({ "unavailable": "database" }))
         } else {
             Self::new(WireCode::InternalError, message)
@@ -170,8 +162,7 @@ impl From<ControlError> for Failure {
     /// The error as a value, without its diagnostics.
     fn from(error: ControlError) -> Self {
         let mut failure = Self { meta: error.meta, ..Self::new(error.code, error.message) };
-        if let Some(code) = error.registered {
-            code.sent_as().clone_into(&mut failure.code);
+        if let Some(code) = error.precise_code {
             failure.meta.get_or_insert_default()["precise_code"] = code.as_str().into();
         }
         failure

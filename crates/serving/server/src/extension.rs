@@ -148,7 +148,7 @@ pub struct File {
     pub content: Bytes,
 }
 
-/// An error answer, with a code that need not be a [`WireCode`](formwork_core_model::WireCode).
+/// An error answer, with a code that need not be an [`ErrorCode`](formwork_core_model::ErrorCode).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Refusal {
     /// The HTTP status.

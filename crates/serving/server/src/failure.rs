@@ -1,7 +1,7 @@
 //! The error type of all routes, and its conversion to an HTTP response with the standard error body.
 
 use crate::request_context;
-use crate::status::{status_of, status_of_name, status_of_registered};
+use crate::status::status_of;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
@@ -27,17 +27,7 @@ impl ApiFailure {
 
     /// An error with the status of its code.
     pub(crate) fn new(code: WireCode, message: impl Into<String>) -> Self {
-        let body = ErrorDetail { code: code.as_str().to_owned(), message: message.into(), meta: None };
-        Self { status: status_of(code), body: Box::new(body), refusal: None }
-    }
-
-    /// An error with a code from the registry of error codes, which also gives its status.
-    pub(crate) fn of(code: ErrorCode, message: String, meta: Option<Json>) -> Self {
-        Self {
-            status: status_of_registered(code),
-            body: Box::new(ErrorDetail::registered(code, message, meta)),
-            refusal: None,
-        }
+        Self { status: status_of(code), body: Box::new(ErrorDetail::new(code, message, None)), refusal: None }
     }
 
     /// A `REQUEST_REJECTED` error with a specific HTTP status, such as 405 or 413.
@@ -110,13 +100,9 @@ impl From<ControlError> for ApiFailure {
             let others: Vec<_> = error.other_refusals.into_iter().map(listed_refusal).collect();
             meta.get_or_insert_default()["other_refusals"] = json!(others);
         }
-        if let Some(code) = error.registered {
-            return Self::of(code, error.message, meta);
-        }
-        let mut failure = Self::new(error.code, error.message);
-        failure.body.meta = meta;
-        failure.refusal = error.refusal;
-        failure
+        let code = error.precise_code.unwrap_or(error.code);
+        let body = Box::new(ErrorDetail::new(code, error.message, meta));
+        Self { status: status_of(code), body, refusal: error.refusal }
     }
 }
 
@@ -141,7 +127,7 @@ fn with_details(meta: Option<Json>, details: Option<Vec<Detail>>) -> Option<Json
 impl From<Failure> for ApiFailure {
     /// Why an operation failed, as the answer of the request that waited for it.
     fn from(failure: Failure) -> Self {
-        let status = status_of_name(&failure.code).unwrap_or(StatusCode::CONFLICT);
+        let status = ErrorCode::parse(&failure.code).map_or(StatusCode::CONFLICT, status_of);
         Self { status, body: Box::new(failure.into()), refusal: None }
     }
 }

@@ -75,7 +75,7 @@ pub(crate) fn diagnostic(detail: Detail) -> Diagnostic {
         Diagnostic::error(code.unwrap_or(DiagnosticCode::EvaluationFailed), Path::root(), detail.message);
     error.hint = detail.hint;
     error.notes = detail.notes;
-    error.precise_code = detail.precise_code.as_deref().and_then(formwork_core_model::ErrorCode::parse);
+    error.precise_code = detail.precise_code.as_deref().and_then(ErrorCode::parse);
     error
 }
 

@@ -319,7 +319,7 @@ fn diagnostic(detail: &Detail) -> Diagnostic {
     let mut diagnostic = Diagnostic::error(code, Path::root(), detail.message.clone()).at(own);
     diagnostic.hint.clone_from(&detail.hint);
     diagnostic.notes.clone_from(&detail.notes);
-    diagnostic.precise_code = detail.precise_code().and_then(formwork_core_model::ErrorCode::parse);
+    diagnostic.precise_code = detail.precise_code().and_then(ErrorCode::parse);
     detail
         .related
         .iter()
