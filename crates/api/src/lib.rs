@@ -59,8 +59,8 @@ pub mod view;
 pub use audit::{AuditCaller, AuditEvent, AuditEvents};
 pub use client::{
     Answer, ApiError, Bearer, BearerFuture, Client, ClientError, Endpoint, EndpointError, Events, HttpMethod,
-    Locate, Located, ObservedRequest, OperationStream, RequestObserver, ServerUrl, StreamItem,
-    TransportError,
+    Locate, Located, ObservedRequest, OlderServer, OperationStream, RequestObserver, ServerUrl, StreamItem,
+    TransportError, VERSION_HEADER,
 };
 pub use command::{
     CancelCommands, CanceledCommands, CommandDetails, CommandStatus, CommandStatuses, CommandUpdate,

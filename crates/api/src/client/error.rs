@@ -41,6 +41,9 @@ pub enum TransportError {
         /// The cause.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
+    /// The server is of an older release. The request has had no effect.
+    #[error(transparent)]
+    OlderServer(#[from] super::OlderServer),
     /// The connection broke. Whether the request had an effect is not known.
     #[error("the connection to `{endpoint}` broke")]
     Broken {

@@ -13,6 +13,7 @@ mod progress;
 mod sign_on;
 mod stream;
 mod transport;
+mod version;
 
 pub use bearer::{Bearer, BearerFuture};
 pub use call::{Answer, HttpMethod};
@@ -21,6 +22,7 @@ pub use error::{ApiError, ClientError, TransportError};
 pub use located::{Locate, Located};
 pub use progress::{ObservedRequest, RequestObserver};
 pub use stream::{Events, OperationStream, StreamItem};
+pub use version::{OlderServer, VERSION_HEADER};
 
 use bytes::Bytes;
 use formwork_http::{Proxies, Roots};

@@ -129,7 +129,7 @@ pub(crate) enum CommandError {
     /// An evaluation had to be stopped at a limit.
     #[error(transparent)]
     Overrun(#[from] Overrun),
-    /// The server cannot be started or stopped, or is too old for the request.
+    /// The server cannot be started or stopped.
     #[error("{0}")]
     Server(String),
     /// An assistant asks for something that only the person may do. The message says how they can.
@@ -276,6 +276,9 @@ impl CommandError {
             Self::Exists { flag, .. } => Some(format!("to overwrite it, pass `{flag}`")),
             Self::Transport(TransportError::Unsendable { .. }) => {
                 Some("an id or name cannot be `.` or `..`, and a token must be one line".to_owned())
+            }
+            Self::Transport(TransportError::OlderServer(_)) => {
+                Some("upgrade the server, and restart it".to_owned())
             }
             Self::Transport(TransportError::Connect { source, .. }) => {
                 Some(connection_hint(source).to_owned())

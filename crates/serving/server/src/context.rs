@@ -55,13 +55,14 @@ pub(crate) async fn surround(request: Request, next: Next) -> Response {
     answered.instrument(span).await
 }
 
-/// Adds the security headers and the request's id to a response.
+/// Adds the security headers, the server's version and the request's id to a response.
 fn add_headers(headers: &mut HeaderMap, id: &str) {
     const FIXED: [(HeaderName, &str); 2] =
         [(header::X_CONTENT_TYPE_OPTIONS, "nosniff"), (header::CACHE_CONTROL, "no-store")];
     for (name, value) in FIXED {
         headers.insert(name, HeaderValue::from_static(value));
     }
+    headers.insert(formwork_api::VERSION_HEADER, HeaderValue::from_static(env!("CARGO_PKG_VERSION")));
     // A page, or a file of an extension, may have policies of its own.
     headers.entry(header::REFERRER_POLICY).or_insert(HeaderValue::from_static("no-referrer"));
     let policy = HeaderValue::from_static("default-src 'none'; frame-ancestors 'none'");

@@ -2,12 +2,13 @@
 
 use crate::common::Home;
 use crate::formae::{apply, bucket, forma, names, project};
-use axum::http::{StatusCode, Uri};
+use axum::http::Method;
 use formwork_plugin::Operation;
 use formwork_plugin_fake_cloud::{Event, FakeCloud};
 use formwork_test_server::RouterServer;
-use serde_json::{Value, json};
-use std::sync::{Arc, Mutex};
+use serde_json::json;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 fn declare(home: &Home, labels: &[&str]) {
     home.write("main.pkl", forma(&labels.iter().map(|label| bucket(label, "size = 1")).collect::<String>()));
@@ -62,48 +63,24 @@ fn a_refused_apply_still_prints_its_plan() {
     assert!(plan.contains("1 to update"), "{refused}");
 }
 
-/// Serves `/commands` as an agent of the first release does: it rejects every query parameter and ignores `--only`.
-/// Returns the server and, for each request that it accepted, whether that was a simulation.
-fn older_agent() -> (RouterServer, Arc<Mutex<Vec<bool>>>) {
-    let accepted = Arc::new(Mutex::new(Vec::new()));
-    let log = Arc::clone(&accepted);
-    let commands = move |uri: Uri, body: String| async move {
-        if let Some(query) = uri.query().filter(|query| !["", "source_project="].contains(query)) {
-            let meta = json!({ "unknownFields": [query.split('=').next()] });
-            let error = json!({ "code": "VALIDATION_FAILED", "message": "Unknown field(s)", "meta": meta });
-            return (StatusCode::BAD_REQUEST, json!({ "error": error }).to_string());
-        }
-        let body: Value = serde_json::from_str(&body).expect("JSON");
-        log.lock().expect("no panic").push(body["simulate"] == true);
-        let plan = json!({ "plan_hash": "0".repeat(64), "changes": [] });
-        (StatusCode::OK, json!({ "changes_required": false, "plan": plan }).to_string())
-    };
-    let requirements = || async {
-        let meta = json!({ "unknownFields": ["approvers"] });
-        let error = json!({ "code": "VALIDATION_FAILED", "message": "Unknown field(s)", "meta": meta });
-        (StatusCode::BAD_REQUEST, json!({ "error": error }).to_string())
-    };
-    let router = axum::Router::new()
-        .route("/api/v1/commands", axum::routing::post(commands))
-        .route("/api/v1/approval-requirements", axum::routing::post(requirements));
-    (RouterServer::start(router), accepted)
-}
-
 #[test]
-fn an_older_agent_applies_but_never_ignores_only() {
+fn an_older_server_is_refused_before_it_gets_a_change() {
     let (mut home, _cloud) = project();
     declare(&home, &["one", "two"]);
-    let (agent, accepted) = older_agent();
-    home.set("FORMWORK_URL", agent.url());
-    let refused = apply(&home, &["--only", "one"]).exits(1).stderr;
-    assert!(refused.contains("too old for `--only`"), "{refused}");
-    for (flag, shown) in [("--exclude=one", "--exclude"), ("--force=one", "--force=LABEL")] {
-        let refused = apply(&home, &[flag]).exits(1).stderr;
-        assert!(refused.contains(&format!("too old for `{shown}`")), "{refused}");
+    let writes = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&writes);
+    let other = move |method: Method| async move {
+        counted.fetch_add(usize::from(method != Method::GET), Ordering::Relaxed);
+        "[]"
+    };
+    let health = axum::routing::get(|| async { r#"{"status": "ok", "version": "0.4.0"}"# });
+    let server = RouterServer::start(axum::Router::new().route("/api/v1/health", health).fallback(other));
+    home.set("FORMWORK_URL", server.url());
+    let expected =
+        format!("Formwork 0.4.0, which is older than this program's {}", env!("CARGO_PKG_VERSION"));
+    for refused in [apply(&home, &["--only", "one"]), home.run(&["review", "require", "--stack", "any"])] {
+        let said = refused.exits(1).stderr;
+        assert!(said.contains(&expected) && said.contains("upgrade the server"), "{said}");
     }
-    let refused = home.run(&["review", "require", "--stack", "any", "--approvers", "2"]).exits(1).stderr;
-    assert!(refused.contains("too old for `--approvers`"), "{refused}");
-    assert_eq!(*accepted.lock().expect("no panic"), [true], "it only simulated");
-    apply(&home, &[]).ok();
-    assert_eq!(*accepted.lock().expect("no panic"), [true, false]);
+    assert_eq!(writes.load(Ordering::Relaxed), 0);
 }

@@ -26,6 +26,8 @@ pub enum SessionError {
         "the local server would use its own `{variable}`, which is `{server}`, and not this shell's `{shell}`"
     )]
     OtherProfile { variable: String, server: String, shell: String },
+    #[error(transparent)]
+    OlderServer(formwork_api::OlderServer),
     #[error("`{}` requires other files of the plugin `{name}` than those of the installed {installed}", lock.display())]
     UnlockedPlugin { lock: PathBuf, name: String, installed: String },
     #[error("`FORMWORK_CONFINEMENT` is `required`, but {reason}")]
@@ -135,6 +137,7 @@ impl SessionError {
                 "to use this shell's, run `formwork server stop`; to use the server's, repeat the command with `{variable}={}`",
                 formwork_rules::shell_word(server)
             )),
+            Self::OlderServer(_) => Some("run `formwork server stop`, and start it again if you need it".to_owned()),
             Self::Busy { .. } => {
                 Some("find the process with `formwork server status`, then stop it or wait for it".to_owned())
             }

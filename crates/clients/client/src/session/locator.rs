@@ -8,7 +8,7 @@ use super::lock::{current, open_console, profiles};
 use super::need::Need;
 use crate::context::Context;
 use crate::error::SessionError;
-use formwork_api::{Client, Endpoint, Locate, Located, TransportError};
+use formwork_api::{Client, Endpoint, Locate, Located, OlderServer, TransportError};
 use formwork_config::Settings;
 use formwork_core_model::Secret;
 use std::sync::Arc;
@@ -112,8 +112,8 @@ impl LocalServer {
         Err(SessionError::Busy { path: self.settings.data_dir.path().to_owned() })
     }
 
-    /// A client of the data directory's agent, if there is one. The command of an older version listens on the same
-    /// socket, and is ignored. So is a console, whose plugins have its own variables (INV-34), unless its link is wanted.
+    /// A client of the data directory's agent, if there is one. A console is ignored unless its link is wanted, since its
+    /// plugins have its own variables (INV-34).
     async fn agent(&self) -> Result<Option<Client>, SessionError> {
         let path = self.settings.data_dir.agent_lock();
         let mut holder = current(&path).map_err(|source| SessionError::Lock { path, source })?;
@@ -121,9 +121,8 @@ impl LocalServer {
             holder = open_console(&self.settings)?;
         }
         let socket = self.settings.data_dir.agent_socket();
-        if holder.is_none_or(|holder| !holder.resident) || !socket.exists() {
-            return Ok(None);
-        }
+        let Some(agent) = holder.filter(|holder| holder.resident && socket.exists()) else { return Ok(None) };
+        OlderServer::check(&agent.version).map_err(SessionError::OlderServer)?;
         // An agent takes the lock before it listens, so only a successful connection shows that it is ready.
         let connection = tokio::time::timeout(CONNECT_TIMEOUT, UnixStream::connect(&socket)).await;
         if !connection.is_ok_and(|connected| connected.is_ok()) {

@@ -286,6 +286,8 @@ async fn health_says_only_that_it_is_there() {
     let reply = world.get("/health").await;
     assert_eq!(reply.status, 200);
     assert_eq!(reply.body, json!({ "status": "ok", "version": env!("CARGO_PKG_VERSION") }));
+    let refused = world.get("/projects").await;
+    assert_eq!(refused.headers[formwork_api::VERSION_HEADER], env!("CARGO_PKG_VERSION"));
 }
 
 #[tokio::test]
