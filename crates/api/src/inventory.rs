@@ -56,8 +56,7 @@ pub const PROVIDERS_HEADER: &str = "formwork-providers";
 pub const EPHEMERAL_HEADER: &str = "formwork-ephemeral";
 
 /// The header that limits a request to the stacks and formations of one environment, as a query:
-/// `project=shop&environment=dev`. Its optional `named` is a stack that the user has named, or an address in one. An older
-/// server ignores the header.
+/// `project=shop&environment=dev`. Its optional `named` is a stack that the user has named, or an address in one.
 pub const ENVIRONMENT_HEADER: &str = "formwork-environment";
 
 /// A version of a provider that stacks or formations use.

@@ -15,7 +15,7 @@ pub enum TraceContentMode {
     None,
 }
 
-/// A project. An older server omits its settings, which then have their defaults.
+/// A project.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Project {
     /// Public id (`proj_…`).

@@ -137,7 +137,7 @@ pub struct Review {
     /// The approvals that count, oldest first.
     #[serde(default)]
     pub approvals: Vec<ReviewApproval>,
-    /// The number of people who must approve it. It is `pending` until they have. Release 0.2.0 needs one, and omits this.
+    /// The number of people who must approve it. It is `pending` until they have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approvals_required: Option<u32>,
     /// Who rejected it, or gave the last approval that it needed.

@@ -197,24 +197,21 @@ impl Client {
         self
     }
 
-    /// The same client, whose plans and operations make at most this many calls to plugins at once. An older server rejects
-    /// such a request.
+    /// The same client, whose plans and operations make at most this many calls to plugins at once.
     #[must_use]
     pub fn with_parallelism(mut self, calls: Option<std::num::NonZeroU16>) -> Self {
         self.parallelism = calls;
         self
     }
 
-    /// The same client, whose operations skip the approvals that they need, for this reason. An older server rejects such
-    /// a request.
+    /// The same client, whose operations skip the approvals that they need, for this reason.
     #[must_use]
     pub fn with_emergency(mut self, reason: Option<&str>) -> Self {
         self.emergency = reason.map(str::to_owned);
         self
     }
 
-    /// The same client, whose requests are for the project with this name or id unless they name another. An older server
-    /// rejects them.
+    /// The same client, whose requests are for the project with this name or id unless they name another.
     #[must_use]
     pub fn with_default_project(mut self, project: Option<&str>) -> Self {
         self.default_project = project.map(str::to_owned);

@@ -16,7 +16,7 @@ pub trait ObservedRequest: Send {
     /// The value of [`PROGRESS_HEADER`](crate::PROGRESS_HEADER), which is also the id for [`Client::get_progress`].
     fn id(&self) -> &str;
 
-    /// Receives the final record, whatever the response's status. An older server sends none.
+    /// Receives the final record, whatever the response's status.
     fn answered(&mut self, progress: RequestProgress);
 }
 

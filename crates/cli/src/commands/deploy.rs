@@ -152,8 +152,7 @@ fn unknown_error() -> ErrorDetail {
 }
 
 /// The template and parameter flags for a suggested retry. They must be given again, because secret parameters are
-/// never stored, the template may have been corrected since, and an older server would deploy the template from before
-/// a failed update.
+/// never stored, and the template may have been corrected since.
 fn retry_flags(template: &TemplateArgs, parameters: &ParameterArgs) -> String {
     let mut flags = match template.file() {
         Some(file) if file.as_os_str() != "-" => {

@@ -30,28 +30,11 @@ pub(super) async fn limit(session: &mut Session, command: &mut Command) -> Resul
     let Some(client) = session.client_in_environment() else { return Ok(()) };
     let Command::Static(command) = command else { return Ok(()) };
     match limit_of(command) {
-        EnvironmentLimit::Requests(named) => limit_requests(session, named).await,
+        EnvironmentLimit::Requests(named) => session.limit_to_environment(named),
         EnvironmentLimit::Plan => complete_names(session, &client, command).await?,
         EnvironmentLimit::None => {}
     }
     Ok(())
-}
-
-/// Makes the session's requests cover only the environment's stacks, and warns if the server cannot do that.
-pub(super) async fn limit_requests(session: &mut Session, named: Option<&str>) {
-    let Some(client) = session.client_in_environment() else { return };
-    session.limit_to_environment(named);
-    if session.is_embedded() {
-        return;
-    }
-    // An older server ignores the filter, and so lists the stacks of other environments.
-    let stacks: Vec<StackOutputs> = list(&client, "/outputs", None).await;
-    if stacks.iter().any(|stack| other_environment(stack).is_some()) {
-        notice::warn(
-            "the server is too old to select by environment, so this command also covers the stacks of other \
-             environments; upgrade and restart it",
-        );
-    }
 }
 
 /// The stack's environment, if the stack belongs to this project but not to the selected environment.

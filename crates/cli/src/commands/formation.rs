@@ -93,7 +93,7 @@ pub(crate) fn path(formation: &FormationId) -> String {
     format!("/formations/{}", Client::segment(formation.get()))
 }
 
-/// The query of `--take-over`. It is empty without the flag, since an older server would reject it.
+/// The query of `--take-over`.
 pub(super) fn take_over_query(take_over: bool) -> &'static [(&'static str, &'static str)] {
     if take_over { &[("take_over", "true")] } else { &[] }
 }

@@ -57,16 +57,7 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
     ];
     let filters: Vec<_> = filters.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
     let list = &arguments.list;
-    let mut found = match (search(session, list, &filters).await, filters.as_slice()) {
-        // An older server finds a stack only by a query.
-        (Err(CommandError::Refused { error, .. }), [("stack", name)])
-            if error.body.known_meta().unknown_fields.is_some() =>
-        {
-            let query = super::stacks::query(name, list.query.as_deref())?;
-            search(session, &crate::args::CommandList { query: Some(query), ..list.clone() }, &[]).await?
-        }
-        (found, _) => found?,
-    };
+    let mut found = search(session, list, &filters).await?;
     if list.output_layout == Layout::Detailed {
         fetch_details(session, &mut found).await?;
     }

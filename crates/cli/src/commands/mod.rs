@@ -182,7 +182,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
                     session.leave().await;
                     return Err(error);
                 }
-                let outcome = Box::pin(dispatch(&session, command)).await.map_err(rules::explain_old_server);
+                let outcome = Box::pin(dispatch(&session, command)).await;
                 let was_canceled = session.leave().await;
                 outcome.map(|exit| if was_canceled { Exit::Interrupted } else { exit })
             }

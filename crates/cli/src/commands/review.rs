@@ -34,7 +34,7 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
             query.extend(status.as_deref().map(|status| ("status", status)));
             query.extend(stack.as_deref().map(|stack| ("stack", stack)));
             query.extend(source.as_deref().map(|source| (SOURCE, source)));
-            let found = get(session, "/reviews", &query).await.map_err(explain_old_server)?;
+            let found = get(session, "/reviews", &query).await?;
             if let Some(stack) = stack
                 && found["total"] == 0
             {
@@ -86,34 +86,8 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
             require(session, scope, &body).await?;
         }
         args::Review::Lift { stack, allow_self, approvers, covers, allow_own_updates, scope, .. } => {
-            // Release 0.2.0 would ignore either flag, and lift the whole requirement.
-            if approvers.is_some()
-                && stored_requirement(session, scope, stack.get())
-                    .await?
-                    .is_some_and(|stored| stored.approvers.is_none())
-            {
-                return Err(CommandError::Argument(
-                    "the server is too old for `--approvers`, and needs one approver. Nothing was submitted"
-                        .to_owned(),
-                ));
-            }
-            if covers.is_some()
-                && stored_requirement(session, scope, stack.get())
-                    .await?
-                    .is_some_and(|stored| stored.covers.is_none())
-            {
-                return Err(CommandError::Argument(
-                    "the server is too old for `--covers`. Nothing was submitted".to_owned(),
-                ));
-            }
             let mut lift = requirement(scope, stack.get(), *allow_self, *approvers, covers.as_deref());
             if *allow_own_updates {
-                let stored = stored_requirement(session, scope, stack.get()).await?;
-                if stored.is_some_and(|stored| stored.allow_own_updates.is_none()) {
-                    return Err(CommandError::Argument(
-                        "the server is too old for `--allow-own-updates`. Nothing was submitted".to_owned(),
-                    ));
-                }
                 lift["allow_own_updates"] = true.into();
             }
             let query = session.in_environment(&[]);
@@ -123,7 +97,7 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
     Ok(Exit::Done)
 }
 
-/// The body of a requirement. It has `approvers` and `covers` only if they are given, since release 0.2.0 rejects them.
+/// The body of a requirement. Without `approvers` or `covers`, the stored value stays.
 fn requirement(
     scope: &StateScope,
     stack: &str,
@@ -155,9 +129,8 @@ async fn stored_requirement(
 async fn require(session: &Session, scope: &StateScope, body: &Value) -> Result<(), CommandError> {
     let client = session.client().clone().with_timeout(None);
     let answer = client.request(HttpMethod::Post, REQUIREMENTS, &[], Some(body)).await;
-    if let Some(warning) = answer
-        .map_err(|error| explain_old_server(super::answer::request_error(error, &Arc::default())))?
-        .warning
+    if let Some(warning) =
+        answer.map_err(|error| super::answer::request_error(error, &Arc::default()))?.warning
     {
         crate::ui::notice::warn(&warning);
     }
@@ -166,27 +139,22 @@ async fn require(session: &Session, scope: &StateScope, body: &Value) -> Result<
     let mut document =
         requirement(scope, &stored.stack, stored.allow_self, stored.approvers, stored.covers.as_deref());
     let name = lines(&shell_word(&stored.stack));
-    // An older server has no choice of coverage, and cannot name the stacks.
-    let extent = match stored.covers.as_deref() {
-        None => String::new(),
-        Some("objects") => {
-            "So do changes to its objects, and inside them, from other stacks. To guard its whole account, \
-                            cluster or server, add `--covers place`.\n"
-                .to_owned()
-        }
-        Some(_) => format!(
+    let extent = if stored.covers.as_deref() == Some("objects") {
+        "So do changes to its objects, and inside them, from other stacks. To guard its whole account, cluster or server, \
+         add `--covers place`.\n"
+            .to_owned()
+    } else {
+        format!(
             "So do other stacks' changes in its account, cluster, server or directory. To guard only its own objects and \
              their contents, run `{} review lift --stack {name} --covers objects`.\n",
             hint::program()
-        ),
+        )
     };
-    if stored.covers.is_some() {
-        // The requirement is stored, so the command has succeeded in any case.
-        match report_restricted(session, scope, &stored.stack).await {
-            Ok(names) => document["restricts"] = names.into(),
-            Err(error) => {
-                crate::ui::notice::warn(&format!("cannot tell which other stacks this restricts: {error}"));
-            }
+    // The requirement is stored, so the command has succeeded in any case.
+    match report_restricted(session, scope, &stored.stack).await {
+        Ok(names) => document["restricts"] = names.into(),
+        Err(error) => {
+            crate::ui::notice::warn(&format!("cannot tell which other stacks this restricts: {error}"))
         }
     }
     print_output(&scope.output, &document, || {
@@ -244,8 +212,7 @@ pub(super) async fn send(
     query: &[(&str, &str)],
     sources: &Arc<SourceMap>,
 ) -> Result<Value, CommandError> {
-    let mut response =
-        post_review(session, body.clone(), query, sources).await.map_err(explain_old_server)?;
+    let mut response = post_review(session, body.clone(), query, sources).await?;
     let review: Review = decode(&response)?;
     let server = session.address().filter(|address| address.starts_with("http"));
     let url =
@@ -271,24 +238,6 @@ async fn post_review(
     super::answer::response_body(answer, sources)
 }
 
-/// Whether a server has refused a request because it does not know this field.
-pub(super) fn is_unknown_field(error: &CommandError, field: &str) -> bool {
-    let CommandError::Refused { error, .. } = error else { return false };
-    error.body.known_meta().unknown_fields.is_some_and(|fields| fields.iter().any(|name| name == field))
-}
-
-/// Turns a server's rejection of an unknown field into advice to upgrade it. Other errors stay as they are.
-fn explain_old_server(error: CommandError) -> CommandError {
-    for (field, flag) in [(SOURCE, "--review-source"), ("approvers", "--approvers"), ("covers", "--covers")] {
-        if is_unknown_field(&error, field) {
-            return CommandError::Server(format!(
-                "the server is too old for `{flag}`; upgrade and restart it"
-            ));
-        }
-    }
-    error
-}
-
 /// Outdates the earlier reviews of a source whose plan has no changes.
 pub(super) async fn submit_unchanged(
     session: &Session,
@@ -297,12 +246,8 @@ pub(super) async fn submit_unchanged(
     sources: &Arc<SourceMap>,
 ) -> Result<(), CommandError> {
     body[UNCHANGED] = true.into();
-    match post_review(session, body, query, sources).await {
-        Ok(response) => report_superseded(&decode::<SupersededReviews>(&response)?.supersedes),
-        // An older server never outdates a review by a later submission, so there is nothing to tell it.
-        Err(error) if is_unknown_field(&error, UNCHANGED) && session.review_source().is_none() => {}
-        Err(error) => return Err(explain_old_server(error)),
-    }
+    let response = post_review(session, body, query, sources).await?;
+    report_superseded(&decode::<SupersededReviews>(&response)?.supersedes);
     Ok(())
 }
 
@@ -437,13 +382,6 @@ async fn check_approved(
     match post_apply(session, id, decisions, &[("simulate", "true")]).await {
         Ok(_) => {
             say(format_args!("review apply: the review is approved, and its plan can be applied"));
-            Ok(Exit::Done)
-        }
-        Err(CommandError::Refused { error, .. }) if error.body.known_meta().unknown_fields.is_some() => {
-            crate::ui::notice::warn(
-                "the review is approved, but the server is too old to check your permissions, the rules and the live \
-                 objects in a dry run",
-            );
             Ok(Exit::Done)
         }
         // Not returned, because the review is the command's one document on stdout.

@@ -58,29 +58,6 @@ fn with_warnings(file: Option<&Path>) -> Result<BTreeMap<String, String>, Comman
     Ok(found.rules)
 }
 
-/// Turns a server's rejection of a newer option, such as rules or `--parallelism`, into advice to upgrade it.
-pub(super) fn explain_old_server(error: CommandError) -> CommandError {
-    let (CommandError::Api { error: refused, .. } | CommandError::Refused { error: refused, .. }) = &error
-    else {
-        return error;
-    };
-    let unknown = refused.body.known_meta().unknown_fields.unwrap_or_default();
-    let lacks = if unknown.iter().any(|name| name == PROJECT_RULES) {
-        "to check the project's rules"
-    } else if unknown.iter().any(|name| name == formwork_api::PARALLELISM) {
-        "for `--parallelism`"
-    } else if unknown.iter().any(|name| name == formwork_api::EMERGENCY) {
-        "for `--emergency`"
-    } else if unknown.iter().any(|name| name == formwork_api::DEFAULT_PROJECT) {
-        "for `tenant` in formwork.json"
-    } else if unknown.iter().any(|name| name == "on_failure") {
-        "for `--on-failure restore`"
-    } else {
-        return error;
-    };
-    CommandError::Server(format!("the server is too old {lacks}; upgrade and restart it"))
-}
-
 pub(super) async fn run(session: &Session, command: &Rules) -> Result<Exit, CommandError> {
     let scope = command.scope();
     match command {

@@ -1,5 +1,4 @@
-//! Chooses the exit code of a command that could not read everything that it checks. It uses only members that every
-//! server sends, so it works with an older one too.
+//! Chooses the exit code of a command that could not read everything that it checks.
 
 use crate::error::CommandError;
 use crate::exit::Exit;

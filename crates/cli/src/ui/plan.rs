@@ -248,7 +248,7 @@ impl Change<'_> {
         text
     }
 
-    /// The properties that it sets. An older server sends only `diff`, and so does a create without placeholders.
+    /// The properties that it sets. A create without placeholders has only `diff`.
     fn properties(&self) -> Vec<PropertyChange> {
         if let Some(properties) = &self.0.details.properties {
             return properties.iter().map(partial_text::merged).collect();

@@ -116,8 +116,6 @@ pub(super) async fn of_stack(
     if source.is_some() {
         let client = session.client().clone().with_timeout(None);
         match client.request(HttpMethod::Post, &path, &[], source).await {
-            // An older server lacks the route. The other one also reports a missing stack.
-            Err(ClientError::Api(error)) if matches!(error.status, 404 | 405) => {}
             Err(ClientError::Api(error)) if error.status == 403 => {
                 let report = fetch(session, arguments, &path).await?;
                 warn(&format!(

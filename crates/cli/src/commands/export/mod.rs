@@ -70,12 +70,7 @@ async fn fetch(session: &Session, arguments: &ExportTerraform) -> Result<Terrafo
     query.extend(project.map(|id| ("project_id", id)));
     let answer =
         send_request(session, HttpMethod::Get, "/export/terraform", &query, None, &Arc::default()).await;
-    // A 404 means that either the stack or the route does not exist.
     if matches!(&answer, Err(CommandError::Refused { error, .. }) if error.status == 404) {
-        if super::stacks::exists(session, &arguments.stack, project).await? {
-            let message = "the server is too old to export a stack. Upgrade it";
-            return Err(CommandError::Unavailable(message.to_owned()));
-        }
         note_unknown(session, &arguments.stack, project).await;
     }
     Ok(decode(&answer?)?)

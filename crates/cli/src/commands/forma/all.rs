@@ -306,15 +306,7 @@ async fn plan_outputs(
     #[cfg(feature = "terraform")]
     super::sent_code::send(session, &forma, arguments.project_id.as_deref()).await?;
     let body = json!(FormaCommand { plan_out: false, ..apply_request(arguments, &forma) });
-    let response = send_request(session, HttpMethod::Post, "/commands", query, Some(&body), &drawn).await;
-    response.map_err(explain_old_server)
-}
-
-/// Explains the rejection by a server that cannot plan outputs. Other errors stay as they are.
-fn explain_old_server(error: CommandError) -> CommandError {
-    let CommandError::Refused { error: refusal, .. } = &error else { return error };
-    let unknown = refusal.body.known_meta().unknown_fields.unwrap_or_default();
-    if unknown.iter().any(|name| name == all::OUTPUTS_QUERY.0) { selection::too_old("--all") } else { error }
+    send_request(session, HttpMethod::Post, "/commands", query, Some(&body), &drawn).await
 }
 
 /// The flags of a selection that name no resource.

@@ -1,4 +1,4 @@
-//! `--refresh`: its default, how it is sent, and what happens with a server that does not know it.
+//! `--refresh`: its default, and how it is sent.
 
 use crate::args::FormaApply;
 use crate::context::context;
@@ -60,7 +60,7 @@ impl RefreshOption {
         Self { forced, ..self }
     }
 
-    pub(super) fn reads_all(&self) -> bool {
+    fn reads_all(&self) -> bool {
         self.mode.get() == Refresh::All
     }
 
@@ -78,7 +78,7 @@ impl RefreshOption {
         self.mode.set(Refresh::All);
     }
 
-    /// The query parameters. There are none for `all`, so that every server accepts the request.
+    /// The query parameters. There are none for `all`, which is the default.
     pub(super) fn query(&self) -> Vec<(&str, &str)> {
         let mut query = Vec::new();
         if !self.reads_all() {
@@ -88,19 +88,5 @@ impl RefreshOption {
             }
         }
         query
-    }
-
-    /// If the error says that the server does not know `--refresh`, switches to reading everything and returns true.
-    pub(super) fn falls_back(&self, error: &CommandError) -> bool {
-        let CommandError::Refused { error, .. } = error else { return false };
-        let unknown = error.body.known_meta().unknown_fields.unwrap_or_default();
-        if self.reads_all() || unknown.iter().all(|name| name != PARAMETER) {
-            return false;
-        }
-        let mode = self.mode.replace(Refresh::All).name();
-        crate::ui::notice::warn(&format!(
-            "the server is too old for `--refresh {mode}`, so it reads every resource; upgrade and restart it"
-        ));
-        true
     }
 }

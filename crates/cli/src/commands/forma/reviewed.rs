@@ -14,7 +14,7 @@ use formwork_core_model::SourceMap;
 use serde_json::json;
 use std::sync::Arc;
 
-/// The query parameter that asks for the comparison. A server that would ignore the body rejects it.
+/// The query parameter that asks for the comparison.
 const COMPARE: &str = "compare";
 
 impl PlanWorkflow<'_> {
@@ -65,7 +65,7 @@ impl PlanWorkflow<'_> {
         if response.as_ref().is_err_and(|error| self.options.source.finds_moved(error)) {
             response = lock_wait::retry(session, lock_wait::NEVER, send).await;
         }
-        let response = response.map_err(explain_old_server)?;
+        let response = response?;
         if !self.simulate {
             return review::follow_applied(session, id, &response).await;
         }
@@ -75,13 +75,4 @@ impl PlanWorkflow<'_> {
         })?;
         Ok(Exit::Changes)
     }
-}
-
-/// Turns a server's rejection of the `compare` parameter into advice to upgrade it. Other errors stay as they are.
-fn explain_old_server(failure: CommandError) -> CommandError {
-    if review::is_unknown_field(&failure, COMPARE) {
-        let message = "the server is too old for `--review`, so nothing was applied; upgrade and restart it";
-        return CommandError::Server(message.to_owned());
-    }
-    failure
 }

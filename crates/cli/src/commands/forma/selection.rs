@@ -1,25 +1,14 @@
-//! The flags that select resources, such as `--only` and `--force=LABEL`: sends them, repeats them in hints, and
-//! explains their rejection by a server that is too old.
+//! The flags that select resources, such as `--only` and `--force=LABEL`: sends them, and repeats them in hints.
 
 use crate::args::FormaApply;
 use crate::context::context;
 use crate::error::CommandError;
 use crate::ui::text::{lines, shell_word};
 use formwork_api::view::FormaResult;
-use formwork_api::{ApiError, ErrorDetail, FormaCommand, KnownRefusal};
+use formwork_api::{ApiError, ErrorDetail, FormaCommand};
 use formwork_client::project::Project;
 use formwork_forma::Selection;
 use std::sync::Arc;
-
-/// The members of a selection that no released server knows, each with its flag.
-const NEW_MEMBERS: [(&str, &str); 6] = [
-    ("DeleteFirst", "--delete-first"),
-    ("Destroy", "destroy --only"),
-    ("Exclude", "--exclude"),
-    ("Force", "--force=LABEL"),
-    ("KeepDrift", "--on-drift keep"),
-    ("UpdateAdopted", "--update-adopted"),
-];
 
 /// The path of the warning with which the server accepts a plan's drift without a plain `--force`.
 pub(super) const FORCED: &str = "Force";
@@ -116,7 +105,7 @@ pub(super) fn drift_error(message: String) -> CommandError {
 
 /// Whether the user has forced every overwrite of this plan: with a plain `--force`, or by naming resources.
 pub(super) fn is_forced(request: &FormaCommand, planned: &FormaResult) -> bool {
-    let names_some = new_flags(request).any(|(member, _)| member == "Force");
+    let names_some = request.forma.as_ref().is_some_and(|forma| forma["Selection"].get("Force").is_some());
     request.force || names_some && planned.plan.warnings.iter().any(|warning| warning.path == FORCED)
 }
 
@@ -133,62 +122,5 @@ pub(super) fn reject_label_as_file(arguments: &FormaApply) -> Result<(), Command
             )))
         }
         _ => Ok(()),
-    }
-}
-
-/// The flags in a request that no released server knows, each with its member.
-pub(super) fn new_flags(request: &FormaCommand) -> impl Iterator<Item = (&'static str, &'static str)> {
-    let is_sent =
-        |member: &str| request.forma.as_ref().is_some_and(|forma| forma["Selection"].get(member).is_some());
-    NEW_MEMBERS.into_iter().filter(move |(member, _)| is_sent(member))
-}
-
-/// Explains a server's rejection of the same flags in an edit of the state, such as a rollback.
-pub(super) fn explain_old_server_of_edit(error: CommandError) -> CommandError {
-    let CommandError::Refused { error: refusal, .. } = &error else { return error };
-    let flag = refusal.body.known_meta().unknown_fields.as_deref().and_then(flag_of_edit);
-    flag.map_or(error, too_old)
-}
-
-/// The flag that has set one of the fields which a server does not know.
-fn flag_of_edit(unknown: &[String]) -> Option<&'static str> {
-    unknown.iter().find_map(|field| match field.as_str() {
-        "keep_drift" => Some("--on-drift keep"),
-        "force_resources" => Some("--force=LABEL"),
-        _ => None,
-    })
-}
-
-pub(super) fn too_old(flag: &str) -> CommandError {
-    CommandError::Server(format!("the server is too old for `{flag}`; upgrade and restart it"))
-}
-
-/// Explains a server's rejection of one of the [new flags](new_flags). Other errors stay as they are.
-pub(super) fn explain_old_server(request: &FormaCommand, error: CommandError) -> CommandError {
-    let CommandError::Refused { error: refusal, .. } = &error else { return error };
-    let is_unknown = |member: &str| {
-        refusal.body.known_meta().unknown_fields.is_some()
-            || KnownRefusal::of(&refusal.body.message) == Some(KnownRefusal::UnknownMember(member))
-    };
-    match new_flags(request).find(|(member, _)| is_unknown(member)) {
-        Some((_, flag)) => too_old(flag),
-        None => error,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_new_field_of_a_rollback_is_blamed_on_its_flag() {
-        let mut body = formwork_api::Rollback::default();
-        let flag = |body: &formwork_api::Rollback| {
-            let sent = serde_json::json!(body);
-            flag_of_edit(&sent.as_object().expect("an object").keys().cloned().collect::<Vec<_>>())
-        };
-        assert_eq!(flag(&body), None);
-        body.keep_drift = true;
-        assert_eq!(flag(&body), Some("--on-drift keep"));
     }
 }

@@ -25,8 +25,6 @@ pub(crate) async fn send(
         let mut query = vec![("target", target)];
         query.extend(project_id.map(|id| ("project_id", id)));
         let answer = match client.request(HttpMethod::Get, &path, &query, None).await {
-            // An older server lacks the route.
-            Err(ClientError::Api(error)) if error.status == 404 => return Ok(()),
             // The plan may leave this call out. Otherwise it is refused for the same reason.
             Err(ClientError::Api(error)) if error.status == 403 => continue,
             answer => answer?,

@@ -33,15 +33,7 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
                 entries(session, project, Some(&formation.id), None).await?
             } else {
                 let mut entries =
-                    match fetch(session, [("project_id", project), ("stack", stack.as_deref())]).await {
-                        // An older server lists only all stacks.
-                        Err(CommandError::Refused { error, .. })
-                            if error.body.known_meta().unknown_fields.is_some() =>
-                        {
-                            entries(session, project, None, None).await?
-                        }
-                        found => found?,
-                    };
+                    fetch(session, [("project_id", project), ("stack", stack.as_deref())]).await?;
                 // Machine output includes the resources of formations (deployed templates) only with `--formations`.
                 if *formations || scope.output.output_consumer == Consumer::Human {
                     let all = of_formations(session, project, stack.as_deref()).await?;
@@ -95,9 +87,7 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
             body.project_id.clone_from(&scope.project_id);
             body.may_name_call = may_name_call(destination);
             let question = "Move this resource in the state?";
-            return edit_state(session, StateEdit::Move(body), "state mv", question, approval, scope)
-                .await
-                .map_err(explain_old_server);
+            return edit_state(session, StateEdit::Move(body), "state mv", question, approval, scope).await;
         }
         State::Rm { resources, approval, .. } => {
             let mut body = StateCommand::default();
@@ -116,26 +106,6 @@ fn may_name_call(destination: &str) -> bool {
     let without_target = destination.rsplit_once('@').map(|(rest, _)| rest);
     let mut splits = std::iter::once(destination).chain(without_target).flat_map(ObjectAddress::splits);
     splits.any(|(call, address)| address.is_plausible() && !call.contains("::"))
-}
-
-/// Turns a server's rejection of `may_name_call` into advice to upgrade it. Other errors stay as they are.
-fn explain_old_server(error: CommandError) -> CommandError {
-    let CommandError::Refused { error: refusal, .. } = &error else { return error };
-    if refusal
-        .body
-        .known_meta()
-        .unknown_fields
-        .unwrap_or_default()
-        .iter()
-        .any(|field| field == "may_name_call")
-    {
-        return CommandError::Server(
-            "the server is too old to move an object into a module call; upgrade and restart it. If the destination is a \
-             label, write it as `STACK/TYPE/LABEL`"
-                .to_owned(),
-        );
-    }
-    error
 }
 
 /// Finds the formation that has the resource `address`, and returns its id and the resource's label. `None` if no

@@ -13,7 +13,7 @@ use crate::commands::deploy::unknown_outcomes;
 
 use crate::commands::formation_name::{self, StoredFormation};
 use crate::commands::request::{Body, required_template};
-use crate::commands::{review, rules, template_values};
+use crate::commands::template_values;
 use crate::context::context;
 use crate::error::{CommandError, SourceText};
 use crate::exit::Exit;
@@ -36,7 +36,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 const NO_WAIT: (&str, &str) = ("wait", "false");
-const OBSERVE: (&str, &str) = ("observe", "true");
 
 /// A change to a formation.
 pub(super) struct FormationChange {
@@ -284,22 +283,9 @@ impl FormationChange {
         // Sends the plan request with the query parameter `flag` set to true.
         let post = async |flag: &str, body: Value| {
             let mut query = session.in_environment(&[(flag, "true")]);
-            let required = query.len();
             query.extend(options.query());
             query.extend(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));
-            let path = "/formations/plan";
-            match send_request(session, HttpMethod::Post, path, &query, Some(&body), sources).await {
-                // An older server takes decisions only with the deploy.
-                Err(CommandError::Refused { error, .. })
-                    if outcomes.is_some()
-                        && options.refresh.reads_all()
-                        && error.body.known_meta().unknown_fields.is_some() =>
-                {
-                    send_request(session, HttpMethod::Post, path, &query[..required], Some(&body), sources)
-                        .await
-                }
-                answer => answer,
-            }
+            send_request(session, HttpMethod::Post, "/formations/plan", &query, Some(&body), sources).await
         };
         match &self.action {
             Action::Delete(id, declared) => {
@@ -468,24 +454,8 @@ async fn check_saved(
     saved: &SavedPlan,
     sources: &Arc<SourceMap>,
 ) -> Result<Value, CommandError> {
-    let path = saved.path();
-    let body = json!({ "name": saved.name });
-    match send_request(session, HttpMethod::Post, &format!("{path}/check"), &[], Some(&body), sources).await {
-        // An older server lacks the route. If it is the plan that is missing, the next request says so too.
-        Err(CommandError::Refused { error, .. }) if error.status == 404 => {}
-        checked => return checked,
-    }
-    let stored = match send_request(session, HttpMethod::Get, &path, &[OBSERVE], None, sources).await {
-        // A still older one cannot read the plan's objects.
-        Err(error) if review::is_unknown_field(&error, OBSERVE.0) => {
-            send_request(session, HttpMethod::Get, &path, &[], None, sources).await?
-        }
-        stored => stored?,
-    };
-    if rules::of_project(None).is_ok_and(|found| !found.is_empty()) {
-        crate::ui::notice::warn("the server is too old to check the project's rules before the apply");
-    }
-    Ok(stored)
+    let path = format!("{}/check", saved.path());
+    send_request(session, HttpMethod::Post, &path, &[], Some(&json!({ "name": saved.name })), sources).await
 }
 
 /// Reads a template from a file, or from standard input for `-`.

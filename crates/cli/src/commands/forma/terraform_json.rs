@@ -4,6 +4,7 @@ use crate::args::{Command, Static};
 use crate::error::CommandError;
 use crate::ui::text::lines;
 use crate::ui::{notice, say};
+use formwork_api::TransportError;
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
@@ -31,8 +32,8 @@ pub(in crate::commands) fn remove_earlier(command: &Command) -> Result<(), Comma
 
 /// Moves the document from a response to a file, and says what it leaves out.
 pub(super) fn write(path: &Path, response: &mut Value) -> Result<(), CommandError> {
-    let document =
-        response.as_object_mut().and_then(|members| members.shift_remove(PARAMETER)).ok_or_else(too_old)?;
+    let document = response.as_object_mut().and_then(|members| members.shift_remove(PARAMETER));
+    let document = document.ok_or(TransportError::Unexpected { status: 200, source: None })?;
     // Tools quote the lines of a finding, which one long line would make useless.
     formwork_files::overwrite(path, format!("{document:#}\n").as_bytes())
         .map_err(|source| CommandError::Write { path: path.to_owned(), source })?;
@@ -44,15 +45,4 @@ pub(super) fn write(path: &Path, response: &mut Value) -> Result<(), CommandErro
         "plan: wrote {file} in Terraform's format; its member `formwork` lists the withheld secrets and the missing parts"
     ));
     Ok(())
-}
-
-/// Explains the refusal of a server that does not know the parameter.
-pub(super) fn explain_old_server(error: CommandError) -> CommandError {
-    let CommandError::Refused { error: refusal, .. } = &error else { return error };
-    let unknown = refusal.body.known_meta().unknown_fields.unwrap_or_default();
-    if unknown.iter().any(|name| name == PARAMETER) { too_old() } else { error }
-}
-
-fn too_old() -> CommandError {
-    CommandError::Server("the server is too old for `--terraform-json`; upgrade and restart it".to_owned())
 }

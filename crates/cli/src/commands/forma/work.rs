@@ -26,7 +26,7 @@ use crate::ui::progress::NextStep;
 use crate::ui::prompt::{answers_yes, is_attended};
 use crate::ui::{declared_values, error, inventory as shown, plan, plan_report, plan_stacks, say};
 use formwork_api::view::{FormaResult, decode};
-use formwork_api::{ErrorDetail, FormaCommand, Operation, ShownAction};
+use formwork_api::{ErrorDetail, FormaCommand, Operation, ShownAction, TransportError};
 
 use formwork_core_model::{ErrorCode, OperationStatus, Severity, SourceMap, WireCode};
 use serde_json::Value;
@@ -172,7 +172,6 @@ impl PlanWorkflow<'_> {
         report: &mut ApplyReport,
     ) -> Result<Exit, CommandError> {
         if let (Some(forma), Some(file)) = (&mut request.forma, &self.options.source.file) {
-            // Sent inside the forma, where an older server ignores it.
             forma["SourceFile"] = file.as_str().into();
         }
         if let Some(supervision) = session.supervision() {
@@ -186,11 +185,8 @@ impl PlanWorkflow<'_> {
         };
         let parked = parked.as_ref();
         // With no question to ask, one request can both plan and start.
-        if self.yes
-            && !self.simulate
-            && !matches!(self.route, Route::Formation(_))
-            && let Some(started) = self.plan_and_start(session, &mut request, parked, &sources).await?
-        {
+        if self.yes && !self.simulate && !matches!(self.route, Route::Formation(_)) {
+            let started = self.plan_and_start(session, &mut request, parked, &sources).await?;
             return self.finish(session, &request, started, report).await;
         }
         // Request the plan and show it.
@@ -205,7 +201,6 @@ impl PlanWorkflow<'_> {
                 .warnings
                 .retain(|warning| warning.precise_code() != Some(ErrorCode::NeedsApproval.as_str()));
         }
-        check_only_is_supported(&request, &planned)?;
         self.reject_empty(&planned)?;
         let changed = self.show(&request, &planned, &sources)?;
         // Unless forced, reject a plan for which live objects could not be read. A rollback has its `--force` in its
@@ -479,15 +474,13 @@ impl PlanWorkflow<'_> {
     }
 
     /// Plans and starts with one request, so that each object is read once, and shows the plan that was started.
-    ///
-    /// Returns `None` if the server is too old for the request, in which case it has changed nothing.
     async fn plan_and_start(
         &self,
         session: &Session,
         request: &mut FormaCommand,
         parked: Option<&Parked>,
         sources: &Arc<SourceMap>,
-    ) -> Result<Option<StartedRequest>, CommandError> {
+    ) -> Result<StartedRequest, CommandError> {
         request.simulate = false;
         let answer = self.submit(session, request, parked, sources).await;
         request.simulate = true;
@@ -496,7 +489,7 @@ impl PlanWorkflow<'_> {
                 let planned = self.decode_result(&mut response)?;
                 self.reject_empty(&planned)?;
                 self.show(request, &planned, sources)?;
-                return Ok(Some(StartedRequest::new(request, &planned, response)));
+                return Ok(StartedRequest::new(request, &planned, response));
             }
             Err(failure) => failure,
         };
@@ -504,9 +497,6 @@ impl PlanWorkflow<'_> {
             CommandError::Refused { error, .. } if error.status < 500 => &error.body,
             _ => return Err(failure),
         };
-        if refusal.known_meta().unknown_fields.is_some() {
-            return Ok(None);
-        }
         // A rejection carries no plan, so fetch one to show the drift or the dependents. Only an invalid request cannot
         // be planned at all.
         let has_decisions =
@@ -690,7 +680,6 @@ impl PlanWorkflow<'_> {
         loop {
             let send = async || Box::pin(self.send(session, request, parked, sources)).await;
             let response = match lock_wait::retry(session, replans, send).await {
-                Err(error) if self.options.refresh.falls_back(&error) => continue,
                 Err(error) if self.options.source.finds_moved(&error) => continue,
                 response => response?,
             };
@@ -717,15 +706,8 @@ impl PlanWorkflow<'_> {
         }
         let FormaDecisions { adopt, discard } = self.options.decisions;
         let outcomes = unknown_outcomes(adopt, discard, "LABEL=ID")?.map(|outcomes| outcomes.to_string());
-        // An older server would ignore the selection and apply everything. It does not know `take_over` either, so
-        // sending that parameter makes it reject the request before it does anything.
-        let is_guarded = has_only(request) && !request.simulate && request.plan_hash.is_none()
-            || selection::new_flags(request).next().is_some();
         let mut query = self.options.query();
         query.extend(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));
-        if is_guarded && !self.options.take_over {
-            query.push(("take_over", "false"));
-        }
         if self.output.terraform_json.is_some() {
             query.push((terraform_json::PARAMETER, "true"));
         }
@@ -733,8 +715,7 @@ impl PlanWorkflow<'_> {
         if let Route::State(edit) = &self.route {
             let (path, body) = edit.clone().into_request(request);
             return send_request(session, formwork_api::HttpMethod::Post, path, &query, Some(&body), sources)
-                .await
-                .map_err(selection::explain_old_server_of_edit);
+                .await;
         }
         let client = session.client().clone().with_timeout(None);
         let response = if let Some(parked) = parked {
@@ -745,12 +726,7 @@ impl PlanWorkflow<'_> {
         } else {
             client.submit_command_with_query(request, &query).await
         };
-        let answer = response_body(response, sources).map_err(terraform_json::explain_old_server);
-        // An older server may have rejected `--refresh`. That must not be blamed on the selecting flags.
-        if !self.options.refresh.reads_all() {
-            return answer;
-        }
-        answer.map_err(|error| selection::explain_old_server(request, error))
+        response_body(response, sources)
     }
 
     fn is_machine(&self) -> bool {
@@ -796,11 +772,11 @@ impl PlanWorkflow<'_> {
     }
 }
 
-/// The text of a plan's file. An older server plans a destroy without saving it.
+/// The text of a plan's file.
 pub(super) fn plan_text(session: &Session, planned: &FormaResult) -> Result<String, CommandError> {
-    let too_old =
-        || CommandError::Server("the server is too old to save this plan; upgrade and restart it".to_owned());
-    Ok(plan_scope::with_header(session, planned.plan_file.as_deref().ok_or_else(too_old)?))
+    let text =
+        planned.plan_file.as_deref().ok_or(TransportError::Unexpected { status: 200, source: None })?;
+    Ok(plan_scope::with_header(session, text))
 }
 
 /// Says so if the query of a destroy has found nothing, which "No changes" does not tell.
@@ -843,21 +819,4 @@ fn changes_only_descriptions(planned: &FormaResult) -> bool {
     !settings.is_empty()
         && settings.iter().all(|setting| setting.kind == "description")
         && changes.iter().all(|change| change.effect.shown_action.is_unchanged())
-}
-
-/// Whether the request is an apply with `--only`. An older server rejects a destroy with that flag by itself.
-fn has_only(request: &FormaCommand) -> bool {
-    let selection = request.forma.as_ref().map(|forma| &forma["Selection"]);
-    selection.is_some_and(|selection| selection["Only"].get(0).is_some() && selection["Destroy"] != true)
-}
-
-/// Fails if the server ignored `--only`, as an older one does: it would apply everything. A current one acknowledges
-/// the flag with a warning.
-fn check_only_is_supported(request: &FormaCommand, planned: &FormaResult) -> Result<(), CommandError> {
-    if has_only(request) && !planned.plan.warnings.iter().any(|warning| warning.path == "Selection") {
-        return Err(CommandError::Server(
-            "the server is too old for `--only`; upgrade and restart it".to_owned(),
-        ));
-    }
-    Ok(())
 }

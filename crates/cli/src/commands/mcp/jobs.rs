@@ -51,7 +51,7 @@ impl JobContext<'_> {
         match job {
             Job::Schemas | Job::Explain(_) => unreachable!("the worker answers these before it connects"),
             Job::Read(requests) => {
-                environment_stacks::limit_requests(session, requests.iter().find_map(named_in)).await;
+                session.limit_to_environment(requests.iter().find_map(named_in));
                 let mut responses = Vec::new();
                 for request in &requests {
                     let mut response = self.get(session, request).await?;
@@ -316,7 +316,7 @@ impl JobContext<'_> {
             }
         }
         // This comes after `supervise`, which must see the targets of every environment.
-        environment_stacks::limit_requests(session, stack.as_deref()).await;
+        session.limit_to_environment(stack.as_deref());
         let flags = stack.iter().map(|name| flag("stack", name)).collect();
         let mut command = self.parse("drift", file.as_deref().zip(source.as_ref()), flags)?;
         formation_name::resolve(session, &mut command).await?;

@@ -64,7 +64,7 @@ pub(super) async fn run(global: &Global, arguments: &Mcp) -> Result<(), CommandE
     // Release the data directory before replying, unless an operation still runs. Then reply first, and wait after.
     let mut leaving = Box::pin(session.leave());
     let has_left = tokio::time::timeout(RELEASE_TIMEOUT, &mut leaving).await.is_ok();
-    let written = write_reply(outcome.map_err(crate::commands::rules::explain_old_server), &collector);
+    let written = write_reply(outcome, &collector);
     if !has_left {
         leaving.await;
     }

@@ -9,7 +9,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::json;
 use formwork_api::view::decode;
-use formwork_api::{ClientError, Formation, HttpMethod, Page, ProviderUse, ResourceStatus, Stats};
+use formwork_api::{Formation, HttpMethod, Page, ProviderUse, ResourceStatus, Stats};
 use formwork_client::session::Need;
 use formwork_plugin_terraform::naming;
 use serde::de::DeserializeOwned;
@@ -71,8 +71,8 @@ struct Removal<'a> {
 struct Usage {
     /// Its types that have resources, each with their number.
     types: Vec<String>,
-    /// The number of stacks that use each version; `None` if the server is too old to say.
-    stacks: Option<BTreeMap<String, u64>>,
+    /// The number of stacks that use each version.
+    stacks: BTreeMap<String, u64>,
 }
 
 impl Removal<'_> {
@@ -113,8 +113,7 @@ impl Removal<'_> {
             let usage = self.usage().await?;
             // Whether stacks use the provider, but none of them the project's version.
             let is_unused = |own: &&InstalledProvider| {
-                let stacks = usage.stacks.as_ref().filter(|stacks| !stacks.is_empty());
-                stacks.is_some_and(|stacks| !stacks.contains_key(&own.index.manifest.version))
+                !usage.stacks.is_empty() && !usage.stacks.contains_key(&own.index.manifest.version)
             };
             if let Some(own) = own.filter(is_unused) {
                 to_uninstall = vec![own];
@@ -136,18 +135,14 @@ impl Removal<'_> {
         Ok(())
     }
 
-    /// Fails if a stack uses this version. If the server is too old to say, any resource of the provider counts.
+    /// Fails if a stack uses this version.
     fn check_unused(&self, usage: &Usage, version: &str) -> Result<(), ProviderError> {
-        let plugin = self.plugin.to_owned();
-        match usage.stacks.as_ref().map(|stacks| stacks.get(version)) {
-            Some(Some(&stacks)) => {
-                Err(ProviderError::VersionInUse { plugin, version: version.to_owned(), stacks })
-            }
-            None if !usage.types.is_empty() => {
-                Err(ProviderError::InUse { plugin, types: usage.types.clone() })
-            }
-            _ => Ok(()),
-        }
+        let Some(&stacks) = usage.stacks.get(version) else { return Ok(()) };
+        Err(ProviderError::VersionInUse {
+            plugin: self.plugin.to_owned(),
+            version: version.to_owned(),
+            stacks,
+        })
     }
 
     /// Asks the server which resources and stacks use the provider.
@@ -181,24 +176,18 @@ impl Removal<'_> {
     }
 }
 
-/// The number of stacks and formations of all projects that use each version of a plugin. `None` if the server is too old.
-async fn stacks_by_version(
-    session: &Session,
-    plugin: &str,
-) -> Result<Option<BTreeMap<String, u64>>, CommandError> {
+/// The number of stacks and formations of all projects that use each version of a plugin.
+async fn stacks_by_version(session: &Session, plugin: &str) -> Result<BTreeMap<String, u64>, CommandError> {
     let mut stacks = BTreeMap::new();
     for project in ids(session, "/projects", &[]).await? {
         let query = [("project_id", project.as_str())];
-        let answer = match session.client().request(HttpMethod::Get, "/stats/providers", &query, None).await {
-            Err(ClientError::Api(error)) if error.status == 404 => return Ok(None),
-            answer => answer?,
-        };
+        let answer = session.client().request(HttpMethod::Get, "/stats/providers", &query, None).await?;
         let uses: Vec<ProviderUse> = decode(&answer.body.unwrap_or_default())?;
         for used in uses.into_iter().filter(|used| used.plugin == plugin) {
             *stacks.entry(used.version).or_default() += used.stacks;
         }
     }
-    Ok(Some(stacks))
+    Ok(stacks)
 }
 
 /// The number of resources of each type, in the stacks and formations of all projects.

@@ -81,7 +81,7 @@ impl fmt::Display for Backend {
 /// Refuses to create a root that has a backend, and warns of the settings for Terraform that a root does not follow.
 ///
 /// The server's refusal is not enough: it needs the plugin's answer, which a root with an unknown target lacks. A remote
-/// server also cannot see a state file, and an older one may miss the backend.
+/// server also cannot see a state file.
 pub(crate) async fn check_backends(
     session: &Session,
     arguments: &FormaApply,

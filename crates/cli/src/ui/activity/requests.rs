@@ -13,8 +13,8 @@ use tokio::runtime::Handle;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The time limit of one poll.
 const POLL_TIMEOUT: Duration = Duration::from_secs(5);
-/// The number of failures in a row that ends the polling. An older server has no such route. One failure is too few,
-/// since behind a load balancer only one server knows the request.
+/// The number of failures in a row that ends the polling. One failure is too few, since behind a load balancer only
+/// one server knows the request.
 const MAX_FAILURES: u32 = 8;
 
 /// The observer for a session's client; `None` if the command shows neither a status line nor timings.

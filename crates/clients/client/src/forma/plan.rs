@@ -53,7 +53,7 @@ pub fn plan(
 /// Reads a forma's objects, and returns the drift that its declarations lack. That works even if its plan is refused.
 ///
 /// # Errors
-/// The server cannot be reached, is too old, or cannot read the objects.
+/// The server cannot be reached, or cannot read the objects.
 pub fn live_drift(
     client: &Client,
     forma: &Forma,

@@ -4,7 +4,7 @@
 
 use super::{AnswerSource, Lookups, Server};
 use crate::error::LoadError;
-use formwork_api::{ClientError, Detail, KnownRefusal, LookupRequest};
+use formwork_api::{ClientError, Detail, LookupRequest};
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, Json, Path, Secret,
 };
@@ -58,11 +58,6 @@ impl LookupFailure {
         let details = refusal.body.known_meta().details;
         if !details.is_empty() {
             return Self::Invalid(details.into_iter().map(diagnostic).collect());
-        }
-        if refusal.status == 404
-            && KnownRefusal::of(&refusal.body.message) == Some(KnownRefusal::UnknownRoute)
-        {
-            return Self::new(subject, "the server is too old for lookups", "upgrade and restart it");
         }
         Self::Request(error)
     }

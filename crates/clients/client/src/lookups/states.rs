@@ -23,14 +23,7 @@ impl Lookups {
         let mut request = LookupRequest::default();
         StateQuestion::KIND.clone_into(&mut request.kind);
         request.arguments = Some(serde_json::json!(question));
-        let roots = match server.ask(&request, server.options.as_applied) {
-            Ok(answer) => answer.roots,
-            // An earlier release knows neither the question nor links.
-            Err(error) if error.api().is_some_and(|refusal| matches!(refusal.status, 400 | 404)) => {
-                Vec::new()
-            }
-            Err(error) => return Err(error),
-        };
+        let roots = server.ask(&request, server.options.as_applied)?.roots;
         let unexpected = |_| TransportError::Unexpected { status: 200, source: None };
         Ok(serde_json::from_value(roots.into()).map_err(unexpected)?)
     }

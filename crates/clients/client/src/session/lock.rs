@@ -26,8 +26,6 @@ pub struct Holder {
     pub since: i64,
     /// Whether it is a long-running agent (`agent start`).
     pub resident: bool,
-    /// Whether it recovers interrupted operations. Only older clients read this.
-    pub recovers: bool,
     /// The version of Formwork.
     pub version: String,
     /// The values of its [`PROFILE_VARIABLES`]. Release 0.5.0 and earlier did not record them.
@@ -59,7 +57,7 @@ pub(super) fn profiles() -> BTreeMap<String, String> {
 impl Holder {
     /// This process, as the agent.
     pub fn resident(since: i64) -> Self {
-        Self { resident: true, recovers: true, ..Self::command(since) }
+        Self { resident: true, ..Self::command(since) }
     }
 
     /// This process, for the duration of one command.
@@ -69,7 +67,6 @@ impl Holder {
             directory: String::new(),
             since,
             resident: false,
-            recovers: false,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             profiles: profiles(),
         }

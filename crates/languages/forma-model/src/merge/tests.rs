@@ -163,13 +163,14 @@ fn the_files_that_wait_reach_the_server() {
 }
 
 #[test]
-fn an_older_server_refuses_a_merged_forma_and_no_other() {
-    let read_as_before = |forma: &Forma| {
-        serde_json::from_value::<BTreeMap<String, Schema>>(wire::write(forma)["Schemas"].take())
-    };
-    let error = read_as_before(&merge(document("a"), document("b")).unwrap()).unwrap_err();
-    assert!(error.to_string().contains("`--all` needs a newer Formwork on the server"), "{error}");
-    assert!(read_as_before(&read(document("a")).unwrap()).is_ok());
+fn the_texts_among_the_schemas_of_a_saved_forma_are_skipped() {
+    let written = wire::write(&merge(document("a"), document("b")).unwrap());
+    let mut saved = written.clone();
+    for name in ["$requires", "$merged", "$waiting"] {
+        assert!(written["Schemas"].get(name).is_none());
+        saved["Schemas"][name] = "a newer Formwork".into();
+    }
+    assert_eq!(wire::write(&read(saved).unwrap()), written);
 }
 
 #[test]

@@ -122,15 +122,13 @@ struct DeclaredPart {
     is_unevaluated: bool,
 }
 
+/// The schemas by type. The three texts are skipped: saved destroys up to 0.5.0 have them.
 #[derive(Default, Deserialize)]
 struct SharedSchemas {
-    /// A text in the place of a schema. It makes an older server refuse a forma whose options it would not see.
     #[serde(rename = "$requires")]
     _requires: Option<String>,
-    /// The same for a merged forma, whose stacks an older server would take for those of one file.
     #[serde(rename = "$merged")]
     _merged: Option<String>,
-    /// The same for a waiting chart, whose objects an older server would delete.
     #[serde(rename = "$waiting")]
     _waiting: Option<String>,
     #[serde(flatten)]

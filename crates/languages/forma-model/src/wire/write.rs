@@ -58,18 +58,7 @@ fn write_forma(forma: &Forma, secrets: Secrets) -> Json {
             ("Outputs", outputs(&stack.outputs, secrets)),
         ])
     });
-    let (mut schemas, resources) = schemas_and_resources(forma, secrets);
-    // An older server would ignore these options. A string in place of a schema makes it refuse the forma.
-    if secrets == Secrets::Clear && forma.resources.iter().any(|declared| !declared.lifecycle.is_empty()) {
-        schemas
-            .insert("$requires".to_owned(), json!("a newer Formwork, for `dependsOn` and `ignoreChanges`"));
-    }
-    if secrets == Secrets::Clear && forma.is_merged() {
-        schemas.insert("$merged".to_owned(), json!("`--all` needs a newer Formwork on the server"));
-    }
-    if forma.waiting_charts().next().is_some() {
-        schemas.insert("$waiting".to_owned(), json!("a waiting chart needs a newer Formwork on the server"));
-    }
+    let (schemas, resources) = schemas_and_resources(forma, secrets);
     let variables = match secrets {
         Secrets::Clear => json!(forma.properties),
         Secrets::Masked => json!(forma.shown_variables()),
