@@ -26,7 +26,6 @@ mod generator;
 mod history;
 mod inventory;
 pub mod json;
-mod known_refusal;
 mod large_answer;
 mod lookup;
 mod managed;
@@ -96,7 +95,6 @@ pub use inventory::{
     ENVIRONMENT_HEADER, EPHEMERAL_HEADER, InstalledPlugin, ListedResource, PROVIDERS_HEADER, PluginSchema,
     ProviderUse, Stats, TargetsReaped,
 };
-pub use known_refusal::KnownRefusal;
 pub use large_answer::LargeAnswer;
 pub use lookup::{Lookup, LookupAnswer, LookupRequest, PlannedOutputs, PlannedOutputsAnswer, RecordedLookup};
 pub use managed::{MANAGED_BY, ManagedBy, WARNING};

@@ -15,7 +15,7 @@ use crate::{
 };
 use formwork_model::Json;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// Reads the body of a successful response as a wire type or a view.
 ///
@@ -362,9 +362,9 @@ pub struct ErrorMeta {
     /// The required fields that the request lacks.
     #[serde(rename = "missingFields", deserialize_with = "or_default")]
     pub missing_fields: Vec<String>,
-    /// The fields of the request that the agent does not know.
-    #[serde(rename = "unknownFields", deserialize_with = "or_default")]
-    pub unknown_fields: Option<Vec<String>>,
+    /// The kind of a refusal that has no code of its own.
+    #[serde(deserialize_with = "or_default")]
+    pub refusal: Option<Refusal>,
     /// The operation that is in the way.
     #[serde(deserialize_with = "or_default")]
     pub operation_id: Option<String>,
@@ -377,6 +377,18 @@ pub struct ErrorMeta {
     /// The native id of the object that a create found in its way.
     #[serde(deserialize_with = "or_default")]
     pub existing_id: Option<String>,
+}
+
+/// A kind of `VALIDATION_FAILED` that clients act on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Refusal {
+    /// A template or a forma has errors, which are in `meta.details`.
+    InvalidSource,
+    /// No resource has the address.
+    UnknownAddress,
+    /// The query of an extract matches a formation, which needs another output schema.
+    ExtractOfFormation,
 }
 
 /// A resource that depends on one that would be replaced or deleted.

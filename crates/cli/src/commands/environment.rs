@@ -7,7 +7,8 @@ use crate::args::{Command, Global, Import, Static, TemplateArgs, all_flags};
 use crate::context::{self, context};
 use crate::error::CommandError;
 use crate::ui::{hint, notice, say};
-use formwork_api::{KnownRefusal, TransportError};
+use formwork_api::TransportError;
+use formwork_api::view::Refusal;
 use formwork_client::project::Project;
 use formwork_diagnostics::clean;
 use std::path::Path;
@@ -101,7 +102,7 @@ pub(crate) fn explain(error: &CommandError) {
             project.environments().join("`, `")
         ),
         (CommandError::Refused { error, .. }, _)
-            if KnownRefusal::of(&error.body.message) == Some(KnownRefusal::UnknownAddress) =>
+            if error.body.known_meta().refusal == Some(Refusal::UnknownAddress) =>
         {
             let Some(environment) = project.environment() else { return };
             format!("the environment `{environment}` is selected, so a label refers to its stacks")

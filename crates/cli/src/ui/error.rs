@@ -115,6 +115,7 @@ fn print_response(error: &ApiError, source: Option<&SourceText>) {
     {
         // The details have been printed above, with their source lines.
         meta.shift_remove("details");
+        meta.shift_remove("refusal");
     }
     say(format_args!("{}", json::pretty(&body)));
 }
@@ -139,7 +140,7 @@ fn print_facts(error: &ApiError) {
     let meta = error.body.meta.as_ref().and_then(Value::as_object).into_iter().flatten();
     let meta = meta.filter(|(name, _)| *name != "failures" || undeleted(error).is_empty());
     for (name, value) in meta.filter(|(name, _)| {
-        !["details", "dependents", "other_refusals", "precise_code"].contains(&name.as_str())
+        !["details", "dependents", "other_refusals", "precise_code", "refusal"].contains(&name.as_str())
     }) {
         for item in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
             say(format_args!("  {}: {}", text::lines(&name.replace('_', " ")), text::lines(&in_words(item))));

@@ -1,7 +1,8 @@
 //! The error of an MCP tool, and its conversion to the JSON that the assistant reads.
 
 use crate::limit;
-use formwork_api::{Detail, KnownRefusal};
+use formwork_api::Detail;
+use formwork_api::view::Refusal;
 use formwork_model::WireCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -35,6 +36,8 @@ pub struct Failure {
     pub warnings: Vec<Detail>,
     /// Further facts, such as the dependents of a resource.
     pub facts: Option<Box<Value>>,
+    /// The kind of refusal, if the server has named one.
+    pub refusal: Option<Refusal>,
     /// The reader for whom the flags in its message, its hint and its errors are meant.
     pub audience: Audience,
 }
@@ -74,7 +77,7 @@ impl Failure {
         let hint = tool_hint(&self.code).or(self.hint.as_deref());
         let mut document = limit::without_empty(json!({
             "code": self.code,
-            "message": reworded(&self.message),
+            "message": reworded(&self.message, self.refusal),
             "hint": hint,
             "note": flag_note(self.audience, [Some(&*self.message), hint]),
             "facts": self.facts,
@@ -89,12 +92,8 @@ impl Failure {
 }
 
 /// Replaces the server's message for an invalid source, which calls every source a template. Others stay as they are.
-pub(crate) fn reworded(message: &str) -> &str {
-    if KnownRefusal::of(message) == Some(KnownRefusal::InvalidSource) {
-        "The source is invalid."
-    } else {
-        message
-    }
+pub(crate) fn reworded(message: &str, refusal: Option<Refusal>) -> &str {
+    if refusal == Some(Refusal::InvalidSource) { "The source is invalid." } else { message }
 }
 
 /// A note that flags are not arguments of tools, if one of the texts names a flag and is not addressed to the person.

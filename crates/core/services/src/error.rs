@@ -74,10 +74,11 @@ impl ControlError {
 
     /// A template that can't be deployed.
     pub fn invalid_template(found: &Diagnostics) -> Self {
-        let left_out = found.left_out();
-        let error = Self::new(WireCode::ValidationFailed, "Invalid template")
-            .with_diagnostics(found.errors().cloned());
-        if left_out == 0 { error } else { error.with_meta(serde_json::json!({ "left_out": left_out })) }
+        let mut meta = serde_json::json!({ "refusal": "invalid-source" });
+        if found.left_out() > 0 {
+            meta["left_out"] = found.left_out().into();
+        }
+        Self::validation("Invalid template").with_diagnostics(found.errors().cloned()).with_meta(meta)
     }
 
     #[must_use]

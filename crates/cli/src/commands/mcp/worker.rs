@@ -117,7 +117,9 @@ fn write_reply(outcome: Result<Value, CommandError>, collector: &Collector) -> R
 fn to_failure(error: &CommandError) -> Failure {
     let detail = machine::detail(error);
     let mut facts = detail.meta.as_ref().and_then(Value::as_object).cloned().unwrap_or_default();
-    facts.retain(|name, _| !matches!(name.as_str(), "details" | "other_refusals" | "precise_code"));
+    facts.retain(|name, _| {
+        !matches!(name.as_str(), "details" | "other_refusals" | "precise_code" | "refusal")
+    });
     let mut audience =
         if matches!(error, CommandError::ForPerson { .. }) { Audience::Person } else { Audience::Anyone };
     let errors = if let CommandError::Forma { diagnostics, .. } = error {
@@ -144,6 +146,7 @@ fn to_failure(error: &CommandError) -> Failure {
         errors: without_encodings(errors),
         warnings: without_encodings(warnings),
         facts: (!facts.is_empty()).then(|| Box::new(facts.into())),
+        refusal: detail.known_meta().refusal,
         audience,
     }
 }

@@ -100,8 +100,14 @@ async fn advance(
 async fn ensure_applicable(call: &Call<'_>, text: &str) -> Result<(), Failure> {
     let FormaResult { plan, .. } = call.job(Job::Preview(text.to_owned())).await?.decode()?;
     if let Some(refusal) = plan.refusals.into_iter().next() {
-        let errors = refusal.known_meta().details;
-        return Err(Failure { code: refusal.code, message: refusal.message, errors, ..Failure::default() });
+        let meta = refusal.known_meta();
+        return Err(Failure {
+            code: refusal.code,
+            message: refusal.message,
+            errors: meta.details,
+            refusal: meta.refusal,
+            ..Failure::default()
+        });
     }
     if plan.warnings.iter().any(|warning| warning.precise_code() == Some(ErrorCode::NeedsApproval.as_str())) {
         return Err(Failure::new(WireCode::PlanOutdated, "A stack of this plan now requires approval."));

@@ -4,9 +4,9 @@
 
 use super::Call;
 use crate::{Failure, Get, Job, limit};
+use formwork_api::view::Refusal;
 use formwork_api::{
-    Blame, ExtractedForma, FormaResource, FormaStack, FormaTarget, KnownRefusal, Page, StackOutputs,
-    StateEntry,
+    Blame, ExtractedForma, FormaResource, FormaStack, FormaTarget, Page, StackOutputs, StateEntry,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -183,9 +183,7 @@ async fn entry(call: &Call<'_>, address: &str) -> Result<Value, Failure> {
         found = of_formation(call, &formation, rest.rsplit('/').next()).await;
     }
     // A bare label may be a logical id in any formation.
-    if found
-        .as_ref()
-        .is_err_and(|failure| KnownRefusal::of(&failure.message) == Some(KnownRefusal::UnknownAddress))
+    if found.as_ref().is_err_and(|failure| failure.refusal == Some(Refusal::UnknownAddress))
         && !address.contains('/')
         && let Some(entry) = in_any_formation(call, address).await?
     {
@@ -273,7 +271,7 @@ pub(super) struct Extract {
 pub(super) async fn extract(call: &Call<'_>, Extract { query, offset }: Extract) -> Result<Value, Failure> {
     let request = Get::new("/extract", &[("query", Some(&query)), ("secrets", Some("keep"))]);
     let for_person = |failure: Failure| {
-        if KnownRefusal::of(&failure.message) != Some(KnownRefusal::ExtractOfFormation) {
+        if failure.refusal != Some(Refusal::ExtractOfFormation) {
             return failure;
         }
         Failure::invalid("This tool does not extract a formation.").hint_for_person(Some(

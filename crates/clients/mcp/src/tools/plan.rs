@@ -110,7 +110,7 @@ fn targets(result: &FormaResult) -> Option<usize> {
 fn refusal(error: &ErrorDetail) -> Value {
     limit::without_empty(json!({
         "code": error.shown_code(),
-        "message": reworded(&error.message),
+        "message": reworded(&error.message, error.known_meta().refusal),
         "note": flag_note(Audience::Anyone, [Some(&*error.message), None]),
         "hint": tool_hint(&error.code),
         "errors": problems(&error.known_meta().details, SHOWN_WARNINGS),

@@ -71,7 +71,7 @@ impl<'a> Observer<'a> {
                     .map_err(|_| "the server's answer cannot be read".to_owned())
             }
             TargetAnswer::Failed(reason) => Err(reason),
-            TargetAnswer::Unsupported => Err("the server is too old to ask the cluster".to_owned()),
+            TargetAnswer::Unsupported => Err("the server has refused the lookup".to_owned()),
         }
     }
 

@@ -65,7 +65,8 @@ pub fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize, Contr
                 .or_else(|| near.map(Address::full))
                 .or_else(|| in_only_call(name, all));
             let hint = meant.map(|meant| format!(" Did you mean `{meant}`?")).unwrap_or_default();
-            Err(ControlError::validation(format!("There is no resource `{name}` {among}.{hint}")))
+            Err(ControlError::validation(format!("There is no resource `{name}` {among}.{hint}"))
+                .with_meta(serde_json::json!({ "refusal": "unknown-address" })))
         }
         several => {
             let names: Vec<String> = several.iter().take(MAX_LISTED).map(|at| all[*at].full()).collect();

@@ -29,7 +29,12 @@ impl Extractor {
         let why_not = match &self.first_formations(principal, project, query).await?[..] {
             [] => return Err(ControlError::not_found("Resource", request.query.as_deref().unwrap_or("*"))),
             [one, ..] if request.format != ExtractFormat::Formation => {
-                format!("`{}` is a formation: extract it with the output schema `formation`", one.doc.name)
+                let message = format!(
+                    "`{}` is a formation: extract it with the output schema `formation`",
+                    one.doc.name
+                );
+                let meta = serde_json::json!({ "refusal": "extract-of-formation" });
+                return Err(ControlError::validation(message).with_meta(meta));
             }
             [one] => {
                 let view = self.formation_views.get(principal, &one.id).await?;
