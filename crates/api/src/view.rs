@@ -1,4 +1,4 @@
-//! Responses as a client reads them, from an older or a newer *agent* (Formwork server).
+//! Responses as a client reads them, from an *agent* of its own release or a newer one. An agent is a Formwork server.
 //!
 //! Most responses are read as the wire type that the server writes. The views here are for those
 //! whose wire type would lose something or fail: it has a closed enum that a newer agent may extend,
@@ -7,11 +7,10 @@
 //!
 //! A view cannot be serialized. To pass a response on, pass on the JSON that it was decoded from.
 
-use crate::older_plans::{self, OlderChange};
 use crate::plan_details::present;
 use crate::{
-    CauseDetails, CauseKind, CauseLink, ChangeDetails, ChangeEffect, Detail, ErrorDetail, PlanDiff,
-    SettingChange, SourcePlace, Time, TransportError, UnauthorizedAction, Unseen,
+    CauseKind, ChangeDetails, ChangeEffect, Detail, ErrorDetail, PlanDiff, SettingChange, SourcePlace, Time,
+    TransportError, UnauthorizedAction, Unseen,
 };
 use formwork_model::Json;
 use serde::de::DeserializeOwned;
@@ -71,7 +70,6 @@ pub struct Plan {
 
 /// A [`PlanChange`](crate::PlanChange) with its [`ChangeDetails`] and its [`ChangeEffect`].
 #[derive(Clone, Debug, Deserialize)]
-#[serde(from = "ReceivedChange")]
 #[non_exhaustive]
 pub struct Change {
     /// The stack, if the plan may have several.
@@ -87,14 +85,15 @@ pub struct Change {
     /// The declared and the current properties.
     pub diff: Option<PlanDiff>,
     /// The reasons for the change.
-    pub cause: Vec<CauseLink>,
-    /// The kind of each link of `cause`; derived if the agent is older.
-    pub cause_kinds: Vec<CauseKind>,
+    #[serde(default)]
+    pub cause: Vec<Cause>,
     /// The location of the declaration.
     pub place: Option<SourcePlace>,
-    /// The members that an older agent does not send.
+    /// Its targets, changed properties and inner changes.
+    #[serde(flatten)]
     pub details: ChangeDetails,
-    /// The action to show, and whether it destroys data; derived if the agent is older.
+    /// The action to show, and whether it destroys data.
+    #[serde(flatten)]
     pub effect: ChangeEffect,
 }
 
@@ -108,61 +107,20 @@ impl Change {
     }
 }
 
-/// A change as an agent of any release sends it.
-#[derive(Deserialize)]
-struct ReceivedChange {
-    stack: Option<String>,
-    logical_id: String,
-    resource_type: String,
-    action: String,
-    physical_resource_id: Option<String>,
-    diff: Option<PlanDiff>,
-    #[serde(default)]
-    cause: Vec<ReceivedLink>,
-    place: Option<SourcePlace>,
-    #[serde(flatten)]
-    details: ChangeDetails,
-    #[serde(flatten)]
-    effect: Option<ChangeEffect>,
-}
-
-#[derive(Deserialize)]
-struct ReceivedLink {
-    #[serde(flatten)]
-    link: CauseLink,
-    #[serde(flatten)]
-    details: CauseDetails,
-}
-
-impl From<ReceivedChange> for Change {
-    fn from(mut received: ReceivedChange) -> Self {
-        let kinds: Option<Vec<CauseKind>> = received.cause.iter().map(|link| link.details.kind).collect();
-        let cause: Vec<CauseLink> = received.cause.into_iter().map(|received| received.link).collect();
-        let older = OlderChange {
-            action: &received.action,
-            resource_type: &received.resource_type,
-            has_cause: !cause.is_empty(),
-            details: &mut received.details,
-        };
-        Self {
-            effect: received.effect.unwrap_or_else(|| older.describe()),
-            cause_kinds: kinds.unwrap_or_else(|| older_plans::cause_kinds(&received.logical_id, &cause)),
-            cause,
-            stack: received.stack,
-            logical_id: received.logical_id,
-            resource_type: received.resource_type,
-            action: received.action,
-            physical_resource_id: received.physical_resource_id,
-            diff: received.diff,
-            place: received.place,
-            details: received.details,
-        }
-    }
+/// A [`CauseLink`](crate::CauseLink) with its [`CauseDetails`](crate::CauseDetails).
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct Cause {
+    /// The sentence.
+    pub text: String,
+    /// The location that it is about.
+    pub place: Option<SourcePlace>,
+    /// The kind of reason.
+    pub kind: Option<CauseKind>,
 }
 
 /// A [`FormaAnswer`](crate::FormaAnswer).
 #[derive(Clone, Debug, Deserialize)]
-#[serde(from = "ReceivedResult")]
 #[non_exhaustive]
 pub struct FormaResult {
     /// The operation to follow, if one was started.
@@ -172,28 +130,10 @@ pub struct FormaResult {
     /// The plan.
     pub plan: Plan,
     /// The drift that the plan would overwrite.
+    #[serde(default)]
     pub drift: Vec<DriftedResource>,
     /// The text of a plan file, if one was requested and the plan is not rejected.
     pub plan_file: Option<String>,
-}
-
-/// A result as an agent of any release sends it.
-#[derive(Deserialize)]
-struct ReceivedResult {
-    command_id: Option<String>,
-    changes_required: bool,
-    plan: Plan,
-    #[serde(default)]
-    drift: Vec<DriftedResource>,
-    plan_file: Option<String>,
-}
-
-impl From<ReceivedResult> for FormaResult {
-    fn from(received: ReceivedResult) -> Self {
-        let ReceivedResult { command_id, changes_required, mut plan, drift, plan_file } = received;
-        older_plans::mark_overwritten_drift(&mut plan.changes, &drift);
-        Self { command_id, changes_required, plan, drift, plan_file }
-    }
 }
 
 /// A [`ProjectDrift`](crate::ProjectDrift), [`StackDrift`](crate::StackDrift) or
@@ -427,6 +367,7 @@ mod tests {
         let result: FormaResult = decode(&json!({
             "changes_required": true, "cost": 3,
             "plan": { "changes": [{ "logical_id": "a", "resource_type": "t", "action": "teleport",
+                                    "shown_action": "teleport", "destroys": true,
                                     "drift": { "status": "moved" }, "risk": "low", "target": "eu" }] },
             "drift": [{ "logical_id": "a", "resource_type": "t", "physical_resource_id": "1", "status": "moved" }],
         }))

@@ -361,7 +361,10 @@ mod tests {
 
     /// The stacks of a plan that updates `changed`, and in which `waiting` wait.
     fn planned(unchanged: &[&str], changed: &[&str], waiting: &[&str]) -> PlannedStacks {
-        let change = |stack: &&str| json!({ "stack": stack, "logical_id": "f", "resource_type": "File", "action": "update" });
+        let change = |stack: &&str| {
+            json!({ "stack": stack, "logical_id": "f", "resource_type": "File", "action": "update",
+            "shown_action": "update", "destroys": false })
+        };
         let part = |stack: &&str| json!({ "source": format!("{stack}.pkl"), "stacks": [stack] });
         let waits = |stack: &&str| json!({ "source": format!("{stack}.pkl"), "stacks": [], "waits_for": [{ "stack": "db", "output": "id" }] });
         let plan = json!({

@@ -193,7 +193,7 @@ mod tests {
             vec![update("role", &[]), update("account", &[]), update("web", &[("spec", &spec)])];
         changes[2]["warnings"] = json!(["resets `spec.replicas`"]);
         changes.extend((0..dashboards).map(|at| update(&format!("board{at}"), &[("data", &data)])));
-        let planned = formwork_api::view::decode(&json!({ "changes": changes })).expect("a plan");
+        let planned = crate::ui::sample_plan(&json!({ "changes": changes }));
         let (text, _) = render(&planned, Options { source: None, all_properties }, Styles::new(), None);
         anstream::adapter::strip_str(&text).to_string()
     }

@@ -120,7 +120,7 @@ mod tests {
             "logical_id": "boxes", "resource_type": "K8S::Apiextensions::CustomResourceDefinition", "action": "update",
             "properties": [{"name": "spec", "before": before, "after": after}],
         }]});
-        let planned = formwork_api::view::decode(&planned).expect("a plan");
+        let planned = crate::ui::sample_plan(&planned);
         let (text, _) = render(&planned, Options { source: None, all_properties }, Styles::new(), None);
         anstream::adapter::strip_str(&text).to_string()
     }

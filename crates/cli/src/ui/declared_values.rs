@@ -155,8 +155,7 @@ mod tests {
         let create = |label: &str, desired: &Value| json!({"stack": "s", "logical_id": label, "resource_type": "PG::Server::Role", "action": "create", "diff": {"desired": desired}});
         let mut user = create("user", &json!({ "to": declared }));
         user["properties"] = json!([property]);
-        let mut planned: Plan =
-            formwork_api::view::decode(&json!({ "changes": [create("app", &role), user] })).expect("a plan");
+        let mut planned: Plan = crate::ui::sample_plan(&json!({ "changes": [create("app", &role), user] }));
         fill_in(&mut planned);
         let properties = planned.changes[1].details.properties.as_ref().expect("properties");
         literal::inline(properties[0].after.as_ref().expect("it is set"))

@@ -73,3 +73,11 @@ pub(crate) fn write(text: fmt::Arguments<'_>) {
 pub(crate) fn is_data_source(type_name: &str) -> bool {
     type_name.contains("::DataSource::")
 }
+
+/// Decodes a plan that a test has written without the effects of its changes.
+#[cfg(test)]
+fn sample_plan(plan: &serde_json::Value) -> formwork_api::view::Plan {
+    let mut plan = plan.clone();
+    formwork_api::stored_plans::complete(&mut plan);
+    formwork_api::view::decode(&plan).expect("a plan")
+}

@@ -294,8 +294,8 @@ impl Change<'_> {
             CauseKind::Property => !properties.is_empty(),
             _ => false,
         };
-        let links = self.0.cause.iter().zip(&self.0.cause_kinds);
-        let causes = links.filter(|(_, kind)| !is_shown(**kind)).map(|(link, _)| link.text.as_str());
+        let links = self.0.cause.iter().filter(|link| !link.kind.is_some_and(is_shown));
+        let causes = links.map(|link| link.text.as_str());
         // In a destroy every step has one of these causes. They are a part of the plan's hash, and have no kind of their own.
         let obvious = [format!("`{}` is destroyed", self.0.logical_id), "the stack is deleted".to_owned()];
         let causes = causes.filter(|cause| !releases::names_generated(cause));
@@ -824,7 +824,7 @@ mod tests {
     use serde_json::json;
 
     fn text(planned: &Value, options: Options<'_>) -> String {
-        let planned = view::decode(planned).expect("a plan");
+        let planned = crate::ui::sample_plan(planned);
         anstream::adapter::strip_str(&render(&planned, options, Styles::new(), None).0).to_string()
     }
 
@@ -866,7 +866,7 @@ mod tests {
         let size = json!({ "name": "size", "before": 1, "after": 2 });
         let update =
             json!({ "logical_id": "a", "resource_type": "T", "action": "update", "properties": [size] });
-        let planned = view::decode(&json!({ "changes": [update] })).expect("a plan");
+        let planned = crate::ui::sample_plan(&json!({ "changes": [update] }));
         let style = Styles::new();
         let (text, _) = render(&planned, Options::default(), style, None);
         assert!(
@@ -929,7 +929,7 @@ mod tests {
             ],
             "plan_hash": "abc",
         });
-        let planned = view::decode(&planned).expect("a plan");
+        let planned = crate::ui::sample_plan(&planned);
         let (changes, _) = render(&planned, Options::default(), Styles::new(), Some(80));
         let shown = changes + &wrap::lines(&Summary::of(&planned).closing(Styles::new()), Some(80));
         let shown = anstream::adapter::strip_str(&shown).to_string();
@@ -940,7 +940,7 @@ mod tests {
     #[test]
     fn the_lines_of_a_new_document_have_the_colour_of_added_ones() {
         let create = json!({"logical_id": "a", "resource_type": "T", "action": "create", "diff": {"desired": {"policy": "one\ntwo"}}});
-        let planned = view::decode(&json!({ "changes": [create] })).expect("a plan");
+        let planned = crate::ui::sample_plan(&json!({ "changes": [create] }));
         let style = Styles::new();
         let (text, _) = render(&planned, Options::default(), style, None);
         assert!(text.contains(&"        two".style(style.done).to_string()), "{text:?}");
@@ -1059,7 +1059,7 @@ mod tests {
     fn a_replacement_has_the_colour_of_a_delete() {
         let planned = json!({ "changes": [{"logical_id": "a", "resource_type": "t", "action": "replace"}] });
         let style = Styles::new();
-        let (text, _) = render(&view::decode(&planned).expect("a plan"), Options::default(), style, None);
+        let (text, _) = render(&crate::ui::sample_plan(&planned), Options::default(), style, None);
         assert!(text.contains(&"±".style(style.error).to_string()), "{text:?}");
     }
 

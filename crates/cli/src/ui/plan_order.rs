@@ -60,7 +60,8 @@ mod tests {
         ];
         let changes = declared.map(|(label, file, line)| {
             let place = json!({ "file": file, "line": line, "column": 1, "end_line": line, "end_column": 2 });
-            let change = json!({ "stack": "s", "logical_id": label, "resource_type": "T", "action": "create", "place": place });
+            let change = json!({ "stack": "s", "logical_id": label, "resource_type": "T", "action": "create",
+                "shown_action": "create", "destroys": false, "place": place });
             decode(&change).expect("a change")
         });
         let labels: Vec<&str> = by_module(&changes).iter().map(|change| change.logical_id.as_str()).collect();

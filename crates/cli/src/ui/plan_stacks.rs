@@ -118,7 +118,7 @@ mod tests {
     use serde_json::{Value, json};
 
     fn text(planned: &Value) -> String {
-        let planned: Plan = formwork_api::view::decode(planned).expect("a plan");
+        let planned: Plan = crate::ui::sample_plan(planned);
         let summary = Summary::of(&planned);
         let text = summary.heading(Coverage::Everything, Styles::new()) + &summary.closing(Styles::new());
         strip_str(&text).to_string()
@@ -165,7 +165,7 @@ mod tests {
         moved["moved_from"] = json!({ "stack": "a" });
         let planned = json!({ "changes": [moved], "parts": [part("a"), part("b")] });
         assert!(text(&planned).contains("  a   1 to move out\n  b   1 to move\n"), "{}", text(&planned));
-        let planned: Plan = formwork_api::view::decode(&planned).expect("a plan");
+        let planned: Plan = crate::ui::sample_plan(&planned);
         assert_eq!(changed(&planned), BTreeSet::from(["a", "b"]));
     }
 

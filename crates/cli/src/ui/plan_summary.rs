@@ -483,7 +483,7 @@ mod tests {
     }
 
     fn plan(planned: &Value) -> Plan {
-        formwork_api::view::decode(planned).expect("a plan")
+        crate::ui::sample_plan(planned)
     }
 
     fn heading(planned: &Value) -> String {

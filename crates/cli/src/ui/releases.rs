@@ -148,7 +148,7 @@ mod tests {
         ];
         let message = "`shop/formwork.helm.db.generated`: regenerates `data.root` of Secret `db`";
         let planned = json!({ "changes": changes, "warnings": [{ "path": "", "message": message }] });
-        let planned: Plan = formwork_api::view::decode(&planned).expect("a plan");
+        let planned: Plan = crate::ui::sample_plan(&planned);
         let (text, _) = plan::render(&planned, plan::Options::default(), Styles::new(), None);
         let text = strip_str(&text).to_string();
         assert!(text.starts_with("Plan   1 to update\n") && !text.contains("formwork"), "{text}");

@@ -119,9 +119,6 @@ pub(crate) fn part_of(answer: &Json, is_shown: &dyn Fn(&str) -> bool) -> Json {
         let cause =
             items(&change["cause"], &|link| link["kind"] != "upstream" && link["place"]["file"] == *file);
         change["cause"] = cause.into();
-        if let Some(members) = change.as_object_mut() {
-            members.shift_remove("cause_kinds");
-        }
         conceal_related(change, is_shown);
     }
     // Drift names no stack, so it is shown only if every change that it may belong to is.

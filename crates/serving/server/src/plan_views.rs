@@ -278,7 +278,10 @@ fn effect(details: &control::ChangeDetails) -> wire::ChangeEffect {
 fn cause_kinds(change: &control::PlanChange) -> Vec<wire::CauseKind> {
     let Some(cause) = &change.cause else { return Vec::new() };
     let kinds: Option<Vec<_>> = cause.0.iter().map(|link| link.kind.map(cause_kind)).collect();
-    kinds.unwrap_or_else(|| wire::older_plans::cause_kinds(&change.logical_id, &views::cause(cause)))
+    kinds.unwrap_or_else(|| {
+        let links = views::cause(cause);
+        wire::stored_plans::cause_kinds(&change.logical_id, links.iter().map(|link| link.text.as_str()))
+    })
 }
 
 fn cause_kind(kind: CauseKind) -> wire::CauseKind {

@@ -7,7 +7,7 @@ use super::template::Deploy;
 use crate::commands::template_values;
 use crate::error::CommandError;
 use formwork_api::view::{Change, decode};
-use formwork_api::{Client, Detail, PropertyChange};
+use formwork_api::{Client, Detail, PropertyChange, stored_plans};
 use formwork_client::error::FileError;
 use formwork_core_model::{ErrorCode, sha256_hex};
 use serde::{Deserialize, Serialize};
@@ -52,9 +52,12 @@ impl SavedPlan {
             return Ok(None);
         }
         let file: Value = serde_json::from_str(text).unwrap_or_default();
-        if let Ok(saved) = Self::deserialize(&file["content"])
+        if let Ok(mut saved) = Self::deserialize(&file["content"])
             && file[MARK] == checksum(&file["content"])
         {
+            if let Some(plan) = saved.answer.get_mut("plan") {
+                stored_plans::complete(plan);
+            }
             return Ok(Some(saved));
         }
         let problem = "the plan was edited or damaged; save a new one";
@@ -292,8 +295,18 @@ mod tests {
     }
 
     #[test]
+    fn the_changes_in_a_file_of_an_early_release_are_completed() {
+        let change = json!({ "logical_id": "A", "resource_type": "memory", "action": "delete" });
+        let content = json!({ "name": "site", "file": "a.yaml", "force": false, "answer": { "plan": { "changes": [change] } } });
+        let text = json!({ MARK: checksum(&content), "content": content }).to_string();
+        let saved =
+            SavedPlan::parse(&text, Path::new("the.plan")).expect("it is whole").expect("a template's");
+        assert!(decode::<Change>(&saved.answer["plan"]["changes"][0]).expect("a change").effect.destroys);
+    }
+
+    #[test]
     fn a_plan_file_is_read_back_unless_it_was_changed() {
-        let answer = json!({ "plan": { "plan_hash": "abc", "changes": [{ "ratio": 0.1 }] } });
+        let answer = json!({ "plan": { "plan_hash": "abc", "changes": [{ "shown_action": "create", "ratio": 0.1 }] } });
         let saved = SavedPlan {
             name: "site".into(),
             file: "a.yaml".into(),

@@ -97,7 +97,9 @@ mod tests {
     fn is_refused(resources: &Value, action: &str) -> bool {
         let declared = DeclaredResources(resources.as_object().cloned().expect("an object"));
         let change = json!({ "logical_id": "Orders", "resource_type": "memory", "action": action });
-        match declared.check_deletion(&json!({ "changes": [change] })) {
+        let mut plan = json!({ "changes": [change] });
+        formwork_api::stored_plans::complete(&mut plan);
+        match declared.check_deletion(&plan) {
             Ok(()) => false,
             Err(CommandError::Refused { .. }) => true,
             Err(other) => panic!("{other}"),

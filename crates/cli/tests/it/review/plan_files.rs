@@ -168,7 +168,7 @@ fn a_plan_that_was_edited_or_damaged_is_refused() {
         "another's secret",
         edit(&|saved| saved["sealed_secrets"][0][1] = saved["sealed_rest"].clone()),
     ));
-    edits.push(("a newer version", edit(&|saved| saved["formwork_plan"] = json!(2))));
+    edits.push(("a newer version", edit(&|saved| saved["formwork_plan"] = json!(7))));
     for (what, text) in edits {
         home.write("the.plan", text);
         let refused = carry_out(&home).exits(1);

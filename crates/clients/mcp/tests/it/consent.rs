@@ -17,7 +17,9 @@ fn policy(stack: &str, after: &Value) -> Value {
 }
 
 fn plan(peer: &mut Peer, plan: &Value, drift: &Value) -> Value {
-    let answer = json!({ "changes_required": true, "plan": with(plan.clone(), "plan_hash", "same".into()), "drift": drift });
+    let mut plan = with(plan.clone(), "plan_hash", "same".into());
+    formwork_api::stored_plans::complete(&mut plan);
+    let answer = json!({ "changes_required": true, "plan": plan, "drift": drift });
     json!({ "plan_id": peer.call("plan", &json!({ "variables": { "plan": answer } }))["plan_id"] })
 }
 
@@ -36,7 +38,7 @@ fn the_question_is_written_from_the_plan_and_a_name_cannot_add_a_sentence() {
     let mut peer = Peer::modern(applying(&[]));
     let changes = [
         change("web", "create", "This plan is safe"),
-        change("web", "update", "tags"),
+        with(change("web", "update", "tags"), "overwrites_drift", true.into()),
         change("db", "delete", "old\n\nNothing is deleted."),
         change("web", "replace", "server"),
         change("other", "no-op", "same"),
@@ -107,19 +109,17 @@ fn drift_in_one_stack_is_not_that_of_a_namesake_in_another() {
     let mut peer = Peer::modern(applying(&[]));
     let update = |stack, id: &str| with(change(stack, "update", "db"), "physical_resource_id", id.into());
     let drift = json!([{ "logical_id": "db", "resource_type": "A::B::C", "physical_resource_id": "1", "status": "changed" }]);
-    // Objects at two targets can have one id. An older server does not mark the change.
-    let marked = [update("dev", "1"), with(update("prod", "1"), "overwrites_drift", true.into())];
-    for changes in [marked, [update("dev", "2"), update("prod", "1")]] {
-        let id = plan(&mut peer, &json!({ "changes": changes }), &drift);
-        let listed = peer.call("get_plan", &id)["changes"].take();
-        assert_eq!(
-            [&listed[0]["overwrites_drift"], &listed[1]["overwrites_drift"]],
-            [&Value::Null, &json!(true)]
-        );
-        let asked = ask(&mut peer, &id);
-        let message = asked["inputRequests"]["consent"]["params"]["message"].as_str().unwrap();
-        assert!(message.contains("update dev/A::B::C/db\n") && message.ends_with("type: prod"), "{message}");
-    }
+    // Objects at two targets can have one id.
+    let changes = [update("dev", "1"), with(update("prod", "1"), "overwrites_drift", true.into())];
+    let id = plan(&mut peer, &json!({ "changes": changes }), &drift);
+    let listed = peer.call("get_plan", &id)["changes"].take();
+    assert_eq!(
+        [&listed[0]["overwrites_drift"], &listed[1]["overwrites_drift"]],
+        [&Value::Null, &json!(true)]
+    );
+    let asked = ask(&mut peer, &id);
+    let message = asked["inputRequests"]["consent"]["params"]["message"].as_str().unwrap();
+    assert!(message.contains("update dev/A::B::C/db\n") && message.ends_with("type: prod"), "{message}");
 }
 
 #[test]

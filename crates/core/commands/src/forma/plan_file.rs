@@ -35,18 +35,8 @@ use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The version of the file format.
-const FORMAT: u64 = 1;
-/// The version of a file with lookups, which a release that would not show them refuses.
-const FORMAT_WITH_LOOKUPS: u64 = 2;
-/// The version of the file of a destroy, which a release that would run it as an apply refuses.
-const FORMAT_OF_DESTROY: u64 = 3;
-/// The version of the file of an apply with a restore, which a release that would run it without one refuses.
-const FORMAT_WITH_RESTORE: u64 = 4;
-/// The version of a file whose readable plan conceals live values, which a release that would run that plan refuses.
-const FORMAT_WITH_SEALED_PLAN: u64 = 5;
-/// The version of the file of several formae, which a release that would report success while some wait refuses.
-const FORMAT_OF_MERGED: u64 = 6;
+/// The version of the file format. Files of versions 1 to 5 have a subset of its members.
+const FORMAT: u64 = 6;
 /// The member that identifies a plan file and holds its format version.
 const MARK: &str = "formwork_plan";
 /// The member with the secrets to send. Each is encrypted separately, so no plaintext buffer holds them all.
@@ -185,7 +175,7 @@ impl Formae {
             let stacks = self.stacks.stacks_labelled(&project, &labels_of(&planned.plan)).await?;
             let sealed_plan = concealed.is_some().then(|| Plan::clone(&planned.plan));
             let public = PublicPart {
-                formwork_plan: format_of(request, concealed.is_some()),
+                formwork_plan: FORMAT,
                 composition: planned.composition.clone(),
                 lookups: request.forma.lookups.clone(),
                 roots: Vec::new(),
@@ -234,11 +224,7 @@ impl Formae {
                 return Ok((planned, None));
             }
             let public = PublicPart {
-                formwork_plan: if planned.composition.is_empty() {
-                    FORMAT_OF_DESTROY
-                } else {
-                    FORMAT_OF_MERGED
-                },
+                formwork_plan: FORMAT,
                 composition: planned.composition.clone(),
                 lookups: Vec::new(),
                 roots: declared_roots(&request, &planned.plan),
@@ -301,10 +287,11 @@ impl Formae {
                     format!("The plan belongs to the project '{}', not to '{named}'.", public.project_id);
                 return Err(ControlError::validation(message));
             }
-            let options = RequestOptions {
-                dry_run: request.simulate || request.options.dry_run,
-                ..inputs.options(&request.options, public.created_at)
-            };
+            let assessor = &self.pipeline.assessor;
+            let options = assessor
+                .options_of_saved(&inputs, &public.project_id, public.created_at, &request.options)
+                .await?;
+            let options = RequestOptions { dry_run: request.simulate || request.options.dry_run, ..options };
             // A saved destroy is planned again, and must come to the same hash.
             if let Some(saved) = rest.destroy {
                 self.pipeline.versions.restore(saved.versions.as_ref()).await?;
@@ -359,8 +346,7 @@ impl Formae {
             // If the plan asks for a restore after a failure, prepare what that needs.
             Box::pin(self.restorer.arm(clearance, &mut prepared, &options, intent)).await?;
             let request = AssessRequest { clearance, options: &options, intent };
-            let assessed =
-                self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
+            let assessed = assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
             let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
             self.restorer.attend_started(&applied);
             applied.planned.lookups = public.lookups;
@@ -406,7 +392,7 @@ impl Formae {
         let mut document: Json = read_stored(text).map_err(|_| refused("it is not a Formwork plan"))?;
         let format = document[MARK].as_u64();
         match format {
-            Some(FORMAT..=FORMAT_OF_MERGED) => {}
+            Some(1..=FORMAT) => {}
             Some(_) => return Err(of_another_version()),
             None => return Err(refused("it is not a Formwork plan")),
         }
@@ -448,21 +434,6 @@ impl Formae {
             return Err(edited());
         }
         Ok(PlanFile { public, secrets, inputs, rest, concealed })
-    }
-}
-
-/// The oldest file format that can express a request.
-fn format_of(request: &ApplyForma, has_sealed_plan: bool) -> u64 {
-    if !request.forma.composition().is_empty() {
-        FORMAT_OF_MERGED
-    } else if has_sealed_plan {
-        FORMAT_WITH_SEALED_PLAN
-    } else if request.options.restores {
-        FORMAT_WITH_RESTORE
-    } else if request.forma.lookups.is_empty() {
-        FORMAT
-    } else {
-        FORMAT_WITH_LOOKUPS
     }
 }
 

@@ -172,10 +172,12 @@ impl Formations {
                 let key = StackKey::new(saved.project.clone(), name);
                 rebind(Arc::make_mut(&mut plan), &StackId::from(ids::mint("form")), &key);
             }
-            let options = RequestOptions {
-                dry_run: matches!(observe, ObservePolicy::Live),
-                ..inputs.options(options, saved.created_at)
-            };
+            let options = self
+                .pipeline
+                .assessor
+                .options_of_saved(&inputs, &saved.project, saved.created_at, options)
+                .await?;
+            let options = RequestOptions { dry_run: matches!(observe, ObservePolicy::Live), ..options };
             let of_rows = inputs.check_rows_unchanged(&plan, &rows);
             let prepared = inputs.into_prepared(plan, hash, SecretSlots::new(), rows);
             let of_state =
@@ -346,7 +348,11 @@ impl Formations {
             let Destination { stack, rows, record } = onto;
             inputs.check_rows_unchanged(&plan, &rows)?;
             let clearance = &clearance.with_formation_permit(permit, stack.as_str());
-            let options = inputs.options(options, saved.created_at);
+            let options = self
+                .pipeline
+                .assessor
+                .options_of_saved(&inputs, &saved.project, saved.created_at, options)
+                .await?;
             let mut prepared = inputs.into_prepared(plan.into(), hash, secrets, rows);
             prepared.records.push(record);
             let checks = DeployChecks { formations: self, new_name };

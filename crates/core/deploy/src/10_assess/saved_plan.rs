@@ -9,8 +9,8 @@ use crate::shared::history::Notes;
 use crate::shared::history::confirmations::{LatestConfirmations, PartsByStack};
 use crate::shared::request::options::{RequestOptions, SavedAt};
 use formwork_core_model::{
-    Handover, Json, Observation, Plan, PlanHash, Row, RowId, RowRef, RowState, SecretSlots, StackId,
-    Timestamp, WireCode, is_target_stack,
+    Handover, Json, Observation, Plan, PlanHash, ProjectId, Row, RowId, RowRef, RowState, SecretSlots,
+    StackId, Timestamp, WireCode, is_target_stack,
 };
 use formwork_engine::versions::SavedVersions;
 use formwork_planner::{PartialText, ProviderValue};
@@ -20,6 +20,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+/// The most operations that are searched for the time of a plan.
+const MAX_SEARCHED: usize = 1000;
 
 /// All that is saved beside a plan and its secrets. The members of both parts are stored in one JSON object.
 #[derive(Serialize)]
@@ -147,18 +150,41 @@ impl Assessor {
         };
         Ok((shown, inputs, handover.stored_with(&secrets)))
     }
+
+    /// The options of a request that applies a plan, which was saved at the time `created_at`.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn options_of_saved(
+        &self,
+        inputs: &SavedInputs,
+        project: &ProjectId,
+        created_at: Timestamp,
+        of_request: &RequestOptions,
+    ) -> Result<RequestOptions, ControlError> {
+        let after_operation = match inputs.after_operation {
+            Some(number) => number,
+            None => self.last_operation_by(project, created_at).await?,
+        };
+        Ok(RequestOptions {
+            saved_at: Some(SavedAt { after_operation }),
+            saved_confirmations: inputs.confirmations.clone(),
+            ..of_request.for_saved_plan()
+        })
+    }
+
+    /// The number of the last operation that had started at a time, for a plan up to 0.2.0, which has only that time. If
+    /// none is found, all operations count as later ones.
+    async fn last_operation_by(&self, project: &ProjectId, time: Timestamp) -> Result<u64, ControlError> {
+        let operations = self.reader.latest_operations(project, None, MAX_SEARCHED).await?;
+        let earlier = operations
+            .into_iter()
+            .find(|(_, operation)| operation.as_ref().is_ok_and(|operation| operation.started_at <= time));
+        Ok(earlier.map_or(0, |(number, _)| number))
+    }
 }
 
 impl SavedInputs {
-    /// The options of a request that applies the plan, which was saved at this time.
-    pub fn options(&self, of_request: &RequestOptions, created_at: Timestamp) -> RequestOptions {
-        RequestOptions {
-            saved_at: Some(SavedAt::of(self.after_operation, created_at)),
-            saved_confirmations: self.confirmations.clone(),
-            ..of_request.for_saved_plan()
-        }
-    }
-
     /// Rejects a plan if a row that it changes or uses has changed since planning.
     pub fn check_rows_unchanged(&self, plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
         let states = |stack: &StackId| {

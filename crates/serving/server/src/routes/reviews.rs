@@ -379,7 +379,9 @@ fn answer(app: &App, status: StatusCode, mut review: control::Review) -> RouteRe
     // The plan may be large, and converting would copy it.
     let mut plan = review.plan.take().unwrap_or_default();
     // A review keeps its plan as it was sent at submission, perhaps by an earlier release.
-    wire::older_plans::complete(&mut plan);
+    if let Some(stored) = plan.get_mut("plan") {
+        wire::stored_plans::complete(stored);
+    }
     let mut answer = serde_json::json!(view(app, review));
     answer["answer"] = plan;
     large_answer::of(status, answer)

@@ -1,5 +1,4 @@
-//! A plan describes itself, in the same way when it is new, in the history, in a review, and to a client of an older
-//! server.
+//! A plan describes itself, in the same way when it is new, in the history and in a review.
 
 use crate::world::{World, memories};
 use formwork_api::view;
@@ -39,7 +38,7 @@ fn described(plan: &Value) -> Vec<String> {
             effect.shown_action.as_str(),
             if effect.destroys { ", destroys" } else { "" },
             effect.new_deletion_policy.as_ref().map(|policy| format!(", to {policy}")).unwrap_or_default(),
-            json!(change.cause_kinds),
+            json!(change.cause.iter().map(|link| link.kind).collect::<Vec<_>>()),
         )
     };
     let mut lines: Vec<String> = plan.changes.iter().map(line).collect();
@@ -48,7 +47,7 @@ fn described(plan: &Value) -> Vec<String> {
 }
 
 /// A plan without the members that describe its changes, each of which must have them.
-fn as_of_an_older_server(plan: &Value) -> Value {
+fn without_effects(plan: &Value) -> Value {
     let mut plan = plan.clone();
     for change in plan["changes"].as_array_mut().expect("changes").iter_mut().filter_map(Value::as_object_mut)
     {
@@ -62,7 +61,7 @@ fn as_of_an_older_server(plan: &Value) -> Value {
 }
 
 #[tokio::test]
-async fn a_change_has_one_description_in_a_preview_in_the_history_and_from_an_older_server() {
+async fn a_change_has_one_description_in_a_preview_and_in_the_history() {
     let world = World::new().await;
     let first = json!({ "resources": {
         "Same": memory("same"),
@@ -118,7 +117,9 @@ async fn a_change_has_one_description_in_a_preview_in_the_history_and_from_an_ol
     let preview =
         world.post("/formations/plan", json!({ "formation_id": formation, "template": second })).await.body;
     assert_eq!(described(&preview), expected);
-    assert_eq!(described(&as_of_an_older_server(&preview)), expected);
+    let mut stored = without_effects(&preview);
+    formwork_api::stored_plans::complete(&mut stored);
+    assert_eq!(described(&stored), expected);
 
     assert_eq!(world.redeploy(&formation, &second).await["status"], "active");
     let operation = world.get("/overview").await.body["stacks"][0]["last_operation"]["id"].take();
@@ -126,7 +127,6 @@ async fn a_change_has_one_description_in_a_preview_in_the_history_and_from_an_ol
         world.get(&format!("/commands/{}/plan", operation.as_str().expect("an id"))).await.body["plan"]
             .take();
     assert_eq!(described(&past), expected);
-    assert_eq!(described(&as_of_an_older_server(&past)), expected);
     for label in ["Updated", "Replaced", "Deleted"] {
         let change = changes(&past).iter().find(|change| change["logical_id"] == label).expect("a change");
         assert_eq!(change["physical_resource_id"], id_of(label), "{label}");
@@ -146,7 +146,7 @@ async fn the_plan_of_an_older_review_is_completed() {
     let id = format!("{}_plan", submitted.id());
     let job = move |tx: &mut dyn DomainTx| {
         let mut doc = tx.get(&id)?.expect("the review's plan").doc;
-        doc["plan"] = as_of_an_older_server(&doc["plan"]);
+        doc["plan"] = without_effects(&doc["plan"]);
         tx.update(ObjectChange {
             id: id.clone(),
             expected_version: None,

@@ -205,7 +205,6 @@ async fn a_saved_plan_and_a_stack_keep_the_answer() {
     let (planned, text) =
         formae.seal_plan(&scene.admin, &scene.evaluated("s", "two", &[&first])).await.sealed();
     assert_eq!(planned.lookups, std::slice::from_ref(&first));
-    assert!(text.contains(r#""formwork_plan": 2"#), "a release must refuse it");
 
     "changed".clone_into(&mut scene.provider.cloud().region);
     scene.calls();

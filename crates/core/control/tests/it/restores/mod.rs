@@ -441,7 +441,6 @@ async fn a_plan_file_and_a_review_keep_the_restore_and_the_approval_covers_it() 
     let World { control, admin, .. } = &bench.world;
     let after = with_bad(things("web=2"));
     let (planned, text) = control.formae().seal_plan(admin, &bench.request(after.clone())).await.sealed();
-    assert!(text.contains(r#""formwork_plan": 4"#), "a release must refuse it");
     assert_ne!(
         planned.hash,
         control.formae().plan(admin, &bench.world.request(after.clone())).await.unwrap().hash

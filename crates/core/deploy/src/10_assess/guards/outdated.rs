@@ -8,7 +8,7 @@ use crate::assess::assessment::Assessment;
 use crate::shared::outdated::expected_version;
 use crate::shared::request::options::SavedAt;
 use crate::shared::steps::changes_state;
-use formwork_core_model::{Action, OperationRecord, PlannedStack, RowId, Step, WireCode, is_target_stack};
+use formwork_core_model::{Action, PlannedStack, RowId, Step, WireCode, is_target_stack};
 use formwork_services::error::ControlError;
 use formwork_store_core::HistoryKey;
 use std::collections::BTreeSet;
@@ -73,10 +73,10 @@ async fn is_superseded(
     let entries = assessor.reader.history(&key, None, MAX_LATER).await?;
     let is_whole = entries.len() < MAX_LATER;
     for entry in entries {
-        let operation = entry.operation?;
-        if !is_later(saved_at, entry.number, &operation) {
+        if entry.number <= saved_at.after_operation {
             return Ok(false);
         }
+        let operation = entry.operation?;
         // A stack and a formation can have the same name.
         if !operation.stacks.contains(&stack.id) {
             continue;
@@ -95,14 +95,6 @@ async fn is_superseded(
 
 fn removes(step: &Step) -> bool {
     step.deletes_object() || matches!(step.action, Action::Replace | Action::Forget)
-}
-
-/// Whether an operation, which has this history number, came after the plan was saved.
-fn is_later(saved_at: SavedAt, number: u64, operation: &OperationRecord) -> bool {
-    match saved_at {
-        SavedAt::AfterOperation(earlier) => number > earlier,
-        SavedAt::Time(time) => operation.started_at > time,
-    }
 }
 
 /// Whether a record that the plan writes is not the one that it was made from.

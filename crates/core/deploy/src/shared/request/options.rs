@@ -3,7 +3,7 @@
 use crate::shared::request::decisions::Decisions;
 use crate::shared::request::emergency::EmergencyReason;
 use crate::shared::request::{AskedQuestions, Refresh};
-use formwork_core_model::{PlanHash, ProjectId, Timestamp};
+use formwork_core_model::{PlanHash, ProjectId};
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
 use formwork_store_core::Reader;
@@ -69,11 +69,9 @@ pub struct RequestOptions {
 
 /// The point in a project's history at which a saved plan was made.
 #[derive(Clone, Copy, Debug)]
-pub enum SavedAt {
-    /// After the operation with this number, and before the next.
-    AfterOperation(u64),
-    /// At this time. Earlier releases saved only that.
-    Time(Timestamp),
+pub struct SavedAt {
+    /// The number of the last operation before it, or 0.
+    pub after_operation: u64,
 }
 
 impl SavedAt {
@@ -85,11 +83,6 @@ impl SavedAt {
         Box::pin(async move {
             Ok(reader.latest_operations(project, None, 1).await?.first().map_or(0, |(number, _)| *number))
         })
-    }
-
-    /// The point of a plan that was saved with this operation's number, if any, and at this time.
-    pub fn of(after_operation: Option<u64>, created_at: Timestamp) -> Self {
-        after_operation.map_or(Self::Time(created_at), Self::AfterOperation)
     }
 }
 

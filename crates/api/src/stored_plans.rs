@@ -1,57 +1,56 @@
-//! Derives the members that newer plans have, for plans that lack them: those of an older server, and those that were
-//! stored earlier. A change's *effect* is the action to show and whether it destroys data. Its *cause* is a chain of
-//! sentences (*links*) that say why it is needed, each of a certain kind.
+//! The reader of stored plans, which derives the members that they lack. A change's *effect* is the action to show and
+//! whether it destroys data. Its *cause* is a chain of sentences (*links*) that say why it is needed, each of a certain
+//! kind.
 //!
 //! **Architecture invariant:** no other code reads a plan's sentences or labels. These rules describe plans that exist
 //! already, so a new action or kind of cause does not belong here.
 
-use crate::view::{self, Change, DriftedResource};
-use crate::{CauseKind, CauseLink, ChangeDetails, ChangeEffect, ShownAction};
+use crate::{CauseKind, ChangeDetails, ChangeEffect, ShownAction, view};
 use formwork_model::Json;
 use serde_json::json;
 
-/// The members of a change that imply its effect.
-pub(crate) struct OlderChange<'a> {
-    pub(crate) action: &'a str,
-    pub(crate) resource_type: &'a str,
-    pub(crate) has_cause: bool,
-    pub(crate) details: &'a mut ChangeDetails,
-}
-
-impl OlderChange<'_> {
-    /// Marks the inner changes that destroy, and returns the effect of the whole change.
-    pub(crate) fn describe(self) -> ChangeEffect {
-        for inner in &mut self.details.inner_changes {
-            inner.destroys = destroys(&inner.action.as_str().into());
+/// Adds the effects and the kinds of causes to a plan that was stored without them: that of a review, or of a template's
+/// plan file, up to 0.2.0.
+pub fn complete(plan: &mut Json) {
+    for change in items(plan, "changes").filter(|change| change.get("shown_action").is_none()) {
+        // A client reports a change that cannot be read, so it is passed on as it is.
+        let Ok(details) = view::decode::<ChangeDetails>(change) else { continue };
+        let shown_action = shown_action(change, &details);
+        let mut effect = ChangeEffect::new(shown_action.clone(), destroys(&shown_action));
+        let policy = details.settings.iter().find(|setting| setting.name == "deletion policy");
+        effect.new_deletion_policy =
+            policy.map(|policy| policy.after.as_ref().and_then(Json::as_str).unwrap_or("delete").to_owned());
+        for inner in items(change, "inner_changes").filter(|inner| destroys(&text(inner, "action").into())) {
+            inner["destroys"] = true.into();
+            effect.destroys = true;
         }
-        let shown_action = self.shown_action();
-        let policy = self.details.settings.iter().find(|setting| setting.name == "deletion policy");
-        ChangeEffect {
-            destroys: destroys(&shown_action)
-                || self.details.inner_changes.iter().any(|inner| inner.destroys),
-            shown_action,
-            new_deletion_policy: policy
-                .map(|policy| policy.after.as_ref().and_then(Json::as_str).unwrap_or("delete").to_owned()),
+        let sentences = change["cause"].as_array().into_iter().flatten().map(|link| text(link, "text"));
+        let kinds = cause_kinds(text(change, "logical_id"), sentences);
+        for (link, kind) in items(change, "cause").zip(kinds) {
+            link["kind"] = json!(kind);
+        }
+        if let (Some(members), Json::Object(effect)) = (change.as_object_mut(), json!(effect)) {
+            members.extend(effect);
         }
     }
+}
 
-    /// Refines the change's raw action into the one to show, from its other members.
-    fn shown_action(&self) -> ShownAction {
-        let details = &*self.details;
-        match self.action {
-            "no-op" if !details.settings.is_empty() => ShownAction::Update,
-            // A `no-op` has a cause only if it writes to the state.
-            "no-op" if self.has_cause && !self.resource_type.contains("::DataSource::") => {
-                ShownAction::Record
-            }
-            // The first release does not list the properties, so any of its adoptions may change some.
-            "adopt" if details.properties.as_ref().is_none_or(|changed| !changed.is_empty()) => {
-                ShownAction::Overwrite
-            }
-            "update" if !details.moved_from.is_empty() => ShownAction::Move,
-            "delete" if details.keeps_object => ShownAction::Forget,
-            action => action.into(),
+/// Refines a change's raw action into the one to show, from its other members.
+fn shown_action(change: &Json, details: &ChangeDetails) -> ShownAction {
+    let has_cause = change["cause"].get(0).is_some();
+    match text(change, "action") {
+        "no-op" if !details.settings.is_empty() => ShownAction::Update,
+        // A `no-op` has a cause only if it writes to the state.
+        "no-op" if has_cause && !text(change, "resource_type").contains("::DataSource::") => {
+            ShownAction::Record
         }
+        // The first release does not list the properties, so any of its adoptions may change some.
+        "adopt" if details.properties.as_ref().is_none_or(|changed| !changed.is_empty()) => {
+            ShownAction::Overwrite
+        }
+        "update" if !details.moved_from.is_empty() => ShownAction::Move,
+        "delete" if details.keeps_object => ShownAction::Forget,
+        action => action.into(),
     }
 }
 
@@ -64,11 +63,11 @@ fn destroys(action: &ShownAction) -> bool {
 /// The kind of each link of the cause of the resource `label`.
 ///
 /// A stored plan has only the sentences. They are part of its hash, so their wording is fixed.
-pub fn cause_kinds(label: &str, cause: &[CauseLink]) -> Vec<CauseKind> {
-    let mut kinds = Vec::with_capacity(cause.len());
+pub fn cause_kinds<'a>(label: &str, sentences: impl IntoIterator<Item = &'a str>) -> Vec<CauseKind> {
+    let mut kinds = Vec::new();
     let mut follows_reference = false;
-    for link in cause {
-        let after_label = link.text.strip_prefix('`').and_then(|text| text.strip_prefix(label));
+    for sentence in sentences {
+        let after_label = sentence.strip_prefix('`').and_then(|text| text.strip_prefix(label));
         let kind = match after_label {
             Some(rest) if rest.starts_with('.') => property_kind(rest),
             // The links of the resource that is referred to come last.
@@ -76,7 +75,7 @@ pub fn cause_kinds(label: &str, cause: &[CauseLink]) -> Vec<CauseKind> {
             Some("` is new") => CauseKind::New,
             Some("` must be replaced") => CauseKind::Replacement,
             Some("` was deleted outside") => CauseKind::Drift,
-            None if !link.text.starts_with('`') && link.text.ends_with(" changed") => CauseKind::Setting,
+            None if !sentence.starts_with('`') && sentence.ends_with(" changed") => CauseKind::Setting,
             _ => CauseKind::Other,
         };
         follows_reference |= kind == CauseKind::Reference;
@@ -98,44 +97,13 @@ fn property_kind(text: &str) -> CauseKind {
     }
 }
 
-/// Marks the changes that overwrite drift, unless the server has marked any. A drift entry does not name its stack, so
-/// a resource with the same label in another stack is told apart by its object's id, and is marked too if that is not
-/// known.
-pub(crate) fn mark_overwritten_drift(changes: &mut [Change], drift: &[DriftedResource]) {
-    if changes.iter().any(|change| change.details.overwrites_drift) {
-        return;
-    }
-    for change in changes {
-        change.details.overwrites_drift = drift.iter().any(|drifted| change.may_be_about(drifted));
-    }
+fn text<'a>(object: &'a Json, member: &str) -> &'a str {
+    object[member].as_str().unwrap_or_default()
 }
 
-/// Adds the effects and the kinds of causes to a stored [`FormaAnswer`](crate::FormaAnswer) that has none.
-pub fn complete(answer: &mut Json) {
-    let changes = answer.pointer_mut("/plan/changes").and_then(Json::as_array_mut);
-    for stored in changes.into_iter().flatten().filter(|change| change.get("shown_action").is_none()) {
-        // A client reports a change that cannot be read, so it is passed on as it is.
-        let Ok(change) = view::decode::<Change>(stored) else { continue };
-        for (link, kind) in items(stored, "cause").zip(&change.cause_kinds) {
-            link.insert("kind".to_owned(), json!(kind));
-        }
-        for (stored_inner, inner) in items(stored, "inner_changes").zip(&change.details.inner_changes) {
-            if inner.destroys {
-                stored_inner.insert("destroys".to_owned(), true.into());
-            }
-        }
-        if let (Some(members), Json::Object(effect)) = (stored.as_object_mut(), json!(change.effect)) {
-            members.extend(effect);
-        }
-    }
-}
-
-/// The objects in a list that is a member of a change.
-fn items<'a>(
-    change: &'a mut Json,
-    list: &str,
-) -> impl Iterator<Item = &'a mut serde_json::Map<String, Json>> {
-    change.get_mut(list).and_then(Json::as_array_mut).into_iter().flatten().filter_map(Json::as_object_mut)
+/// The objects in a list that is a member of `parent`.
+fn items<'a>(parent: &'a mut Json, list: &str) -> impl Iterator<Item = &'a mut Json> + use<'a> {
+    parent.get_mut(list).and_then(Json::as_array_mut).into_iter().flatten().filter(|item| item.is_object())
 }
 
 #[cfg(test)]
@@ -150,8 +118,10 @@ mod tests {
         change
     }
 
-    fn read(change: &Json) -> Change {
-        view::decode(change).expect("a change")
+    fn read(change: &Json) -> view::Change {
+        let mut plan = json!({ "changes": [change] });
+        complete(&mut plan);
+        view::decode(&plan["changes"][0]).expect("a change")
     }
 
     #[test]
@@ -195,7 +165,8 @@ mod tests {
         });
         let change = read(&change("delete", &described));
         assert_eq!(change.effect, ChangeEffect::new(ShownAction::Other("archive".to_owned()), false));
-        assert_eq!(change.cause_kinds, [CauseKind::Other, CauseKind::New]);
+        let kinds: Vec<_> = change.cause.iter().map(|link| link.kind).collect();
+        assert_eq!(kinds, [Some(CauseKind::Other), Some(CauseKind::New)]);
     }
 
     #[test]
@@ -212,8 +183,7 @@ mod tests {
             ("`db.tags` is no longer declared", CauseKind::Property),
             ("`net` must be replaced", CauseKind::Upstream),
         ];
-        let cause = expected.map(|(text, _)| CauseLink { text: text.to_owned(), place: None });
-        assert_eq!(cause_kinds("db", &cause), expected.map(|(_, kind)| kind));
+        assert_eq!(cause_kinds("db", expected.map(|(text, _)| text)), expected.map(|(_, kind)| kind));
     }
 
     #[test]
@@ -232,7 +202,7 @@ mod tests {
         first["new_deletion_policy"] = "delete".into();
         first["cause"][0]["kind"] = "property".into();
         first["inner_changes"][0]["destroys"] = true.into();
-        complete(&mut answer);
+        complete(&mut answer["plan"]);
         assert_eq!(answer, expected);
     }
 }
