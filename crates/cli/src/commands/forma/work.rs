@@ -276,12 +276,7 @@ impl PlanWorkflow<'_> {
                 return Err(selection::drift_error(format!("Drift stops this plan: {advice}.")));
             }
         }
-        if !self.yes && matches!(self.route, Route::Commands) && changes_only_descriptions(&planned) {
-            // Scripts for the first release change descriptions without `--yes`, and no object is affected.
-            crate::ui::notice::warn(
-                "only a description changes, so it is stored without confirmation; any other change needs `--yes`",
-            );
-        } else if changed && !self.ask_confirmation(&planned, refused.is_some())? {
+        if changed && !self.ask_confirmation(&planned, refused.is_some())? {
             say(format_args!("{}: nothing was done", self.verb));
             return Ok(Exit::Failed);
         }
@@ -811,12 +806,4 @@ fn records_with_approval(planned: &FormaResult) -> bool {
         && changes
             .iter()
             .any(|change| change.action == "no-op" && change.effect.shown_action == ShownAction::Record)
-}
-
-fn changes_only_descriptions(planned: &FormaResult) -> bool {
-    let settings = &planned.plan.settings;
-    let changes = &planned.plan.changes;
-    !settings.is_empty()
-        && settings.iter().all(|setting| setting.kind == "description")
-        && changes.iter().all(|change| change.effect.shown_action.is_unchanged())
 }

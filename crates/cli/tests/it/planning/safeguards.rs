@@ -314,22 +314,14 @@ fn a_syntax_error_is_shown_when_it_makes_the_flag_of_a_variable_unknown() {
 }
 
 #[test]
-fn only_a_description_is_changed_without_confirmation() {
+fn a_changed_description_needs_confirmation_too() {
     let (home, _cloud) = project();
     applied(&home, &bucket("one", ""), &[]).ok();
-    let unconfirmed = |stack: &str, resource: &str| {
-        let stack = format!("label = \"site\"; {stack}");
-        home.write("main.pkl", forma(&bucket("one", resource)).replace("label = \"site\"", &stack));
-        home.run(&["apply", "main.pkl", "--mode", "reconcile"])
-    };
-    says(&unconfirmed("description = \"New\"", "").ok(), "warning: only a description changes");
+    let described = "label = \"site\"; description = \"New\"";
+    home.write("main.pkl", forma(&bucket("one", "")).replace("label = \"site\"", described));
+    says(&home.run(&["apply", "main.pkl", "--mode", "reconcile"]).exits(2), "cannot ask for confirmation");
+    apply(&home, &[]).ok();
     apply(&home, &["--simulate", "--detailed-exitcode"]).ok();
-    let ttl = "description = \"Newer\"; policies { new formae.TTLPolicy { ttl = 1.h } }";
-    for (stack, resource) in
-        [(ttl, ""), ("description = \"Newer\"", "size = 2"), ("description = \"Newer\"", PROTECT)]
-    {
-        says(&unconfirmed(stack, resource).exits(2), "cannot ask for confirmation");
-    }
 }
 
 #[test]

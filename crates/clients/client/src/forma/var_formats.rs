@@ -191,13 +191,12 @@ fn has_assignment(value: &Value) -> bool {
     }
 }
 
-/// Reads a `.json` file. YAML is accepted too, as in earlier releases, so a JSON error is reported only for a file that
-/// is neither.
+/// Reads a `.json` file, which may be empty. The reader of YAML keeps the lines and the spellings of numbers.
 fn from_json(text: &str) -> Result<VarFile, String> {
-    from_yaml(text).map_err(|problem| match files::json_text(text, REQUEST_DEPTH) {
-        Ok(_) => problem,
-        Err(problem) => format!("it is not JSON: {problem}"),
-    })
+    if !text.trim().is_empty() {
+        files::json_text(text, REQUEST_DEPTH).map_err(|problem| format!("it is not JSON: {problem}"))?;
+    }
+    from_yaml(text)
 }
 
 fn from_yaml(text: &str) -> Result<VarFile, String> {

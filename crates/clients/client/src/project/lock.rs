@@ -1,26 +1,25 @@
 //! `formwork.lock`: the plugins of a project, their versions, and the checksums of its plugins, providers, modules and
 //! charts.
 
-use super::charts::{self, LockedChart};
+use super::charts::LockedChart;
 use super::modules::{self, LockedModule};
 use crate::error::SchemaError;
 use formwork_plugin_host::{InstalledSchema, PublishedArchives};
-use serde::{Deserialize, Serialize};
+use serde::de::{IgnoredAny, MapAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::path::Path;
+use std::{fmt, io};
 
 pub use crate::locked_providers::{FILE, LockedProvider, Provenance, ProviderOrigin};
 
-/// The name of a dummy entry among the plugins of a lock that has their archives. Formwork up to 0.4.0 fails to parse it,
-/// and quotes its text. Without it, that Formwork would ignore the checksums, and drop them.
-pub(super) const ARCHIVES_MARKER: &str = "(archives)";
-const ARCHIVES_MARKER_TEXT: &str = "This lock has checksums of plugins, and needs Formwork 0.5.0 or later";
+/// The names of two entries among the plugins of a lock up to 0.5.0, which hold only a text.
+const TEXT_ENTRIES: [&str; 2] = ["(archives)", "(charts)"];
 
 /// The content of `formwork.lock`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lock {
-    #[serde(deserialize_with = "charts::plugins")]
+    #[serde(deserialize_with = "plugins")]
     plugins: BTreeMap<String, LockedPlugin>,
     #[serde(default, deserialize_with = "modules::entries", skip_serializing_if = "BTreeMap::is_empty")]
     modules: BTreeMap<String, LockedModule>,
@@ -164,15 +163,7 @@ impl Lock {
     /// The file cannot be written.
     pub fn write(&self, root: &Path) -> Result<(), SchemaError> {
         let path = root.join(FILE);
-        let mut content = serde_json::json!(self);
-        // The marker stops an older Formwork, which would rewrite the lock without the charts.
-        if !self.charts.is_empty() {
-            content["plugins"][charts::MARKER] = charts::MARKER_TEXT.into();
-        }
-        if self.plugins.values().any(|plugin| !plugin.archives.is_empty()) {
-            content["plugins"][ARCHIVES_MARKER] = ARCHIVES_MARKER_TEXT.into();
-        }
-        let text = format!("{content:#}\n");
+        let text = format!("{:#}\n", serde_json::json!(self));
         formwork_files::rewrite(&path, text.as_bytes()).map_err(SchemaError::writing(&path))
     }
 
@@ -192,6 +183,33 @@ impl Lock {
     pub fn version(&self, name: &str) -> Option<&str> {
         self.plugins.get(name).map(|plugin| plugin.version.as_str())
     }
+}
+
+/// Reads the plugins of a lock, without the [`TEXT_ENTRIES`].
+fn plugins<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, LockedPlugin>, D::Error> {
+    struct Plugins;
+
+    impl<'de> Visitor<'de> for Plugins {
+        type Value = BTreeMap<String, LockedPlugin>;
+
+        fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+            formatter.write_str("a map")
+        }
+
+        fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Self::Value, A::Error> {
+            let mut plugins = BTreeMap::new();
+            while let Some(name) = entries.next_key::<String>()? {
+                if TEXT_ENTRIES.contains(&name.as_str()) {
+                    entries.next_value::<IgnoredAny>()?;
+                } else {
+                    plugins.insert(name, entries.next_value()?);
+                }
+            }
+            Ok(plugins)
+        }
+    }
+
+    from.deserialize_map(Plugins)
 }
 
 #[cfg(test)]
@@ -232,17 +250,16 @@ mod tests {
     }
 
     #[test]
-    fn only_a_lock_with_archives_stops_a_reader_that_would_ignore_them() {
+    fn the_text_entries_of_an_earlier_lock_are_skipped_and_not_written() {
         let root = tempfile::tempdir().expect("a directory");
-        let read_by_older = |lock: Lock| {
-            lock.write(root.path()).expect("written");
-            assert_eq!(Lock::read(root.path()).expect("read"), Some(lock));
-            let text = fs::read_to_string(root.path().join(FILE)).expect("read");
-            serde_json::from_str::<BTreeMap<String, BTreeMap<String, LockedPlugin>>>(&text)
-        };
-        assert!(read_by_older(lock_of(PluginOrigin::Unverified, &Lock::default())).is_ok());
-        let refused = read_by_older(lock_of(downloaded("linux_amd64"), &Lock::default()));
-        assert!(refused.expect_err("it is unreadable").to_string().contains(ARCHIVES_MARKER_TEXT));
+        let lock = lock_of(downloaded("linux_amd64"), &Lock::default());
+        let mut earlier = serde_json::json!(lock);
+        earlier["plugins"]["(archives)"] = "This lock has checksums of plugins".into();
+        earlier["plugins"]["(charts)"] = "This lock has Helm charts".into();
+        fs::write(root.path().join(FILE), earlier.to_string()).expect("written");
+        assert_eq!(Lock::read(root.path()).expect("read").as_ref(), Some(&lock));
+        lock.write(root.path()).expect("written");
+        assert!(!fs::read_to_string(root.path().join(FILE)).expect("read").contains('('));
     }
 
     #[test]

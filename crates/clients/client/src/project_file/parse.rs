@@ -92,9 +92,6 @@ impl ProjectFile {
             Some(_) => return Err("`defaultEnvironment` must be a name in `environments`".to_owned()),
         };
         let tenant = tenant(&members, "")?;
-        let names_state = state.is_some()
-            || tenant.is_some()
-            || environments.values().any(|entry| entry.state.is_some() || entry.tenant.is_some());
         let refresh = match members.get("refresh") {
             None => Refresh::All,
             Some(name) => (name.as_str().and_then(Refresh::from_name))
@@ -106,7 +103,7 @@ impl ProjectFile {
             Some(_) => return Err(r#"`onDrift` must be "stop" or "keep""#.to_owned()),
         };
         Ok(Self {
-            id: id(&members, names_state)?,
+            id: id(&members)?,
             state,
             tenant,
             refresh,
@@ -160,20 +157,11 @@ pub(super) fn stays_inside(path: &str) -> bool {
     !path.is_empty() && !path.contains('\\') && Path::new(path).components().all(is_plain)
 }
 
-/// The project's id. Earlier versions read `id` and ignore all other keys, so they would plan a project with a server
-/// against this machine's empty state. They reject a file without `id`, which is why such a project has another key.
-fn id(members: &Map<String, Value>, names_state: bool) -> Result<String, String> {
+/// The project's id, which has either of two keys.
+fn id(members: &Map<String, Value>) -> Result<String, String> {
     let (key, value) = match (members.get("id"), members.get("project")) {
         (Some(_), Some(_)) => return Err("it has both `id` and `project`; remove `id`".to_owned()),
-        (Some(_), None) if names_state => {
-            return Err(
-                "it names a server, a database or a tenant, which older versions of Formwork would ignore. Rename the \
-                        key `id` to `project`, so that they stop instead"
-                    .to_owned(),
-            );
-        }
         (None, Some(value)) => ("project", Some(value)),
-        (None, None) if names_state => ("project", None),
         (value, None) => ("id", value),
     };
     let id = value.and_then(Value::as_str);
@@ -244,6 +232,14 @@ mod tests {
     }
 
     #[test]
+    fn the_id_has_either_key_beside_a_server_and_a_tenant() {
+        for key in ["id", "project"] {
+            let text = format!(r#"{{"{key}": "a", "server": "https://h", "tenant": "shop"}}"#);
+            assert_eq!(ProjectFile::parse(&text).expect("valid").id, "a");
+        }
+    }
+
+    #[test]
     fn a_file_with_only_an_id_may_have_keys_of_its_own() {
         assert_eq!(ProjectFile::parse(r#"{"id": "a", "owner": "ada"}"#).expect("valid").ignored, ["owner"]);
         assert!(ProjectFile::is_other_document(r#"{"resources": {}, "parameters": {}}"#));
@@ -263,9 +259,6 @@ mod tests {
             (r#""id": "a", "onDrift": "canary""#, "`onDrift` must be"),
             (r#""id": "a", "backend": "https://h""#, "`backend` is unknown"),
             (r#""id": "a", "token": "canary""#, "`token` is unknown"),
-            (r#""id": "a", "server": "https://h""#, "Rename the key `id` to `project`"),
-            (r#""id": "a", "environments": {"p": {"server": "https://h"}}"#, "Rename the key"),
-            (r#""id": "a", "tenant": "shop""#, "Rename the key `id` to `project`"),
             (r#""project": "a", "tenant": """#, "`tenant` must be"),
             (r#""id": "a", "project": "a""#, "remove `id`"),
             (r#""server": "https://h""#, "no string `project`"),
