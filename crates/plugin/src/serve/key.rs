@@ -6,21 +6,20 @@ use std::sync::Arc;
 use tonic::service::Interceptor;
 use tonic::{Request, Status};
 
-/// Requires the host's key in every call. Hosts up to 0.4.0 give none, and then every call passes.
+/// Requires the host's key in every call.
 #[derive(Clone)]
-pub(super) struct RequireKey(Option<Arc<Secret<String>>>);
+pub(super) struct RequireKey(Arc<Secret<String>>);
 
 impl RequireKey {
-    pub(super) fn new(key: Option<Secret<String>>) -> Self {
-        Self(key.map(Arc::new))
+    pub(super) fn new(key: Secret<String>) -> Self {
+        Self(Arc::new(key))
     }
 }
 
 impl Interceptor for RequireKey {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
-        let Some(key) = &self.0 else { return Ok(request) };
         let given = request.metadata().get(KEY).and_then(|value| value.to_str().ok());
-        if given.is_some_and(|given| key.same_as(&Secret::new(given.to_owned()))) {
+        if given.is_some_and(|given| self.0.same_as(&Secret::new(given.to_owned()))) {
             Ok(request)
         } else {
             Err(Status::unauthenticated("only the `formwork` that started this plugin may call it"))

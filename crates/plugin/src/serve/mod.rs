@@ -284,7 +284,7 @@ impl Launch {
         let socket = read(variable::SOCKET)?.into();
         let token = read(variable::TOKEN)?.into_string();
         let token = token.map_err(|_| ServeError::NotLaunched { variable: variable::TOKEN })?;
-        let key = std::env::var_os(variable::KEY).map(|key| Secret::new(key.to_string_lossy().into_owned()));
+        let key = Secret::new(read(variable::KEY)?.to_string_lossy().into_owned());
         Ok(Self { socket, token: Secret::new(token), key: RequireKey::new(key) })
     }
 }

@@ -52,7 +52,7 @@ func RunWithManifest(served plugin.ResourcePlugin, _ RunConfig) {
 func run(served plugin.ResourcePlugin, logger *slog.Logger) error {
 	protocol, socket, token := take(protocolVariable), take(socketVariable), take(tokenVariable)
 	key := take(keyVariable)
-	if protocol == "" || socket == "" || token == "" {
+	if protocol == "" || socket == "" || token == "" || key == "" {
 		return errors.New("this program is a plugin, which Formwork starts: install it with `formwork plugin install`")
 	}
 	if protocol != strconv.Itoa(wire.Protocol) {

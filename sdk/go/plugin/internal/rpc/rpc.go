@@ -70,16 +70,11 @@ func Fallible[Request, Response any](call func(context.Context, *Request) (*Resp
 type Service map[string]Method
 
 // Server returns a server of the service that speaks HTTP/2 without TLS. It
-// refuses calls without the host's key. Hosts up to 0.4.0 give none, and then
-// every call passes.
+// refuses calls without the host's key.
 func (s Service) Server(key string) *http.Server {
-	var handler http.Handler = s
-	if key != "" {
-		handler = requireKey(key, s)
-	}
 	protocols := new(http.Protocols)
 	protocols.SetUnencryptedHTTP2(true)
-	return &http.Server{Handler: handler, Protocols: protocols, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: 4096}}
+	return &http.Server{Handler: requireKey(key, s), Protocols: protocols, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: 4096}}
 }
 
 func requireKey(key string, next http.Handler) http.Handler {

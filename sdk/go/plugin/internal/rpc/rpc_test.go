@@ -87,9 +87,9 @@ func TestTimeouts(t *testing.T) {
 	}
 }
 
-func TestACallNeedsTheKeyIfTheHostGaveOne(t *testing.T) {
+func TestACallNeedsTheKey(t *testing.T) {
 	for _, test := range []struct{ key, sent, status, checks string }{
-		{"right", "right", "0", "1"}, {"right", "wrong", "16", ""}, {"right", "", "16", ""}, {"", "", "0", ""},
+		{"right", "right", "0", "1"}, {"right", "wrong", "16", ""}, {"right", "", "16", ""},
 	} {
 		called := false
 		service := Service{"Announce": func(context.Context, []byte) ([]byte, *Status) {

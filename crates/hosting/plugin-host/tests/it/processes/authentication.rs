@@ -1,4 +1,4 @@
-//! Only the host can call a plugin, and older plugins and hosts keep working.
+//! Only the host can call a plugin, and plugins that ignore the key keep working.
 
 use crate::processes::world::{World, only};
 use formwork_plugin::wire::pb::plugin_client::PluginClient;
@@ -10,13 +10,13 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request};
 
 /// Starts the plugin as a host with this key would, and connects to it.
-async fn start(world: &World, key: Option<&str>) -> (Child, PluginClient<Channel>) {
+async fn start(world: &World, key: &str) -> (Child, PluginClient<Channel>) {
     let socket = world.path().join("socket");
     let mut process = Command::new(world.path().join("plugins/unruly/v0.1.0/unruly"))
         .env(variable::PROTOCOL, PROTOCOL.to_string())
         .env(variable::SOCKET, &socket)
         .env(variable::TOKEN, "token")
-        .envs(key.map(|key| (variable::KEY, key)))
+        .env(variable::KEY, key)
         .process_group(0)
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
@@ -46,7 +46,7 @@ async fn announce(client: &mut PluginClient<Channel>, key: Option<&str>) -> Resu
 #[tokio::test]
 async fn a_call_without_the_key_is_refused_and_has_no_effect() {
     let world = World::with("");
-    let (_process, mut client) = start(&world, Some("right")).await;
+    let (_process, mut client) = start(&world, "right").await;
     for key in [None, Some(""), Some("wrong"), Some("token")] {
         assert_eq!(announce(&mut client, key).await, Err(Code::Unauthenticated));
     }
@@ -54,10 +54,14 @@ async fn a_call_without_the_key_is_refused_and_has_no_effect() {
 }
 
 #[tokio::test]
-async fn a_host_that_gives_no_key_is_served() {
+async fn a_plugin_does_not_start_without_a_key() {
     let world = World::with("");
-    let (_process, mut client) = start(&world, None).await;
-    assert_eq!(announce(&mut client, None).await, Ok("token".to_owned()));
+    let socket = world.path().join("socket");
+    let mut plugin = Command::new(world.path().join("plugins/unruly/v0.1.0/unruly"));
+    plugin.env(variable::PROTOCOL, PROTOCOL.to_string()).env(variable::SOCKET, &socket);
+    let ended = plugin.env(variable::TOKEN, "token").process_group(0).output().await.expect("it runs");
+    assert!(!ended.status.success() && !socket.exists());
+    assert!(String::from_utf8_lossy(&ended.stderr).contains(variable::KEY), "{ended:?}");
 }
 
 #[tokio::test]

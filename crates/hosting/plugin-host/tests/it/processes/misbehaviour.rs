@@ -84,6 +84,7 @@ fn what_a_plugin_leaves_running_ends_with_a_host_that_is_killed() {
         .env(variable::PROTOCOL, PROTOCOL.to_string())
         .env(variable::SOCKET, world.path().join("socket"))
         .env(variable::TOKEN, "token")
+        .env(variable::KEY, "key")
         .process_group(0)
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
