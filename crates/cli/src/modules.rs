@@ -10,17 +10,11 @@ use std::path::Path;
 /// Installs the module of this name in a project, and returns its checksum. Nothing is downloaded.
 pub(crate) fn install_edited(project: &Path, name: &str) -> Result<String, Box<dyn Error + Send + Sync>> {
     let entry = Lock::read(project)?.unwrap_or_default().modules_mut().remove(name);
-    let keeps_private_files = entry.as_ref().is_some_and(LockedModule::keeps_private_files);
     let LockedModule { source, checksum, resolved, packages, .. } = entry.ok_or("it is no longer locked")?;
     let store = Store::new(modules::store()?, modules::CLASS_FILE);
     let donor = store.with_packages(&source, &packages);
-    let fetcher = Fetcher {
-        pins: resolved,
-        checksums: packages,
-        locked: Some(checksum),
-        keeps_private_files,
-        ..Fetcher::default()
-    };
+    let fetcher =
+        Fetcher { pins: resolved, checksums: packages, locked: Some(checksum), ..Fetcher::default() };
     let bundle = fetcher.bundle_offline(&Path::new(".").join(project), &source, donor)?;
     DataDir::locate(&Environment::from_process())?.prepare()?;
     store.install_unaccepted(&bundle)?;

@@ -290,8 +290,7 @@ impl Fetcher {
         let mut constraint = Constraint::default();
         match (&mut source.origin, version) {
             (Origin::Local(path), None) => {
-                let (package, directory, files) =
-                    local::read(project, path, &source.subdirectory, self.keeps_private_files)?;
+                let (package, directory, files) = local::read(project, path, &source.subdirectory)?;
                 let fetched = Fetched {
                     package,
                     directory,

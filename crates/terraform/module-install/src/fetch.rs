@@ -30,8 +30,6 @@ pub struct Fetcher {
     pub checksums: Pins,
     /// The [checksum](crate::Bundle::checksum) of the whole module, if it is locked.
     pub locked: Option<String>,
-    /// Whether a local module has its private files, as one that 0.4.0 locked does.
-    pub keeps_private_files: bool,
     /// If set, nothing is downloaded: remote packages come from this bundle.
     pub offline: Option<crate::Bundle>,
     /// Set if the module is a root, which configures its own providers.

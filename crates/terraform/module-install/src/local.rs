@@ -36,7 +36,6 @@ pub(crate) fn read(
     project: &Path,
     path: &str,
     subdirectory: &str,
-    keeps_private_files: bool,
 ) -> Result<(Package, String, LocalFiles), ModuleError> {
     let project = real(project)?;
     let top = real(&project.join(path))?;
@@ -77,8 +76,7 @@ pub(crate) fn read(
                 .map_err(ModuleError::invalid(path))?,
         );
     }
-    let left_out =
-        if keeps_private_files { BTreeSet::new() } else { leave_out_private(&directories, &mut parts) };
+    let left_out = leave_out_private(&directories, &mut parts);
     check_unread(&project, &left_out)?;
     let left_out: Vec<String> =
         left_out.iter().map(|file| relative(&project, &file.directory.join(&file.name))).collect();

@@ -75,7 +75,7 @@ impl ModuleRequest {
     }
 
     /// Fetches the module at the source `text`, with the versions and checksums of its lock entry, if any.
-    async fn fetch(&self, text: &str, keeps_private_files: bool) -> Result<Bundle, CommandError> {
+    async fn fetch(&self, text: &str) -> Result<Bundle, CommandError> {
         let url = |text: &String| {
             parse_url(text).ok_or_else(|| ProviderError::Source {
                 flag: "--registry",
@@ -96,8 +96,7 @@ impl ModuleRequest {
         let LockedModule { resolved: pins, packages: checksums, .. } =
             self.locked.clone().unwrap_or_default();
         let locked = self.locked.as_ref().map(|entry| entry.checksum.clone());
-        let fetcher =
-            Fetcher { web, registry, pins, checksums, locked, keeps_private_files, ..Fetcher::default() };
+        let fetcher = Fetcher { web, registry, pins, checksums, locked, ..Fetcher::default() };
         Ok(fetcher.bundle(&self.project, text, self.version.as_deref()).await.map_err(ModuleError::from)?)
     }
 }
@@ -127,17 +126,14 @@ pub(super) fn store() -> Result<Store, CommandError> {
 /// # Errors
 /// [`ModuleError`]. The installed modules are then unchanged.
 pub(crate) async fn ensure(request: ModuleRequest) -> Result<AddedModule, CommandError> {
-    let (name, entry, bundle) = prepare(&request, false).await?;
+    let (name, entry, bundle) = prepare(&request).await?;
     install_bundle(name, entry, bundle)
 }
 
 /// Fetches a module, and returns it with its default name and its entry for the lock file.
-async fn prepare(
-    request: &ModuleRequest,
-    keeps_private_files: bool,
-) -> Result<(String, LockedModule, Bundle), CommandError> {
+async fn prepare(request: &ModuleRequest) -> Result<(String, LockedModule, Bundle), CommandError> {
     let (text, source) = request.address()?;
-    let bundle = request.fetch(&text, keeps_private_files).await?;
+    let bundle = request.fetch(&text).await?;
     let joined = |all: &BTreeSet<String>| all.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
     let entry = LockedModule {
         source: text,
@@ -150,7 +146,7 @@ async fn prepare(
         local: bundle.local.clone().map(|files| LockedFiles {
             directories: files.directories,
             checksum: files.checksum,
-            filtered: !keeps_private_files,
+            filtered: true,
         }),
     };
     // If the request has not changed since it was locked, the files must not have either.
@@ -173,8 +169,7 @@ pub(super) async fn restore(
     registry: Option<&String>,
 ) -> Result<AddedModule, CommandError> {
     if entry.is_edited(project) {
-        let (_, edited, bundle) =
-            prepare(&ModuleRequest::of(project, entry, registry), entry.keeps_private_files()).await?;
+        let (_, edited, bundle) = prepare(&ModuleRequest::of(project, entry, registry)).await?;
         if let Some(address) = edited.packages.keys().find(|address| !entry.packages.contains_key(*address)) {
             let source = Box::new(Cause::NotAtHand { address: address.clone() });
             return Err(SchemaError::ModuleUnusable { name: name.to_owned(), source }.into());
@@ -186,11 +181,7 @@ pub(super) async fn restore(
     }
     let bundle = match store()?.intact(&entry.checksum) {
         Some(bundle) => bundle,
-        None => {
-            ModuleRequest::of(project, entry, registry)
-                .fetch(&entry.source, entry.keeps_private_files())
-                .await?
-        }
+        None => ModuleRequest::of(project, entry, registry).fetch(&entry.source).await?,
     };
     verify(&bundle, entry)?;
     install_bundle(name.to_owned(), entry.clone(), bundle)

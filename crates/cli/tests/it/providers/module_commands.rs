@@ -301,6 +301,25 @@ fn a_private_module_and_the_one_that_it_calls_are_added_run_and_upgraded() {
 }
 
 #[test]
+fn a_module_that_was_locked_with_a_private_file_must_be_added_again() {
+    let machine = Machine::with_project();
+    machine.0.write("site/.env", "PIN=1");
+    // Up to 0.4.0, a lock had private files in its checksum, and no member `filtered`.
+    machine.0.write("site/.formwork-include", ".env\n");
+    machine.run("module add ./site").ok();
+    let mut lock = machine.lock();
+    lock["modules"]["site"]["local"].as_object_mut().expect("it is local").shift_remove("filtered");
+    machine.0.write("formwork.lock", lock.to_string());
+    machine.run("eval main.pkl").ok();
+
+    fs::remove_file(machine.0.path().join("site/.formwork-include")).expect("removed");
+    machine.fails("eval main.pkl", "run `formwork module add` again");
+    let added = machine.run("module add ./site").ok().stderr;
+    assert!(added.contains("`./site/.env`"), "{added}");
+    machine.run("eval main.pkl").ok();
+}
+
+#[test]
 fn a_private_file_is_left_out_and_stops_a_module_that_may_read_it() {
     let machine = Machine::with_project();
     machine.0.write("site/keys.tf", r#"locals { key = fileexists("${path.module}/site.key") }"#);

@@ -48,6 +48,9 @@ pub enum SchemaError {
     /// The files of a local module are not the locked ones.
     #[error("the files of the module `{name}` (`{address}`) have changed since it was locked")]
     ModuleEdited { name: String, address: String },
+    /// A local module was locked with its private files, which are no longer packed.
+    #[error("the module `{name}` (`{address}`) was locked with files that are private or ignored by git")]
+    ModuleWithPrivateFiles { name: String, address: String },
     /// The edited files of a local module cannot be installed.
     #[error("cannot use the edited module `{name}`")]
     ModuleUnusable { name: String, source: Box<dyn std::error::Error + Send + Sync> },
@@ -129,6 +132,9 @@ impl SchemaError {
                 "restore `formwork.lock` from version control, or remove that dependency and run `formwork module add` \
                  for each module",
             ),
+            Self::ModuleWithPrivateFiles { .. } => {
+                Some("to leave them out, run `formwork module add` again, or `formwork module update`")
+            }
             Self::ModuleEdited { .. } => Some("to use the changed files, run `formwork module update`"),
             Self::InvalidLock { mistake, .. } => {
                 mistake.or(Some("correct it, or run `formwork init --upgrade` to write a new one"))

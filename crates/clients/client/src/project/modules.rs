@@ -4,17 +4,16 @@ use super::lock::Lock;
 use crate::context::Context;
 use crate::error::{SchemaError, SessionError};
 use formwork_config::{DataDir, Environment};
-use formwork_hcl::{Links, Package, leave_out_private, lexical};
+use formwork_hcl::{LeftOut, Links, Package, leave_out_private, lexical};
 use formwork_plugin_host::{InstalledSchema, PluginOrigin};
 use pkl_project::PROJECT_FILE;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The name of the Pkl package. A Formwork without modules takes it for a plugin that is not installed, and so stops
-/// before it could write the lock without them.
+/// The name of the Pkl package.
 pub const PACKAGE: &str = "modules";
 /// The generated class, in the directory of an installed module.
 pub const CLASS_FILE: &str = "class.pkl";
@@ -61,18 +60,21 @@ pub struct LockedFiles {
 }
 
 impl LockedFiles {
-    /// The checksum of the files as they are now; `None` if they cannot be used.
-    fn present_checksum(&self, root: &Path) -> Option<String> {
+    /// The files as they are now, and the private ones that are left out; `None` if they cannot be read.
+    fn read(&self, root: &Path) -> Option<(Vec<Package>, BTreeSet<LeftOut>)> {
         let root = Path::new(".").join(root).canonicalize().ok()?;
         let directories: Vec<PathBuf> =
             self.directories.iter().map(|directory| lexical(&root.join(directory))).collect();
         let packages = directories.iter().map(|directory| Package::read(directory, Links::Anywhere).ok());
         let mut packages: Vec<Package> = packages.collect::<Option<_>>()?;
-        if self.filtered && leave_out_private(&directories, &mut packages).iter().any(|file| file.may_be_read)
-        {
-            return None;
-        }
-        Some(Package::checksum_of(&packages))
+        let left_out = leave_out_private(&directories, &mut packages);
+        Some((packages, left_out))
+    }
+
+    /// The checksum of the files as they are now; `None` if they cannot be used.
+    fn present_checksum(&self, root: &Path) -> Option<String> {
+        let (packages, left_out) = self.read(root)?;
+        left_out.iter().all(|file| !file.may_be_read).then(|| Package::checksum_of(&packages))
     }
 }
 
@@ -106,9 +108,10 @@ impl LockedModule {
             .is_some_and(|files| files.present_checksum(root).as_ref() != Some(&files.checksum))
     }
 
-    /// Whether it is local, and has its private files until it is locked again.
-    pub fn keeps_private_files(&self) -> bool {
-        self.local.as_ref().is_some_and(|files| !files.filtered)
+    /// Whether it is local, has private files, and was locked with them.
+    fn has_locked_private_files(&self, root: &Path) -> bool {
+        let unfiltered = self.local.as_ref().filter(|files| !files.filtered);
+        unfiltered.and_then(|files| files.read(root)).is_some_and(|(_, left_out)| !left_out.is_empty())
     }
 
     /// The path of the module's generated Pkl class among the modules that are installed in `store`.
@@ -168,6 +171,10 @@ pub(super) fn follow_edits(context: &Context, root: &Path, lock: &mut Lock) -> R
                 if installed.as_ref() != Some(&module.checksum) {
                     return Err(SchemaError::ModuleNotInstalled { name, address });
                 }
+            }
+            // Its scripts may depend on those files, so they are not left out silently.
+            (State::Edited, _) if module.has_locked_private_files(root) => {
+                return Err(SchemaError::ModuleWithPrivateFiles { name, address });
             }
             (State::Edited, None) => return Err(SchemaError::ModuleEdited { name, address }),
             (State::Edited, Some(install)) => {

@@ -74,11 +74,3 @@ async fn a_file_that_git_ignores_is_packaged_only_if_it_is_code_or_the_code_name
     assert!(init.expect("git runs").status.success());
     assert_eq!(files(project.path()).await, ["dist/app.zip", "generated.tf", "main.tf"]);
 }
-
-#[tokio::test]
-async fn a_module_that_was_locked_with_its_private_files_keeps_them() {
-    let project = directory(&[("app/main.tf", ""), ("app/.env", "")]);
-    let fetcher = Fetcher { keeps_private_files: true, ..Fetcher::default() };
-    let bundle = fetcher.bundle(project.path(), "./app", None).await.expect("a bundle");
-    assert!(bundle.files.files.contains_key("main/.env"));
-}
