@@ -87,6 +87,7 @@ fn each_mistake_gives_one_error_that_says_where() {
         ("space.yaml", "env:\u{a0}canary\n"),
         ("quote.pkl", "env = \"canary\nunread = 1\n"),
         ("empty.yaml", "# later\n"),
+        ("yaml.json", "env: canary\n"),
     ] {
         home.write(file, text);
         record(&format!("-p env=x --var-file {file}"), &[]);

@@ -144,10 +144,9 @@ async fn the_meta_of_errors_is_read() {
         Some(2)
     );
     assert_eq!(meta(world.post("/formations/plan", json!({})).await).missing_fields, ["template"]);
-
     assert_eq!(
-        meta(world.post("/formations/plan", json!({ "new": 1 })).await).unknown_fields,
-        Some(vec!["new".to_owned()])
+        meta(world.post("/formations/plan", json!({ "template": invalid })).await).refusal,
+        Some(formwork_api::view::Refusal::InvalidSource)
     );
 
     apply(&world, "base", &json!("first")).await;
