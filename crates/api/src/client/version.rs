@@ -6,7 +6,7 @@ use super::call::{BASE, collect};
 use super::{AnswerBody, Client, Transport, TransportError};
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::header::{HOST, USER_AGENT};
+use hyper::header::{HOST, HeaderValue, USER_AGENT};
 use hyper::{Method, Request, Response};
 use serde::Deserialize;
 use std::sync::Arc;
@@ -56,6 +56,7 @@ impl Client {
             transport: self.transport,
             authority: self.authority.clone(),
             health_path: format!("{}{BASE}/health", self.prefix),
+            traceparent: self.traceparent.clone(),
             has_passed: AtomicBool::new(false),
         });
         self.transport = BoxCloneSyncService::new(service_fn(move |request: Request<Full<Bytes>>| {
@@ -71,6 +72,7 @@ struct VersionCheck {
     transport: Transport,
     authority: String,
     health_path: String,
+    traceparent: Option<HeaderValue>,
     has_passed: AtomicBool,
 }
 
@@ -94,25 +96,29 @@ impl VersionCheck {
         }
         // A read is harmless, so its own response can give the version.
         let response = transport.oneshot(request).await?;
-        match response.headers().get(VERSION_HEADER).and_then(|value| value.to_str().ok()) {
-            Some(version) => {
-                OlderServer::check(version)?;
-                self.has_passed.store(true, Ordering::Relaxed);
-                Ok(response)
-            }
-            None if is_passing_failure(&response) => Ok(response),
-            None => Ok(self.check_health().await?.unwrap_or(response)),
+        if let Some(version) = response.headers().get(VERSION_HEADER).and_then(|value| value.to_str().ok()) {
+            OlderServer::check(version)?;
+            self.has_passed.store(true, Ordering::Relaxed);
+            return Ok(response);
         }
+        if is_passing_failure(&response) {
+            return Ok(response);
+        }
+        let failure = self.check_health().await?;
+        Ok(failure.unwrap_or(response))
     }
 
     /// Checks the version that `/health` reports, as it does in every release. Returns the response if that route has
     /// failed for now, so that it stands for the caller's. A server that reports no version is not Formwork, and passes.
     async fn check_health(&self) -> Result<Option<Response<AnswerBody>>, TransportError> {
-        let request = Request::get(&self.health_path)
+        let mut request = Request::get(&self.health_path)
             .header(HOST, &self.authority)
-            .header(USER_AGENT, format!("formwork/{OWN_VERSION}"))
-            .body(Full::default())
-            .map_err(|source| TransportError::Unsendable { source })?;
+            .header(USER_AGENT, format!("formwork/{OWN_VERSION}"));
+        if let Some(traceparent) = &self.traceparent {
+            request = request.header("traceparent", traceparent);
+        }
+        let request =
+            request.body(Full::default()).map_err(|source| TransportError::Unsendable { source })?;
         let response = self.transport.clone().oneshot(request).await?;
         if is_passing_failure(&response) {
             return Ok(Some(response));

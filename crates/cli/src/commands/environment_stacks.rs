@@ -4,7 +4,6 @@ use crate::args::{Command, Commands, Export, Inventory, Review, State, Static, S
 use crate::context::context;
 use crate::error::CommandError;
 use crate::session::Session;
-use crate::ui::notice;
 use formwork_api::view::decode;
 use formwork_api::{Client, HttpMethod, StackOutputs, StateEntry};
 use formwork_client::project::Project;

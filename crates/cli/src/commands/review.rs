@@ -154,7 +154,7 @@ async fn require(session: &Session, scope: &StateScope, body: &Value) -> Result<
     match report_restricted(session, scope, &stored.stack).await {
         Ok(names) => document["restricts"] = names.into(),
         Err(error) => {
-            crate::ui::notice::warn(&format!("cannot tell which other stacks this restricts: {error}"))
+            crate::ui::notice::warn(&format!("cannot tell which other stacks this restricts: {error}"));
         }
     }
     print_output(&scope.output, &document, || {

@@ -11,7 +11,7 @@ use crate::session::Session;
 use crate::ui::text::lines;
 use crate::ui::{json, notice, table};
 use formwork_api::view::decode;
-use formwork_api::{Client, HttpMethod, PROJECT_RULES, Rule, RuleTest};
+use formwork_api::{Client, HttpMethod, Rule, RuleTest};
 use formwork_client::project::rules as project_rules;
 use formwork_diagnostics::clean;
 use serde_json::{Value, json};

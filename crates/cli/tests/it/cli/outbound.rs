@@ -55,7 +55,9 @@ fn only_a_server_on_another_machine_is_reached_through_the_proxy() {
         |url: &str| home.run_with(&["list-memories"], &[("FORMWORK_URL", url)]).ok().json()["from"].clone();
     assert_eq!(from(answering(r#"{"from":"loopback"}"#).url()), "loopback");
     assert_eq!(from("http://agent.invalid:5047"), "the proxy");
-    assert_eq!(proxy.request_lines(), ["GET http://agent.invalid:5047/api/v1/memories"]);
+    // The answer has no version, so the client asks for that too.
+    let expected = ["memories", "health"].map(|path| format!("GET http://agent.invalid:5047/api/v1/{path}"));
+    assert_eq!(proxy.request_lines(), expected);
 }
 
 #[test]

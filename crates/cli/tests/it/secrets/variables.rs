@@ -87,12 +87,14 @@ fn each_mistake_gives_one_error_that_says_where() {
         ("space.yaml", "env:\u{a0}canary\n"),
         ("quote.pkl", "env = \"canary\nunread = 1\n"),
         ("empty.yaml", "# later\n"),
-        ("yaml.json", "env: canary\n"),
     ] {
         home.write(file, text);
         record(&format!("-p env=x --var-file {file}"), &[]);
     }
     crate::golden!("variable_mistakes", shown);
+    home.write("yaml.json", "env: dev\n");
+    let refused = home.run(&["eval", "main.pkl", "--var-file", "yaml.json"]).exits(1).stderr;
+    assert!(refused.contains("it is not JSON"), "{refused}");
 }
 
 const KEY: &str = "class Settings { @formae.Sensitive key: String = \"default\" }";

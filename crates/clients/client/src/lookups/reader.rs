@@ -53,7 +53,7 @@ impl LookupFailure {
     }
 
     /// Converts a failed request. The server's own diagnostics, if it sent any, are shown at the lookup's line.
-    fn of_request(subject: &str, error: ClientError) -> Self {
+    fn of_request(error: ClientError) -> Self {
         let Some(refusal) = error.api() else { return Self::Request(error) };
         let details = refusal.body.known_meta().details;
         if !details.is_empty() {
@@ -183,7 +183,7 @@ impl LookupReader {
         question: &LookupRequest,
     ) -> Result<Lookup, LookupFailure> {
         let answer = self.lookups.answer(server, question);
-        let answer = answer.map_err(|error| LookupFailure::of_request(&kind.subject(&question.name), error));
+        let answer = answer.map_err(LookupFailure::of_request);
         if let Some(gate) = &self.lookups.gate
             && !matches!(answer, Err(LookupFailure::Request(_)))
         {

@@ -37,7 +37,7 @@ impl Remote {
         let url: ServerUrl = base_url.parse()?;
         let roots = ca_cert.map(Roots::read_one).transpose()?.unwrap_or_default();
         let client = Client::remote_trusting(&url, proxies(environment), roots);
-        let client = client.with_version_check().with_traceparent(telemetry::traceparent());
+        let client = client.with_traceparent(telemetry::traceparent()).with_version_check();
         // A Unix socket has no URL that could be the audience of a job's token.
         let may_be_job = token.is_none() && !base_url.starts_with("unix:");
         let job =

@@ -1,11 +1,9 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use super::*;
-use crate::extract::Schema;
 use crate::{Awaited, Waiting};
 use formwork_core_model::{Json, ProjectId};
 use serde_json::json;
-use std::collections::BTreeMap;
 
 const THING: &str = "MEM::Store::Thing";
 

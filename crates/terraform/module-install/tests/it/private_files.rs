@@ -1,7 +1,7 @@
 //! The files that the package of a local module leaves out.
 
 use crate::{call, directory, of_project, write};
-use formwork_module_install::{Fetcher, ModuleError};
+use formwork_module_install::ModuleError;
 use std::path::Path;
 
 async fn files(project: &Path) -> Vec<String> {
