@@ -1,4 +1,4 @@
-# Builds the packages for a tag such as v0.5.0, tries them, and attaches them to a draft release.
+# Builds the packages for a tag such as v0.6.0, tries them, and attaches them to a draft release.
 # Started by hand on a branch, it only builds and tries them.
 name: release
 
