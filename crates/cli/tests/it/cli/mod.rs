@@ -43,6 +43,8 @@ mod plan;
 mod postgres;
 mod pull_requests;
 mod records;
+#[cfg(feature = "local")]
+mod releases;
 #[cfg(feature = "agents")]
 mod restored;
 mod revisions;
