@@ -38,7 +38,6 @@ pub(crate) fn delete(
     }
     // Unfinished work, such as a run, also blocks the delete unless it is forced.
     if !force && in_use::can_be_needed(&object.type_name) {
-        in_use::index(tx, key)?;
         in_use::ensure_unused(tx, object)?;
     }
     for dependents in entry.dependents() {

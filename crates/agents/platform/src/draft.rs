@@ -8,7 +8,6 @@ use crate::definition::{LABEL, PlatformCatalog, RevealedSecrets, TypeEntry, Writ
 use crate::document::{Document, OpenedDocument, cannot_be_opened, effective};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
-use crate::pause;
 use crate::redaction::{redacted, without_secrets};
 use crate::references;
 use crate::signing;
@@ -157,7 +156,7 @@ pub(crate) fn update_without(
         return Err(DomainError::NotFound { id: object.id });
     }
     let stored = Document::of(&object)?;
-    refuse_masks(entry, &stored, given)?;
+    refuse_masks(&stored, given)?;
     // Required properties are checked later, once the stored ones are merged in.
     check_given(entry, given, Completeness::Partial)?;
     let before = stored.open(key, &object.id);
@@ -208,10 +207,9 @@ fn check_given(entry: &TypeEntry, given: &WriteInput, completeness: Completeness
 }
 
 /// Rejects a mask that is sent back as a value. Storing it would overwrite the secret.
-fn refuse_masks(entry: &TypeEntry, stored: &Document, given: &WriteInput) -> Result<(), Refusal> {
+fn refuse_masks(stored: &Document, given: &WriteInput) -> Result<(), Refusal> {
     let masked = |path: &&Path| path.get(given.properties.expose()) == Some(&mask());
-    let unsealed = entry.unsealed(stored);
-    let Some(path) = stored.sealed.iter().chain(&unsealed).find(masked) else { return Ok(()) };
+    let Some(path) = stored.sealed.iter().find(masked) else { return Ok(()) };
     let message = format!("`{path}` holds the mask of a secret: send its value, or leave the property out");
     let mut findings = Findings::default();
     findings.error(DiagnosticCode::InvalidValue, path.clone(), message);
@@ -492,8 +490,8 @@ impl<'a> Draft<'a> {
         self.secrets == before.secrets && same(self.properties.expose(), before.properties.expose())
     }
 
-    /// Does the bookkeeping before the write: records a version, generates a missing signing secret, marks the object
-    /// as not paused by an upgrade, and calls the type's own hook.
+    /// Does the bookkeeping before the write: records a version, generates a missing signing secret, and
+    /// calls the type's own hook.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
@@ -530,9 +528,6 @@ impl<'a> Draft<'a> {
         };
         if self.entry.kind().needs_signing_secret().is_some_and(|signs| signing::lacks(&context, signs)) {
             signing::mint(&mut context);
-        }
-        if let Some(was_inert) = self.entry.kind().detect_inert_settings() {
-            pause::mark_unless_inert(context.before, context.system, was_inert);
         }
         self.entry.kind().prepare_write(tx, &mut context)
     }

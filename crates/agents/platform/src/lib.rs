@@ -15,7 +15,7 @@
 //! 3. Writing an object (`draft`, `rewrite`), and the events and queued work that follow (`automation`).
 //! 4. `types`, and `observer`, which reacts to their writes.
 //! 5. `registry`, which lists the types and builds the catalogue.
-//! 6. `deletion`, and the entry points: `plugin`, `rest`, `records`, `work` and `ingested`.
+//! 6. `deletion`, and the entry points: `plugin`, `rest`, `records`, `work`, `ingested` and `migration`.
 //!
 //! Layers 3 and 4 look up other types in a catalogue that their caller passes in.
 //!
@@ -48,6 +48,7 @@ mod in_use;
 pub mod ingested;
 mod json_logic;
 mod marks;
+pub mod migration;
 pub mod models;
 mod node;
 mod not_running;

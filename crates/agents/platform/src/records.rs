@@ -86,22 +86,6 @@ pub fn rewrite(
     })
 }
 
-/// Whether an object has credentials that an earlier release stored in the clear.
-pub fn has_clear_credentials(object: &StoredObject) -> bool {
-    let found = registry::catalog().require(&object.type_name).ok().zip(Document::of(object).ok());
-    found.is_some_and(|(entry, document)| !entry.unsealed(&document).is_empty())
-}
-
-/// Encrypts those credentials, if the object with this id has any.
-pub fn seal_credentials(tx: &mut dyn DomainTx, key: &InstanceKey, id: &str) -> Result<(), DomainError> {
-    let Some(object) = tx.get(id)?.filter(has_clear_credentials) else { return Ok(()) };
-    let entry = registry::catalog().require(&object.type_name)?;
-    crate::rewrite::rewrite(tx, registry::catalog(), key, &object, |document| {
-        entry.seal_unsealed(document, key, id);
-    })
-    .map(drop)
-}
-
 /// Deletes an object, and deletes or detaches its dependents.
 pub fn delete(
     tx: &mut dyn DomainTx,

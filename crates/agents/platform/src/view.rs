@@ -32,9 +32,7 @@ impl View {
         key: &InstanceKey,
         object: &StoredObject,
     ) -> Result<Self, DomainError> {
-        let mut document = Document::of(object)?;
-        // Credentials that an earlier release stored in the clear are treated as secrets too.
-        entry.seal_unsealed(&mut document, key, &object.id);
+        let document = Document::of(object)?;
         let digests = document.digests(key, &object.id).ok_or_else(|| {
             let message = format!("A secret of '{}' cannot be opened with this instance's key", object.id);
             Refusal::new(WireCode::SecretNotDecryptable, message)
@@ -59,13 +57,7 @@ impl View {
 /// An object as REST shows it: id, project, declared properties, what its type adds, and times.
 pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result<Json, DomainError> {
     let document = Document::of(object)?;
-    let mut shown = document.masked();
-    // Credentials that an earlier release stored in the clear are masked too.
-    for place in entry.unsealed(&document) {
-        if let Some(value) = place.get_mut(&mut shown) {
-            *value = formwork_core_model::mask();
-        }
-    }
+    let shown = document.masked();
     let mut members = Map::new();
     members.insert("id".to_owned(), json!(object.id));
     if !entry.is_global() {
@@ -83,9 +75,8 @@ pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result
     for extra in entry.kind().list_extra_fields() {
         members.insert(extra.name.to_owned(), (extra.value)(&document.system));
     }
-    // These two hooks overwrite the placeholders of some extra fields.
+    // This hook overwrites the placeholders of some extra fields.
     entry.kind().add_derived_fields(&shown, &mut members);
-    entry.kind().show_pause(object, &mut members);
     members.insert("created_at".to_owned(), json!(iso(object.created_at)));
     members.insert("updated_at".to_owned(), json!(iso(object.updated_at)));
     Ok(Json::Object(members))

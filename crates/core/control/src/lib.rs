@@ -25,6 +25,7 @@ mod finish;
 mod gate;
 mod history;
 mod inventory;
+mod migration;
 mod objects;
 mod overview;
 mod rules;
@@ -115,6 +116,7 @@ pub use inventory::{
     InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Lookups, Monitoring, ProjectDrift,
     StackDrift, Stats, TerraformObject, Vitals,
 };
+pub use migration::Migration;
 pub use objects::{Owner, Projects, Resources};
 pub use overview::{
     GraphQuery, Overview, ResourceFilter, StackFilter, StackNames, StackStatus, StackSummary, StateGraph,

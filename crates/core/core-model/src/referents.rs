@@ -3,7 +3,7 @@
 use crate::{BoundRef, InputLeaf, InputPart, RefTarget, Row, RowId, Step};
 
 impl Row {
-    /// The row that one of its references meant when it was sent. Release 0.4.0 and earlier did not record that.
+    /// The row that one of its references meant when it was sent, if that is recorded.
     pub fn referent(&self, to: &RefTarget) -> Option<&RowId> {
         self.referents.get(&name_of(to)?).filter(|id| self.references.contains(id))
     }

@@ -126,7 +126,7 @@ impl Reviews {
         })
     }
 
-    /// The coverage of an open review; `None` for another command than an apply, and for a review of an earlier release.
+    /// The coverage of an open review; `None` for another command than an apply.
     pub(crate) async fn stored_coverage(&self, id: &str) -> Result<Option<Coverage>, ControlError> {
         let Some(request) = self.reader.object(&ReviewRecord::request_id(id)).await? else { return Ok(None) };
         let stored: StoredCoverage = request.decode().map_err(|_| unreadable())?;

@@ -282,11 +282,10 @@ impl Reviews {
             reason = Some(found);
         }
         if reason.is_none() {
-            let parts = record.doc.changed_parts();
             let confirmed = self
                 .pipeline
                 .confirmations
-                .later_confirmation(&record.project, &parts, &record.doc.confirmations)
+                .later_confirmation(&record.project, &record.doc.parts, &record.doc.confirmations)
                 .await?;
             // An apply of the main branch says nothing against the changes of a branch that is not merged yet.
             if record.doc.source.is_empty() || record.doc.generations.is_none() {

@@ -43,7 +43,7 @@ impl ReviewOutcome {
 }
 
 impl Reviews {
-    /// The outcome of a review; `None` if it is not applied, or if release 0.2.0 has pruned its operation.
+    /// The outcome of a review; `None` if it is not applied, or if the end of its operation is not recorded.
     pub(crate) async fn outcome(&self, doc: &ReviewDoc) -> Result<Option<ReviewOutcome>, ControlError> {
         let Some(id) = &doc.operation else {
             // A requirement is lifted in one transaction, without an operation.

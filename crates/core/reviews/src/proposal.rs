@@ -98,7 +98,6 @@ pub(crate) struct SavedDeletion {
 
 /// A [`RollBack`] in its stored form.
 #[derive(Serialize, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "each is an independent flag of the request")]
 pub(crate) struct SavedRollBack {
     project_id: Option<ProjectId>,
     stack: String,
@@ -110,8 +109,6 @@ pub(crate) struct SavedRollBack {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     keeps_drift: bool,
     cascade: bool,
-    /// Always true, and never read. Release 0.2.0 requires the member.
-    simulate: bool,
     plan_hash: Option<PlanHash>,
     origin: Origin,
 }
@@ -129,7 +126,6 @@ impl SavedRollBack {
             force_resources,
             keeps_drift,
             cascade,
-            simulate: true,
             plan_hash,
             origin: Origin::of(&options),
         }

@@ -5,7 +5,6 @@ use crate::proposal::{Proposal, Proposed, Request};
 use crate::{Review, Reviews};
 use formwork_core_model::WireCode;
 use formwork_deploy::approval::ReviewRecord;
-use formwork_deploy::assess::comparison::digest_of_steps;
 use formwork_deploy::consult::limits::UNASKED;
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_identity::Principal;
@@ -17,8 +16,6 @@ use futures_util::future::BoxFuture;
 enum Comparison {
     /// This fresh plan has the approved changes.
     Same(Box<Proposed>),
-    /// The steps are the same. An earlier release has recorded no more than that, so only the stored plan may run.
-    SameSteps,
     /// The first difference, in words.
     Different(String),
 }
@@ -47,7 +44,6 @@ impl Reviews {
                 let record = self.open_record(principal, id).await?;
                 let fresh = match compared {
                     Ok(Comparison::Same(fresh)) => *fresh,
-                    Ok(Comparison::SameSteps) => return self.apply(principal, id, options).await,
                     Ok(Comparison::Different(difference)) => return Err(differs(&difference, &record.id)),
                     Err(error) => return Err(explain_drift(error)),
                 };
@@ -104,25 +100,12 @@ impl Reviews {
         if let Some(subject) = other_subject(record, &request, &mut source, options)? {
             return Ok(Comparison::Different(format!("it is for another {subject}")));
         }
-        let approved = self.stored_coverage(&record.id).await?;
-        if let Some(approved) = &approved {
-            approved.impose_on(&mut source);
-        }
+        let approved = self.stored_coverage(&record.id).await?.ok_or_else(|| incomparable(record))?;
+        approved.impose_on(&mut source);
         let fresh = self.plan_source(principal, source.clone()).await;
         let fresh = fresh.map_err(|error| explain_unasked(error, &record.id))?;
         let plan = &fresh.planned.plan;
-        let Some((approved, planned)) = approved.zip(self.coverage(&source, &fresh)) else {
-            let is_same = fresh.planned.hash == record.doc.plan_hash
-                || fresh.planned.settings.is_empty()
-                    && record.doc.steps.is_some()
-                    && digest_of_steps(plan, &self.key) == record.doc.steps;
-            let difference = "its plan is not the one that an earlier release has stored";
-            return Ok(if is_same {
-                Comparison::SameSteps
-            } else {
-                Comparison::Different(difference.to_owned())
-            });
-        };
+        let planned = self.coverage(&source, &fresh).ok_or_else(|| incomparable(record))?;
         let Some(difference) = approved.first_difference(&planned) else {
             return Ok(Comparison::Same(Box::new(fresh)));
         };
@@ -172,17 +155,19 @@ fn other_subject(
             };
             (&mut plan.project_id, is_same)
         }
-        _ => {
-            return Err(ControlError::validation(format!(
-                "The review is not the apply of this kind of source, so they cannot be compared. Run `formwork review apply {}`.",
-                record.id
-            )));
-        }
+        _ => return Err(incomparable(record)),
     };
     if *project.get_or_insert_with(|| record.project.clone()) != record.project {
         return Ok(Some("tenant"));
     }
     Ok((!is_same_formation).then_some("formation"))
+}
+
+fn incomparable(record: &ReviewRecord) -> ControlError {
+    ControlError::validation(format!(
+        "The review is not the apply of this kind of source, so they cannot be compared. Run `formwork review apply {}`.",
+        record.id
+    ))
 }
 
 fn differs(difference: &str, review: &str) -> ControlError {

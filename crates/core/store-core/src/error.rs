@@ -37,6 +37,15 @@ pub enum StoreError {
         /// The newest this program knows.
         known: u32,
     },
+    /// The store was written before the first release.
+    #[error("the store has format {found}, which no release of Formwork wrote")]
+    Unreleased {
+        /// The store's format.
+        found: u32,
+    },
+    /// The store has an older format, or its migration is not finished.
+    #[error("the store is not migrated to the format of this Formwork")]
+    Unmigrated,
     /// A unit does not continue its operation's journal.
     #[error("operation `{operation}` is at journal entry {expected}, the unit begins with {found}")]
     OutOfSequence {

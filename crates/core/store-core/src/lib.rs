@@ -23,6 +23,7 @@ pub mod backend;
 mod clock;
 #[cfg(feature = "contract")]
 pub mod contract;
+mod conversion;
 mod deletion_rules;
 mod domain;
 mod error;
@@ -43,6 +44,7 @@ pub use api::{
     RowSlot, SavedPlan, Store, TakenOver, Unit,
 };
 pub use clock::{Clock, ManualClock, SystemClock};
+pub use conversion::Conversion;
 pub use deletion_rules::{DeletionRules, InUse, KeptByHistory, PrunableType};
 pub use domain::{DomainJob, DomainTx, Link, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
 pub use error::{DomainError, DomainFailure, Referrer, StoreError, Unavailable};

@@ -1,6 +1,6 @@
 //! The index of the records of stacks. `formwork-commands` defines the rest of such a record.
 //!
-//! The store derives these links from the document at each write, because a plan that an earlier release saved brings
+//! The store derives these links from the document at each write, because a saved plan brings
 //! its own writes along. The migration to format 11 derives them for the records that exist.
 
 use crate::{Link, ListQuery, Reader, StoreError, StoredObject};

@@ -4,7 +4,7 @@
 //! writer. Several processes may use one file; their writers take turns.
 
 use crate::generation::{self, Checkpoints, Incomplete};
-use crate::sql::{Connection, Control, Dialect, Param, SqlRow, SqlStore, SqlTx, migrate};
+use crate::sql::{Connection, Control, Dialect, Param, SqlRow, SqlStore, SqlTx, create_or_check};
 use crate::{Clock, StoreError, SystemClock};
 use formwork_core_model::Timestamp;
 use formwork_store_core::backend::StoreResult;
@@ -57,18 +57,17 @@ pub(crate) const DIALECT: Dialect =
 const STATEMENTS: usize = 128;
 
 impl SqliteStore {
-    /// Opens the store in a file, which is made (readable by its owner only) if it is not there,
-    /// and brings it to the newest format. The directory must exist.
+    /// Opens the store in a file, which is made (readable by its owner only) if it is not there. The directory must exist.
     ///
     /// # Errors
-    /// [`StoreError::Newer`] for the store of a newer version, which is left as it is;
-    /// [`StoreError::Fault`].
+    /// [`StoreError::Newer`] for the store of a newer version, and [`StoreError::Unmigrated`] for that of an older one.
+    /// Both are left as they are. [`StoreError::Fault`].
     pub fn open(path: impl AsRef<Path>, options: &SqliteOptions) -> Result<Self, StoreError> {
         let path = path.as_ref();
         create_owner_only(path).map_err(|error| fault("opening the store", error))?;
         let mut writer = SqliteConnection::open(path, Role::Writer, options)?;
         writer.control(Control::Begin)?;
-        migrate(&mut writer, DIALECT)?;
+        create_or_check(&mut writer, DIALECT)?;
         writer.control(Control::Commit)?;
         let readers = (0..options.readers.max(1))
             .map(|_| SqliteConnection::open(path, Role::Reader, options))
@@ -154,6 +153,11 @@ impl Drop for SqliteConnection {
 #[derive(Debug, thiserror::Error)]
 #[error("the transaction was rolled back by an earlier error")]
 struct NoTransaction;
+
+/// Why the log could not be emptied.
+#[derive(Debug, thiserror::Error)]
+#[error("another process is using the store; stop it, and try again")]
+struct StillInUse;
 
 impl SqliteConnection {
     fn open(path: &Path, role: Role, options: &SqliteOptions) -> StoreResult<Self> {
@@ -304,6 +308,14 @@ impl Connection for SqliteConnection {
 
     fn has_failed_statement(&self) -> bool {
         self.spoiled
+    }
+
+    fn erase_remains(&mut self) -> StoreResult<()> {
+        const DOING: &str = "compacting its file";
+        self.connection.execute_batch("VACUUM").map_err(|error| fault(DOING, error))?;
+        // The file has the old pages until the log is copied into it, and the log has them until it is emptied.
+        let is_busy = self.connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0));
+        if is_busy.map_err(|error| fault(DOING, error))? { Err(fault(DOING, StillInUse)) } else { Ok(()) }
     }
 }
 

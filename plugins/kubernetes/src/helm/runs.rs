@@ -278,7 +278,7 @@ pub(super) fn unwritable(error: impl Display) -> HelmError {
     format!("cannot make a temporary view of it: {error}").into()
 }
 
-/// Whether a path that Helm prints is in a `crds/` directory. Older releases leave out the chart's name.
+/// Whether a path that Helm prints is in a `crds/` directory. Older versions of Helm leave out the chart's name.
 fn is_in_crds(file: &str) -> bool {
     let parts: Vec<String> = file.split('/').map(str::to_owned).collect();
     is_definition(&parts[1..]) || parts[0] == "crds" && !parts.iter().any(|part| part == "templates")

@@ -128,7 +128,7 @@ impl CheckoutSearch<'_> {
             };
             return candidates.into_iter().flatten().find_map(|project| within(project, id));
         }
-        // `paths.inCheckout` and earlier releases give the path of some checkout, which may be gone.
+        // `paths.inCheckout` gives the path of some checkout, which may be gone.
         let start = Path::new(start);
         let id = if start.is_dir() {
             project_id(start)

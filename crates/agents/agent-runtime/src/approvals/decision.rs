@@ -81,7 +81,10 @@ impl Decision {
         {
             let destination = self.approval.system_part::<Waiting>()?.destination;
             let found = Tool::of(runtime, &record)?;
-            found.ensure_same_destination(runtime, project, destination.as_deref()).await?;
+            // An `approval` node only shows a call, and so has no destination.
+            if destination.is_some() {
+                found.ensure_same_destination(runtime, project, destination.as_deref()).await?;
+            }
             tool = Some(found);
         }
         let Some(edited) = &self.resolution.edited_arguments else { return Ok(()) };

@@ -12,7 +12,6 @@ use formwork_platform::records::{self, iso};
 use formwork_platform::work::notifications::{PrivateBody, private_body};
 use formwork_platform::work::queue::{self, Kind};
 use formwork_secret::Redactor;
-use formwork_store_core::ListQuery;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::Duration;
@@ -82,16 +81,6 @@ struct Address {
     url: String,
 }
 
-/// Encrypts the secret URLs that an earlier release stored in the clear. Without a server, a delivery does that.
-pub(super) async fn seal_urls(runtime: &Runtime) -> Result<()> {
-    for webhook in runtime.reader.objects(&ListQuery::of_type("webhook")).await?.items {
-        if records::has_clear_credentials(&webhook) {
-            runtime.write(move |tx| Ok(records::seal_credentials(tx.raw, tx.key, &webhook.id)?)).await?;
-        }
-    }
-    Ok(())
-}
-
 /// Makes one attempt and stores its outcome. If the process dies in between, the attempt is made again.
 pub(super) async fn attempt(
     runtime: &Runtime,
@@ -118,8 +107,6 @@ pub(super) async fn attempt(
         runtime.variable(TEST_PAUSE).and_then(|text| text.parse().ok()).map(Duration::from_millis);
     lease
         .write(runtime, move |tx, delivery| {
-            // Encrypt the webhook's URL if an earlier release stored it in the clear.
-            records::seal_credentials(tx.raw, tx.key, &properties.webhook_id)?;
             let now = tx.now()?;
             let made = delivery.system_part::<Attempts>()?.count;
             let succeeded = status_code.is_some_and(|status| (200..300).contains(&status));

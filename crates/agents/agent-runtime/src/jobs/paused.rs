@@ -11,7 +11,7 @@ use formwork_control::{PausedWork, RestoreDecision};
 use formwork_http::Method;
 use formwork_model::Json;
 use formwork_platform::{RestRoute, work};
-use formwork_store_core::{ListQuery, StoredObject};
+use formwork_store_core::ListQuery;
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -31,7 +31,6 @@ const SHOWN: [&str; 11] = [
     "target_id",
     "active",
 ];
-const PAGE: usize = 500;
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -84,28 +83,13 @@ pub async fn paused_notice(runtime: &Runtime) -> Option<String> {
     ))
 }
 
-/// Whether the object is paused, and not because of a restore.
-fn is_paused_by_upgrade(object: &StoredObject) -> bool {
-    work::is_paused(object) && !work::restored::is_marked(object)
-}
-
 /// Lists the records in all projects that an upgrade has paused, each with the REST route of its type.
 async fn all_paused(runtime: &Runtime) -> Result<Vec<(Record, &'static RestRoute)>> {
     let mut paused = Vec::new();
     for route in work::pausable().collect::<Vec<_>>() {
-        let type_name = route.type_name.to_owned();
-        let projects = Vec::new();
-        let mut query = ListQuery { type_name, projects, linked: None, limit: PAGE, offset: 0 };
-        loop {
-            let page = runtime.reader.objects(&query).await?.items;
-            let is_last = page.len() < PAGE;
-            let found = page.into_iter().filter(is_paused_by_upgrade).filter_map(Record::of);
-            paused.extend(found.map(|record| (record, route)));
-            if is_last {
-                break;
-            }
-            query.offset += PAGE;
-        }
+        let all = runtime.reader.objects(&ListQuery::of_type(route.type_name)).await?.items;
+        let found = all.into_iter().filter(work::is_migrated).filter_map(Record::of);
+        paused.extend(found.map(|record| (record, route)));
     }
     Ok(paused)
 }
@@ -215,7 +199,7 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         // Each record is read again, since another request may have resumed it.
         for (permit, seen) in permitted {
             let record = tx.find(&seen.project, &seen.type_name, &seen.id)?;
-            if let Some(record) = record.filter(|record| is_paused_by_upgrade(record)) {
+            if let Some(record) = record.filter(|record| work::is_migrated(record)) {
                 work::resume(tx.raw, tx.key, &record)?;
                 tx.audit(permit)?;
                 resumed.push(summary(&record)?);

@@ -24,9 +24,6 @@ const AT_ONCE: usize = 32;
 
 /// Claims and runs queued work until the process stops.
 pub(crate) async fn serve(runtime: &Runtime) {
-    if let Err(error) = deliveries::seal_urls(runtime).await {
-        tracing::warn!(%error, "cannot encrypt the URLs of webhooks that an earlier release stored");
-    }
     // Each kind of work has its own concurrency limit, so that one kind cannot starve the others.
     let lanes = Kind::ALL.map(|kind| (kind, Arc::new(Semaphore::new(AT_ONCE))));
     let mut was_failing = false;

@@ -45,15 +45,14 @@ impl Tool {
         }
     }
 
-    /// Fails unless the destination is still the one that an approval was asked for. Earlier releases kept none.
+    /// Fails unless the destination is still the one that an approval was asked for.
     pub(crate) async fn ensure_same_destination(
         &self,
         runtime: &Runtime,
         project: &ProjectId,
         asked: Option<&str>,
     ) -> Result<()> {
-        let Some(asked) = asked else { return Ok(()) };
-        if self.destination(runtime, project).await? == asked {
+        if asked == Some(self.destination(runtime, project).await?.as_str()) {
             return Ok(());
         }
         let message = format!(

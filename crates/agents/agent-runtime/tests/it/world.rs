@@ -10,7 +10,8 @@ use formwork_model::{InstanceKey, Json, Secret};
 use formwork_rig::TestPostgres;
 use formwork_scripted_provider::Provider;
 use formwork_store::{
-    MemOptions, MemStore, NewObject, PostgresOptions, PostgresStore, RestoreRecord, RestoreStage, Store,
+    MemOptions, MemStore, NewObject, ObjectChange, PostgresOptions, PostgresStore, RestoreRecord,
+    RestoreStage, Store,
 };
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -117,6 +118,22 @@ impl World {
         });
         marked.await.expect("written");
         Self::over(self.runtime.store.clone(), self.provider.clone(), &[]).await
+    }
+
+    /// Stores an object as an earlier release did, without links, and then migrates it.
+    pub(crate) async fn migrate(&self, id: &str, age: impl FnOnce(&mut Json) + Send + 'static) {
+        let id = id.to_owned();
+        let migrated = self.runtime.write(move |tx| {
+            let mut doc = tx.raw.get(&id)?.expect("it exists").doc;
+            age(&mut doc);
+            let change =
+                ObjectChange { id, expected_version: None, doc, keys: Vec::new(), links: Vec::new() };
+            let old = tx.raw.update(change)?;
+            let now = tx.raw.now()?;
+            let change = formwork_platform::migration::convert(&old, tx.key, now);
+            Ok(tx.raw.update(change.expect("it needs a change"))?)
+        });
+        migrated.await.expect("written");
     }
 
     /// The same server, spoken to with another token.

@@ -4,7 +4,7 @@ use crate::automation::{
     names::{AUDIT, AUDIT_ENTRY, asks_for},
     queue::{self, Kind},
 };
-use crate::pause::{acts_at, lacks_mark};
+use crate::pause::lets_through;
 use crate::view::iso;
 use formwork_core_model::{Json, Timestamp};
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, StoredObject, UnreadableRecord};
@@ -56,8 +56,8 @@ pub(crate) fn update_feed(
     properties: &Json,
     system: &mut Map<String, Json>,
 ) -> Result<(), DomainError> {
-    // A webhook that is inactive, or paused after an upgrade, has no feed.
-    let is_live = !lacks_mark(system) && acts_at(system, 0) && properties["active"] != false;
+    // A webhook that is inactive or paused has no feed.
+    let is_live = lets_through(system, AUDIT_ENTRY) && properties["active"] != false;
     if !is_live || !asks_for(properties, AUDIT_ENTRY, AUDIT) {
         system.shift_remove(CURSOR);
         return queue::remove(tx, id);

@@ -82,12 +82,12 @@ fn emit_boxed(
     let mut webhooks = Vec::new();
     let mut triggers = Vec::new();
     for webhook in tx.list(&all("webhook"))?.items {
-        if subscribes(tx, catalog, key, &webhook, event)? {
+        if subscribes(tx, key, &webhook, event)? {
             webhooks.push(webhook.id);
         }
     }
     for trigger in tx.list(&all("trigger"))?.items {
-        if firings::listens(catalog, key, &trigger, event.name)? {
+        if firings::listens(key, &trigger, event.name)? {
             triggers.push(trigger);
         }
     }
@@ -110,13 +110,12 @@ fn emit_boxed(
 /// Whether a webhook asks for an event, and its policy lets the event through.
 fn subscribes(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
     key: &InstanceKey,
     webhook: &StoredObject,
     event: &Event<'_>,
 ) -> Result<bool, DomainError> {
     // With the empty prefix any pattern counts, even `*`.
-    let Some(listener) = listens(catalog, key, webhook, event.name, "")? else { return Ok(false) };
+    let Some(listener) = listens(key, webhook, event.name, "")? else { return Ok(false) };
     let Some(id) = listener.policy_id else { return Ok(true) };
     Ok(is_allowed(&id, tx.get(&id)?.as_ref(), event))
 }
@@ -128,20 +127,16 @@ pub(crate) struct Listener {
 
 /// Whether a webhook is active and asks for an event, with a pattern that begins with `start`.
 pub(crate) fn listens(
-    catalog: &PlatformCatalog,
     key: &InstanceKey,
     webhook: &StoredObject,
     name: &str,
     start: &str,
 ) -> Result<Option<Listener>, DomainError> {
-    let opened = Document::of(webhook)?.open(key, &webhook.id);
+    let document = Document::of(webhook)?;
+    let opened = document.open(key, &webhook.id);
     let properties = opened.properties.expose();
     let is_asked_for = names::asks_for(properties, name, start);
-    // An upgrade may have paused the whole webhook, or only the events that earlier releases did not send.
-    let is_paused = pause::is_silent(webhook)
-        || (names::was_unsent(name)
-            && pause::is_dormant(webhook, catalog.detect_inert_settings(&webhook.type_name)));
-    let is_active = !is_paused && properties["active"] != false;
+    let is_active = pause::lets_through(&document.system, name) && properties["active"] != false;
     let policy_id = properties["policy_id"].as_str().map(str::to_owned);
     Ok((is_active && is_asked_for).then_some(Listener { policy_id }))
 }

@@ -88,18 +88,15 @@ impl NewFiring<'_> {
 }
 
 /// Whether a trigger fires for an event.
-pub(super) fn listens(
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
-    trigger: &StoredObject,
-    name: &str,
-) -> Result<bool, DomainError> {
-    if trigger.doc["properties"]["type"] != "event"
-        || pause::is_paused(trigger, catalog.detect_inert_settings(&trigger.type_name))
-    {
+pub(super) fn listens(key: &InstanceKey, trigger: &StoredObject, name: &str) -> Result<bool, DomainError> {
+    if trigger.doc["properties"]["type"] != "event" {
         return Ok(false);
     }
-    let opened = Document::of(trigger)?.open(key, &trigger.id);
+    let document = Document::of(trigger)?;
+    if pause::is_paused(&document.system) {
+        return Ok(false);
+    }
+    let opened = document.open(key, &trigger.id);
     let properties = opened.properties.expose();
     let pattern = properties["event_pattern"].as_str();
     Ok(properties["active"] != false && pattern.is_some_and(|pattern| names::matches(pattern, name)))

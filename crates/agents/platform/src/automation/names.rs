@@ -7,17 +7,6 @@ use formwork_rules::Wildcards;
 pub(crate) const AUDIT_ENTRY: &str = "audit.entry_created";
 pub(crate) const AUDIT: &str = "audit.";
 
-/// The events that earlier versions accepted in a webhook and did not send.
-const ONCE_UNSENT: &str = "agents.created agents.updated agents.deleted audit.entry_created \
-    conversations.created conversations.updated conversations.deleted conversations.message.created \
-    conversations.message.generated conversations.message.deleted documents.created documents.updated \
-    documents.deleted documents.ingested documents.ingest_failed exceptions.created files.created files.updated \
-    files.deleted generations.content_purged guardrail.tripwire sessions.created sessions.updated sessions.deleted \
-    sessions.tags.updated sessions.generation.started sessions.generation.requires_action \
-    sessions.generation.completed tasks.created tasks.transitioned tasks.closed tasks.stalled \
-    tasks.approval_failed tasks.automation_retrying tasks.automation_rejected tasks.automation_unrouted \
-    traces.content_purged usage.threshold_crossed";
-
 /// The events about stacks.
 pub(crate) const OF_STACKS: [&str; 8] = [
     "stacks.operation.succeeded",
@@ -40,22 +29,10 @@ pub(crate) fn matches(pattern: &str, name: &str) -> bool {
     Wildcards::TrailingStar.matches(pattern, name)
 }
 
-/// Whether earlier releases accepted this event in a webhook without sending it.
-pub(crate) fn was_unsent(name: &str) -> bool {
-    ONCE_UNSENT.split(' ').any(|unsent| unsent == name)
-}
-
 /// Whether a webhook's properties ask for an event, with a pattern that begins with `start`.
 pub(crate) fn asks_for(webhook: &Json, name: &str, start: &str) -> bool {
     let mut patterns = webhook["events"].as_array().into_iter().flatten().filter_map(Json::as_str);
     patterns.any(|pattern| pattern.starts_with(start) && matches(pattern, name))
-}
-
-/// The events that a webhook's properties ask for and earlier versions did not send. An encrypted pattern may mean any.
-pub(crate) fn once_unsent(webhook: &Json) -> Vec<&'static str> {
-    let is_readable = webhook["events"].as_array().is_some_and(|all| all.iter().all(Json::is_string));
-    let start = |name: &str| if name == AUDIT_ENTRY { AUDIT } else { "" };
-    ONCE_UNSENT.split(' ').filter(|name| !is_readable || asks_for(webhook, name, start(name))).collect()
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use super::queue::{self, Kind};
 use crate::cron::Cron;
-use crate::pause::lacks_mark;
+use crate::pause::is_paused;
 use crate::view::iso;
 use formwork_core_model::Json;
 use formwork_store_core::{DomainError, DomainTx};
@@ -22,9 +22,8 @@ pub(crate) fn schedule(
     let now = tx.now()?;
     let next = cron.and_then(|text| Cron::parse(text).ok()).and_then(|cron| cron.next_after(now));
     system.insert(NEXT_FIRE_AT.to_owned(), json!(next.map(iso)));
-    // A trigger without the mark is paused, after an upgrade or a restore.
     match next {
-        Some(due) if !lacks_mark(system) => queue::put(tx, Kind::Schedule, id, due),
+        Some(due) if !is_paused(system) => queue::put(tx, Kind::Schedule, id, due),
         _ => queue::remove(tx, id),
     }
 }

@@ -1,7 +1,6 @@
 //! A set of types, looked up by name. `registry` builds the only one, and passes it to the modules below it.
 
 use super::{PlatformType, TypeEntry};
-use crate::pause::InertTest;
 use formwork_core_model::{ActorId, Catalog, InstanceKey, TypeName, TypeRules};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use indexmap::IndexMap;
@@ -70,11 +69,6 @@ impl PlatformCatalog {
 
     pub(crate) fn entries(&self) -> impl Iterator<Item = &Arc<TypeEntry>> {
         self.entries.values()
-    }
-
-    /// A type's test for settings that earlier versions stored and did not run.
-    pub(crate) fn detect_inert_settings(&self, name: &str) -> Option<InertTest> {
-        self.entry(name)?.kind().detect_inert_settings()
     }
 
     pub(crate) fn observer(&self) -> &'static dyn WriteObserver {

@@ -11,10 +11,9 @@ pub(crate) use catalog::WriteObserver;
 pub(crate) use context::{RevealedSecrets, WriteContext};
 
 use crate::caller::CallerKind;
-use crate::document::{Document, effective};
+use crate::document::Document;
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
-use crate::pause::{self, InertTest};
 use crate::project;
 use crate::references::{self, Reference};
 use crate::route::RestRoute;
@@ -23,7 +22,6 @@ use formwork_core_model::{
     Path, ProjectId, PropertySchema, Replacement, RetryRule, Schema, SecretKeeping, Timestamp,
     TypeCapabilities, TypeRules, WireCode, WriteOnlyRule,
 };
-use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject, UniqueKey};
 use indexmap::IndexMap;
 use std::{collections::BTreeSet, sync::Arc};
@@ -142,12 +140,6 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
 
     /// Returns the test for the objects that get a generated signing secret; `None` if the type has no such secrets.
     fn needs_signing_secret(&self) -> Option<fn(&Json) -> bool> {
-        None
-    }
-
-    /// Returns the test for inert settings, which earlier releases stored and did not run; `None` if the type had none.
-    /// An object with such settings is paused after an upgrade. The tested properties may have encrypted values.
-    fn detect_inert_settings(&self) -> Option<InertTest> {
         None
     }
 
@@ -362,15 +354,6 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         let _ = (properties, members);
     }
 
-    /// Adds to a REST response whether an upgrade has paused the object. Each field must be listed in
-    /// `list_extra_fields` too.
-    fn show_pause(&self, object: &StoredObject, members: &mut serde_json::Map<String, Json>) {
-        if self.detect_inert_settings().is_some() {
-            members
-                .insert("paused".to_owned(), pause::is_paused(object, self.detect_inert_settings()).into());
-        }
-    }
-
     /// The fields that REST shows beyond id, project, times and declared properties, with the JSON Schema of
     /// each.
     fn list_extra_fields(&self) -> &'static [Extra] {
@@ -491,27 +474,6 @@ impl TypeEntry {
             .collect();
         paths.extend(self.kind.find_credentials(properties));
         paths
-    }
-
-    /// The credentials that an earlier release stored in the clear. The object's next write seals them, or
-    /// [`seal_unsealed`](Self::seal_unsealed).
-    pub(crate) fn unsealed(&self, document: &Document) -> Vec<Path> {
-        let mut places = self.kind.find_credentials(Node::Plain(&document.properties));
-        places.retain(|place| !document.sealed.iter().any(|sealed| sealed.contains(place)));
-        places
-    }
-
-    /// Seals the credentials that an earlier release stored in the clear.
-    pub(crate) fn seal_unsealed(&self, document: &mut Document, key: &InstanceKey, id: &str) {
-        let places = effective(&document.properties, self.unsealed(document).into_iter().collect());
-        if places.is_empty() {
-            return;
-        }
-        let plain = Secret::new(std::mem::take(&mut document.properties));
-        let Document { properties, sealed, .. } =
-            Document::seal(key, id, &plain, &places, serde_json::Map::new());
-        document.properties = properties;
-        document.sealed.extend(sealed);
     }
 
     /// The ids in these properties.

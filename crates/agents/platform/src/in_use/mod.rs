@@ -3,8 +3,6 @@
 mod needs;
 mod unfinished;
 
-pub(crate) use unfinished::index;
-
 use crate::findings::Refusal;
 use crate::registry;
 use formwork_core_model::{NativeId, ProjectId, WireCode};

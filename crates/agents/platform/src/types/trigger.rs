@@ -25,7 +25,6 @@ const CREATED_BY: &str = "created_by";
 /// The properties that say what a firing does.
 const ACTION_PROPERTIES: [&str; 6] =
     ["target_type", "target_id", "action", "input", "policy_id", "event_pattern"];
-const PAUSED: &str = "paused";
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "trigger",
@@ -53,7 +52,12 @@ static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "trigger_firing", fields: &["trigger_id"], rule: DependentRule::Cascade }];
 
 static EXTRAS: [Extra; 3] = [
-    Extra { name: PAUSED, kind: "boolean", nullable: false, value: |_| false.into() },
+    Extra {
+        name: "paused",
+        kind: "boolean",
+        nullable: false,
+        value: |system| pause::is_paused(system).into(),
+    },
     Extra {
         name: CREATED_BY,
         kind: "string",
@@ -206,8 +210,6 @@ impl PlatformType for Trigger {
         if ACTION_PROPERTIES.iter().any(|property| context.changes(property)) {
             context.system.insert(CREATED_BY.to_owned(), json!(context.actor));
         }
-        // Only triggers that an earlier release stored lack this mark, and their schedules are paused.
-        pause::mark_new(context.before, context.system);
         // Any other change leaves a firing that is due as it is.
         if context.changes("cron") || context.changes("active") {
             schedule::schedule(tx, context.id, context.after, context.system)?;
@@ -218,12 +220,6 @@ impl PlatformType for Trigger {
     /// Removes the deleted trigger's schedule from the work queue.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
-    }
-
-    /// Earlier releases stored event triggers without firing them. Such a trigger is paused after an upgrade, until
-    /// an operator resumes it.
-    fn detect_inert_settings(&self) -> Option<fn(&Json) -> bool> {
-        Some(|properties| properties["type"] == "event")
     }
 
     /// The read-only fields that REST responses add to the properties.

@@ -10,11 +10,9 @@ use crate::route::{RestAction, RestRoute, UpdateMode};
 use crate::signing;
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
-use serde_json::{Map, json};
+use serde_json::json;
 
 pub(crate) struct Webhook;
-
-const PAUSED_EVENTS: &str = "paused_events";
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "webhook",
@@ -42,9 +40,14 @@ static EXTRAS: [Extra; 2] = [
         name: "paused",
         kind: "boolean",
         nullable: false,
-        value: |system| pause::lacks_mark(system).into(),
+        value: |system| pause::is_paused(system).into(),
     },
-    Extra { name: PAUSED_EVENTS, kind: "array", nullable: false, value: |_| json!([]) },
+    Extra {
+        name: pause::PAUSED_EVENTS,
+        kind: "array",
+        nullable: false,
+        value: |system| system.get(pause::PAUSED_EVENTS).cloned().unwrap_or(json!([])),
+    },
 ];
 
 impl PlatformType for Webhook {
@@ -107,14 +110,12 @@ impl PlatformType for Webhook {
         }
     }
 
-    /// Marks a new webhook as not paused, records whose permissions decide what it receives, and starts or ends its
-    /// feed of audit entries.
+    /// Records whose permissions decide what the webhook receives, and starts or ends its feed of audit entries.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
         context: &mut WriteContext<'_>,
     ) -> Result<(), DomainError> {
-        pause::mark_new(context.before, context.system);
         subscriber::note_subscriber(context);
         audit_cursor::update_feed(tx, context.id, context.after, context.system)
     }
@@ -122,20 +123,6 @@ impl PlatformType for Webhook {
     /// Removes the deleted webhook's audit feed from the work queue.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
-    }
-
-    /// Earlier releases accepted some events without sending them. After an upgrade, those events are paused for a
-    /// webhook that asks for them, until an operator resumes it.
-    fn detect_inert_settings(&self) -> Option<fn(&Json) -> bool> {
-        Some(|properties| !names::once_unsent(properties).is_empty())
-    }
-
-    /// Adds the events that an upgrade has paused to a response. `paused` is left alone: it is about the whole
-    /// webhook, which may still get its other events.
-    fn show_pause(&self, object: &StoredObject, members: &mut Map<String, Json>) {
-        if pause::is_dormant(object, self.detect_inert_settings()) {
-            members.insert(PAUSED_EVENTS.to_owned(), json!(names::once_unsent(&object.doc["properties"])));
-        }
     }
 
     /// The read-only fields that REST responses add to the properties.

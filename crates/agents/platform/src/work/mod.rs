@@ -3,17 +3,18 @@
 
 pub mod audit_feed;
 pub mod notifications;
+mod paused;
 pub mod restored;
 pub mod runs;
 pub mod tasks;
-mod upgraded;
 
 pub use crate::automation::causes::{caused_by, current as current_causes};
 pub use crate::automation::events::{Event, has_queued_deliveries};
 pub use crate::automation::firings::{EVENTS_PER_MINUTE, NewFiring};
 pub use crate::automation::lifecycle::MESSAGE;
 pub use crate::automation::queue;
-pub use upgraded::{is_paused, pausable, resume};
+pub use crate::pause::is_migrated;
+pub use paused::{pausable, resume};
 
 use crate::automation::{events, schedule::schedule};
 use crate::document::Document;

@@ -9,7 +9,6 @@ use crate::automation::{
     queue::{self, Entry, Kind},
     subscriber::{BODY, SUBSCRIBER},
 };
-use crate::registry;
 use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
 use formwork_store_core::{ListQuery, ObjectWrite, Reader, StoreError, StoredObject};
 use serde_json::json;
@@ -37,7 +36,7 @@ pub async fn subscriptions(
         let Some(subscriber) = webhook.doc["system"][SUBSCRIBER].as_str().map(ActorId::from) else {
             continue;
         };
-        let listener = match listens(registry::catalog(), key, &webhook, event.name, FAMILY) {
+        let listener = match listens(key, &webhook, event.name, FAMILY) {
             Ok(Some(listener)) => listener,
             Ok(None) => continue,
             // A damaged webhook must not keep an operation from ending.

@@ -4,12 +4,12 @@
 //! queue entry, so it ends when the record is cancelled or deleted.
 
 use super::audit_feed;
-use super::upgraded::resume as resume_schedule;
+use super::paused::resume as resume_schedule;
 use crate::automation::queue::{self, Entry, Kind};
 use crate::caller::CallerKind;
 use crate::definition::Act;
 use crate::marks::{PAUSED, RUNNING, marked};
-use crate::pause::{LIVE, RESTORED};
+use crate::pause::RESTORED;
 use crate::records;
 use crate::registry;
 use crate::rewrite::{clear, rewrite};
@@ -34,7 +34,6 @@ pub fn pause(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), DomainError
         queue::remove(tx, &entry.record)?;
         if let Some(trigger) = tx.get(&entry.record)? {
             rewrite(tx, registry::catalog(), key, &trigger, |document| {
-                document.system.shift_remove(LIVE);
                 document.system.insert(RESTORED.to_owned(), json!(true));
             })?;
         }

@@ -201,18 +201,21 @@ async fn a_mask_sent_back_is_refused_at_any_depth() {
 }
 
 #[tokio::test]
-async fn an_api_key_that_an_earlier_release_stored_is_masked_and_the_next_write_seals_it() {
+async fn an_api_key_that_an_earlier_release_stored_is_sealed_by_the_migration() {
     let world = World::new();
     let id = world.create("ai_provider", provider()).await;
     let key = world.key.clone();
     let object = world.stored("ai_provider").await.remove(0);
     let job = Box::new(move |tx: &mut dyn formwork_store::DomainTx| {
-        formwork_platform::records::rewrite(tx, &key, &object, |properties, _| {
+        let old = formwork_platform::records::rewrite(tx, &key, &object, |properties, _| {
             properties["config"] = json!({ "apiKey": CANARY });
         })?;
+        let change = formwork_platform::migration::convert(&old, &key, old.updated_at);
+        tx.update(change.expect("it needs a change"))?;
         Ok(json!(null))
     });
     formwork_store::Store::domain(&world.store, None, None, job).await.expect("an update");
+    assert!(!world.everything_stored().await.contains(CANARY));
 
     let shown = world.rest_get("ai_provider", &id).await.expect("a provider");
     assert_eq!(shown["config"], json!({ "apiKey": { "no_echo": true } }));

@@ -57,6 +57,8 @@ pub enum SessionError {
     Incomplete(#[from] Incomplete),
     #[error("cannot open the store")]
     Store(#[from] StoreError),
+    #[error("cannot migrate the store to the format of this version")]
+    Migration(#[source] Box<formwork_store::admin::AdminError>),
     #[error("cannot start")]
     Control(#[from] ControlError),
     #[error(transparent)]

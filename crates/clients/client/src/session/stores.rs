@@ -4,10 +4,11 @@ use super::left_behind::local_files;
 use crate::context::{BoxFuture, Context, Notice};
 use crate::error::{ProjectError, SessionError};
 use formwork_config::{Database, Settings};
+use formwork_control::Migration;
 use formwork_core_model::{InstanceKey, Secret};
-use formwork_store::admin::{Access, Ledger};
+use formwork_store::admin::{Access, AdminError, Ledger};
 use formwork_store::{
-    MemOptions, MemStore, PostgresOptions, PostgresStore, SqliteOptions, SqliteStore, Store,
+    MemOptions, MemStore, PostgresOptions, PostgresStore, SqliteOptions, SqliteStore, Store, StoreError,
 };
 use std::fs::File;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -17,11 +18,36 @@ use std::time::Duration;
 /// The time in which another process finishes a checkpoint of the SQLite file.
 const CHECKPOINT_PAUSE: Duration = Duration::from_millis(250);
 
-/// Opens the store that the settings name.
+/// Opens the store that the settings name, and first migrates one of an earlier release.
 ///
 /// # Errors
-/// It can't be opened, or it is a project's database and has no state.
+/// It can't be opened or migrated, or it is a project's database and has no state.
 pub(super) async fn open(context: &Context, settings: &Settings) -> Result<Arc<dyn Store>, SessionError> {
+    match open_migrated(context, settings).await {
+        Err(SessionError::Store(StoreError::Unmigrated)) => {}
+        opened => return opened,
+    }
+    // The database client blocks, and must not run on a thread of the runtime.
+    let migrated = std::thread::scope(|scope| scope.spawn(|| migrate(settings)).join());
+    migrated.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+    open_migrated(context, settings).await
+}
+
+/// Migrates the store. Without its instance key, nothing is changed.
+fn migrate(settings: &Settings) -> Result<(), SessionError> {
+    let failed = |error: AdminError| SessionError::Migration(Box::new(error));
+    let ledger = match &settings.database {
+        Database::Sqlite(path) => Ledger::sqlite(path, Access::Write),
+        Database::Postgres(url) => Ledger::postgres(url.expose(), Access::Write),
+    };
+    let mut ledger = ledger.map_err(failed)?;
+    let named = ledger.instance().map_err(failed)?.map(|record| record.key_id.parse());
+    let named = named.transpose().map_err(|_| failed(AdminError::OtherKey))?;
+    let key = super::keys::of_store(settings, named)?;
+    ledger.migrate(&key, &Migration).map_err(failed)
+}
+
+async fn open_migrated(context: &Context, settings: &Settings) -> Result<Arc<dyn Store>, SessionError> {
     Ok(match &settings.database {
         Database::Sqlite(path) => {
             check_files(context, settings)?;

@@ -23,7 +23,6 @@ use formwork_deploy::observe::pasted::SecretSources;
 use formwork_deploy::shared::history::{
     Creation, HistorySubject, Line, PropertyEntry, Provenance, leaves, member, read_entry,
 };
-use formwork_deploy::shared::secrets::clear_credentials;
 use formwork_deploy::shared::secrets::later_secrets::Moment;
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::Principal;
@@ -302,19 +301,9 @@ impl BlameSearch<'_> {
         let Self { history, row, sent, .. } = self;
         let mut causes = self.causes(project).await?;
         history.conceal_earlier_values(row, &mut causes).await?;
-        // A credential may be stored in the clear, and is masked all the same.
-        let credentials = row
-            .current
-            .as_ref()
-            .map(|object| clear_credentials::paths(object, &history.catalog))
-            .unwrap_or_default();
         let mut all = Vec::new();
         for (path, cause) in causes {
-            let value = if credentials.contains(&path) {
-                mask()
-            } else {
-                sent.at(&path).map(|value| value.masked()).unwrap_or_default()
-            };
+            let value = sent.at(&path).map(|value| value.masked()).unwrap_or_default();
             all.push((path, value, cause));
         }
         Ok(all)

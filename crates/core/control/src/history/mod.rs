@@ -58,7 +58,7 @@ impl History {
         }
     }
 
-    /// The circumstances of an operation that the principal may follow; `None` for one of an older release. The
+    /// The circumstances of an operation that the principal may follow; `None` if they are not recorded. The
     /// variables are left out unless it may see the plan.
     ///
     /// # Errors

@@ -5,7 +5,7 @@ use formwork_access::authorise;
 use formwork_commands::forma::state::{ListedRow, StateEntry, entry, find_row};
 use formwork_commands::formation::Formations;
 use formwork_core_model::{Row, StackId};
-use formwork_deploy::shared::secrets::attributes::{shown_attributes, shown_properties};
+use formwork_deploy::shared::secrets::attributes::shown_attributes;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
@@ -33,7 +33,7 @@ impl Inventory {
             let may_plan = authorise::may(principal, &Formations::planning(&formation.project_id, Some(id)));
             let object = if may_plan { row.current.as_ref() } else { None };
             Ok(vec![StateEntry {
-                properties: object.map(|object| shown_properties(object, &self.catalog)),
+                properties: object.map(|object| object.sent.masked()),
                 attributes: object.map(|object| shown_attributes(object, &self.catalog)),
                 ..entry(listed)
             }])

@@ -13,7 +13,6 @@ use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
 use formwork_deploy::observe::drift::ResourceDrift;
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_deploy::observe::pasted::SecretSources;
-use formwork_deploy::shared::secrets::attributes::shown_properties;
 use formwork_forma_model::PolicyView;
 use formwork_forma_model::extract::UNMANAGED;
 use formwork_identity::Principal;
@@ -21,7 +20,6 @@ use formwork_services::error::ControlError;
 use formwork_services::query::{
     POLICIES, Query, RESOURCES, STACKS, Searchable, SearchableRow, TARGETS, truth,
 };
-use formwork_services::types::catalog::TypeCatalog;
 use futures_util::future::BoxFuture;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,7 +61,7 @@ pub struct InventoryResource {
 }
 
 impl InventoryResource {
-    fn managed(stack: &str, row: &Row, catalog: &TypeCatalog) -> Self {
+    fn managed(stack: &str, row: &Row) -> Self {
         let object = row.current.as_ref();
         Self {
             id: row.id.to_string(),
@@ -74,7 +72,7 @@ impl InventoryResource {
             native_id: object.map(|object| object.native_id.clone()),
             group: group_of(row),
             managed: true,
-            properties: object.map(|object| shown_properties(object, catalog)).unwrap_or_default(),
+            properties: object.map(|object| object.sent.masked()).unwrap_or_default(),
             drift: None,
             read_at: None,
         }
@@ -250,7 +248,7 @@ impl Inventory {
     ) -> Result<Vec<InventoryResource>, ControlError> {
         let label = &stack.doc.label;
         let mut resources: Vec<InventoryResource> =
-            rows.iter().map(|row| InventoryResource::managed(label, row, &self.catalog)).collect();
+            rows.iter().map(|row| InventoryResource::managed(label, row)).collect();
         if rows.is_empty() || !authorise::may(principal, &stack_request(PLAN, project, label)) {
             return Ok(resources);
         }

@@ -3,10 +3,14 @@
 use crate::generators::rollback_to;
 use crate::world::{Cloud, World, forma};
 use formwork_control::{
-    ApplyForma, PlannedForma, Proposal, RequestOptions, ResourceDrift, RollBack, Submission,
+    ApplyForma, Migration, PlannedForma, Proposal, RequestOptions, ResourceDrift, RollBack, Submission,
 };
-use formwork_core_model::{ErrorCode, Json, Mode, NativeId, WireCode};
+use formwork_core_model::{ErrorCode, InstanceKey, Json, Mode, NativeId, OperationRecord, WireCode};
+use formwork_planner::PatchMark;
+use formwork_store::backend::{Backend as _, RowPlacement, StoreResult, Tables, Write};
+use formwork_store::{Conversion as _, ListQuery, MemOptions, MemStore, STACK_TYPE};
 use serde_json::json;
+use std::sync::Arc;
 
 /// The stack `a`, with this value in its first resource.
 fn valued(count: usize, value: &str) -> Json {
@@ -82,6 +86,39 @@ async fn an_object_that_a_patch_created_is_deleted_only_by_force() {
     );
     world.apply(selecting(forma("a", 1), json!({ "Force": ["a1"] }))).await.unwrap();
     assert_eq!(world.cloud().objects.len(), 1);
+}
+
+/// Takes the marks from the only stack's last patch and from its rows, as release 0.4.0 wrote them, and migrates it.
+fn migrate_without_marks(tables: &mut dyn Tables) -> StoreResult<()> {
+    let stack = tables.objects(&ListQuery::of_type(STACK_TYPE))?.items.remove(0);
+    let id = stack.id.as_str().into();
+    let last = tables.operations(&id, 9, 0)?.items.pop().expect("a patch");
+    let mut plan = Arc::unwrap_or_clone(tables.plan(&last.id)?.expect("its plan"));
+    for step in &mut plan.steps {
+        PatchMark::default().write_to(&mut step.metadata);
+    }
+    let unmarked = OperationRecord { id: "op_unmarked".into(), ..last };
+    tables.insert_operation(&unmarked, &Arc::new(plan))?;
+    tables.close_operation(&unmarked)?;
+    for mut row in tables.rows(&id)? {
+        let mut metadata = row.declared_metadata().clone();
+        PatchMark::default().write_to(&mut metadata);
+        row.declare_metadata(metadata);
+        tables.update_row(&row, RowPlacement::Kept)?;
+    }
+    Migration.convert_object(tables, &InstanceKey::from_bytes([3; 32]), stack)
+}
+
+#[tokio::test]
+async fn the_migration_marks_an_object_that_a_patch_created() {
+    let store = Arc::new(MemStore::new(MemOptions::default()));
+    let world = World::over(store.clone(), Arc::new(formwork_engine::SystemClock), Cloud::default()).await;
+    world.apply(forma("a", 1)).await.unwrap();
+    patch(&world, forma("a", 2)).await;
+    store.write(Write { doing: "migrating", stacks: Vec::new() }, migrate_without_marks).await.unwrap();
+    let refused = world.apply(forma("a", 1)).await.unwrap_err();
+    let messages: Vec<_> = refused.diagnostics.iter().map(|diagnostic| diagnostic.message.as_str()).collect();
+    assert_eq!(messages, ["`a1` was added by a patch, and the forma does not declare it"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,7 +3,7 @@
 //! The core names no plugin. Schemas and manifests declare these facts, and the plugin host collects them.
 //!
 //! **Architecture invariant:** no plan pins a hint, and contents and host settings come from files alone. They therefore hold for
-//! an operation that an earlier release planned, and for a plugin that does not start.
+//! an operation that was planned before they were declared, and for a plugin that does not start.
 //!
 //! A *namespace* is the prefix of one plugin's types, such as `POSTGRES`. A *target* is a provider configuration.
 

@@ -5,7 +5,6 @@
 //!
 //! The guard `displaced` keeps and enforces the record.
 
-use formwork_core_model::setting_names::is_in_address;
 use formwork_core_model::{Digest, ProjectId, RowId};
 use formwork_services::error::ControlError;
 use formwork_store_core::{ObjectWrite, Reader, Record};
@@ -17,17 +16,6 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct Displacement {
     pub(crate) rows: BTreeSet<RowId>,
     pub(crate) from: FormerPlace,
-    /// Only in format 11 and earlier, where it is false if any setting or secret has changed.
-    #[serde(default, skip_serializing)]
-    pub(crate) is_strict: Option<bool>,
-}
-
-impl Displacement {
-    /// Whether it is about a place, and not only about another credential or option.
-    fn is_of_place(&self) -> bool {
-        let FormerPlace::Settings(settings) = &self.from else { return true };
-        self.is_strict != Some(false) || settings.keys().any(|key| is_in_address(key))
-    }
 }
 
 /// The place that a target led to before a change.
@@ -75,10 +63,7 @@ impl Displacements {
         may_replace: bool,
     ) -> Result<Option<Self>, ControlError> {
         match Self::decode_found(reader.object(&record_id(target)).await?) {
-            Ok(record) => {
-                let entries = record.into_iter().flat_map(|record| record.doc.entries);
-                Ok(Some(Self { entries: entries.filter(Displacement::is_of_place).collect() }))
-            }
+            Ok(record) => Ok(Some(record.map(|record| record.doc).unwrap_or_default())),
             Err(_) if may_replace => Ok(None),
             Err(error) => Err(error.into()),
         }
@@ -101,23 +86,4 @@ impl Displacements {
 
 fn record_id(target: &RowId) -> String {
     format!("dsp_{target}")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use formwork_core_model::InstanceKey;
-    use serde_json::json;
-
-    #[test]
-    fn a_lenient_entry_of_format_11_counts_only_if_an_address_has_changed() {
-        let digest = InstanceKey::from_bytes([1; 32]).digest(b"old");
-        for (key, is_strict, counts) in
-            [("token", false, false), ("address", false, true), ("user", true, true)]
-        {
-            let stored =
-                json!({ "rows": ["row_1"], "from": { "settings": { key: digest } }, "is_strict": is_strict });
-            assert_eq!(Displacement::deserialize(stored).unwrap().is_of_place(), counts, "{key}");
-        }
-    }
 }

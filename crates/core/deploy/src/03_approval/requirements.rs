@@ -50,8 +50,7 @@ pub struct Requirement {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub covers: Option<Coverage>,
     /// Whether another guarded stack may update its own objects without this stack's approval, unless this one uses them.
-    /// In a request, `None` keeps the present setting, and a new requirement allows it. Otherwise `None` does not, as in
-    /// a requirement that an earlier release has stored.
+    /// In a request, `None` keeps the present setting, and a new requirement allows it. Otherwise `None` does not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow_own_updates: Option<bool>,
 }

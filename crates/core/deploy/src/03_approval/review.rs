@@ -3,9 +3,9 @@
 //! The plan and the encrypted request are stored as separate objects, since they can be large.
 
 use super::Triggerer;
-use crate::shared::history::confirmations::{LatestConfirmations, PartsByStack, StackParts};
+use crate::shared::history::confirmations::{LatestConfirmations, PartsByStack};
 use formwork_core_model::{
-    Action, ActorId, Digest, OperationId, PlanHash, ProjectId, RowId, StackId, Timestamp, WireCode,
+    ActorId, Digest, OperationId, PlanHash, ProjectId, RowId, StackId, Timestamp, WireCode,
 };
 use formwork_identity::ClientReport;
 use formwork_services::error::ControlError;
@@ -69,7 +69,7 @@ pub struct ReviewDoc {
     /// The key of its origin, such as a branch.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub source: String,
-    /// The digest of all that it shows and would run; `None` in a review of release 0.2.0.
+    /// The digest of all that it shows and would run; `None` until that is known.
     pub content: Option<Digest>,
     /// When an equal plan was last submitted. `submitter` and `report` are from then.
     pub resubmitted_at: Option<Timestamp>,
@@ -89,8 +89,8 @@ pub struct ReviewDoc {
     /// Facts from the past that its approvers should know.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// The parts of stacks that it changes; `None` in a review of release 0.2.0.
-    pub parts: Option<PartsByStack>,
+    /// The parts of stacks that it changes.
+    pub parts: PartsByStack,
     /// The latest confirmations of those stacks at the time of submission.
     #[serde(default)]
     pub confirmations: LatestConfirmations,
@@ -115,8 +115,6 @@ pub struct ReviewDoc {
     /// The people who triggered the CI jobs that submitted this plan.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub triggered_by: Vec<Triggerer>,
-    /// Identifies its steps, wherever the source declares them.
-    pub steps: Option<Digest>,
     /// One for each approver, oldest first.
     #[serde(default)]
     pub approvals: Vec<Decision>,
@@ -139,19 +137,6 @@ impl Record for ReviewDoc {
 }
 
 impl ReviewDoc {
-    /// The parts of stacks that the review changes. An old review has not recorded them, and counts as changing its
-    /// whole stacks, unless it is for a formation or only creates resources.
-    pub fn changed_parts(&self) -> PartsByStack {
-        if let Some(parts) = &self.parts {
-            return parts.clone();
-        }
-        if self.formation.is_some() || self.changes.keys().eq([Action::Create.name()]) {
-            return PartsByStack::new();
-        }
-        let whole = StackParts { settings: true, all_rows: true, ..StackParts::default() };
-        self.after.keys().map(|stack| (stack.clone(), whole.clone())).collect()
-    }
-
     /// The number of approvals that it lacks.
     pub fn missing_approvals(&self) -> u32 {
         let given = u32::try_from(self.approvals.len()).unwrap_or(u32::MAX);
@@ -186,14 +171,10 @@ impl ReviewRecord {
             .transpose()?)
     }
 
-    /// Decodes a stored review, also in the format of release 0.2.0.
+    /// Decodes a stored review.
     pub fn read(object: StoredObject) -> Result<Self, UnreadableRecord> {
         let project = object.project.clone().ok_or_else(|| UnreadableRecord::at(&object, "project"))?;
-        let StoredRecord { id, mut doc, created_at, original, .. } = ReviewDoc::decode(object)?;
-        // Release 0.2.0 stored its one approval only as the decision.
-        if doc.approvals.is_empty() && doc.status != ReviewStatus::Rejected {
-            doc.approvals.extend(doc.decision.clone());
-        }
+        let StoredRecord { id, doc, created_at, original, .. } = ReviewDoc::decode(object)?;
         Ok(Self { id, project, original: Some(original), created_at, doc })
     }
 

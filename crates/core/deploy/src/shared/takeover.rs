@@ -59,7 +59,7 @@ impl<'a> Takeover<'a> {
     pub fn of(row: &'a Row, catalog: &TypeCatalog) -> Option<Self> {
         let object = row.current.as_ref()?;
         let is_lost = |replaced: &Json| !replaced.is_object();
-        // An earlier release has made the object, or its create's response was lost.
+        // The state may lack the report of the create, as it does if the response was lost.
         let unreported = || catalog.hints().has_replacing_create(&object.type_name).then_some(Json::Null);
         let replaced = || output(object, REPLACED).or_else(unreported).filter(is_lost);
         let existed = output(object, EXISTED).or_else(replaced)?;

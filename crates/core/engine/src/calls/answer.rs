@@ -126,7 +126,7 @@ pub(crate) fn read(
         Ok(Some(mut live)) => {
             let mut mark = mark_of(&live);
             let has_unread = rules.written.is_some_and(|(sent, echo)| live.add_unread_secrets(sent, echo));
-            // The baselines of imports and of earlier releases lack the unread secrets.
+            // A baseline, such as that of an import, may lack the unread secrets.
             if has_unread && rules.baseline != Some(mark.as_str()) {
                 mark = mark_of(&live);
             }

@@ -77,7 +77,7 @@ impl<'w, 'a> DeclaredResource<'w, 'a> {
     }
 
     /// Whether the object's recorded properties can be trusted. An open intent makes it uncertain. So does not
-    /// having become ready in time, even if an earlier release marked the object as tainted for that.
+    /// having become ready in time, even if the object is marked as tainted.
     pub(crate) fn certainty(&self) -> Certainty {
         match self.object().map_or(Certainty::Certain, |object| object.certainty) {
             _ if self.is_unready() => Certainty::Uncertain,

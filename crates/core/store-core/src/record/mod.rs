@@ -25,7 +25,7 @@ const RESTORE_A_BACKUP: &str = "restore a backup";
 
 /// The document of one type of object.
 ///
-/// A member that an earlier release did not write needs `#[serde(default)]`, or must be an `Option`. The functions that
+/// A new member needs `#[serde(default)]`, or a [`Conversion`](crate::Conversion) that adds it. The functions that
 /// end in `_in` read within a transaction.
 pub trait Record: Serialize + DeserializeOwned + Send {
     /// The type of its objects.

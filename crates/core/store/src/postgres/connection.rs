@@ -162,4 +162,10 @@ impl Connection for PostgresConnection {
     fn has_failed_statement(&self) -> bool {
         self.spoiled
     }
+
+    /// The server's write-ahead log, and its archives and replicas, are out of reach.
+    fn erase_remains(&mut self) -> StoreResult<()> {
+        let sql = "VACUUM FULL formwork.objects, formwork.rows";
+        self.with("compacting its tables", |session| session.execute(sql, &[])).map(drop)
+    }
 }

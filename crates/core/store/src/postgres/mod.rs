@@ -8,7 +8,7 @@ mod connection;
 mod session;
 
 use crate::StoreError;
-use crate::sql::{Connection, Control, Dialect, SqlStore, SqlTx as _, migrate};
+use crate::sql::{Connection, Control, Dialect, SqlStore, SqlTx as _, create_or_check};
 use connection::{PostgresConnection, Role};
 use formwork_libpq::{Settings, Surroundings};
 use formwork_store_core::backend::StoreResult;
@@ -62,15 +62,15 @@ enum NoSchema {
 
 impl PostgresStore {
     /// Opens the store in a database (`postgres://user:password@host/database`, or `host=… …`),
-    /// makes its schema if it is not there, and brings it to the newest format.
+    /// and makes its schema if it is not there.
     ///
     /// Settings that the string lacks are found as in libpq: in this process's `PG*` variables and home directory.
     /// Leases run by the server's clock. [`event_signal`](crate::Store::event_signal) rises with the
     /// events of this process; those of others are seen by whoever reads again after a while.
     ///
     /// # Errors
-    /// [`StoreError::Newer`] for the store of a newer version, which is left as it is;
-    /// [`StoreError::Fault`].
+    /// [`StoreError::Newer`] for the store of a newer version, and [`StoreError::Unmigrated`] for that of an older one.
+    /// Both are left as they are. [`StoreError::Fault`].
     pub async fn open(url: &str, options: &PostgresOptions) -> Result<Self, StoreError> {
         let settings = settings_of(url)?;
         let readers = options.readers.max(1);
@@ -101,12 +101,12 @@ pub(crate) fn connect_one(url: &str, writes: bool) -> StoreResult<Box<dyn Connec
     Ok(Box::new(connection))
 }
 
-/// Opens the writing connection, creates or migrates the schema, and opens the reading connections.
+/// Opens the writing connection, creates or checks the schema, and opens the reading connections.
 fn connect(settings: &Arc<Settings>, readers: usize) -> StoreResult<PostgresStore> {
     let mut writer = PostgresConnection::open(settings, Role::Writer)?;
     writer.control(Control::Begin)?;
     ensure_schema(&mut writer)?;
-    migrate(&mut writer, DIALECT)?;
+    create_or_check(&mut writer, DIALECT)?;
     writer.control(Control::Commit)?;
     let reading =
         (0..readers).map(|_| PostgresConnection::open(settings, Role::Reader)).collect::<StoreResult<_>>()?;

@@ -23,7 +23,7 @@ mod worker;
 
 pub use store::SqlStore;
 
-pub(crate) use schema::{Dialect, migrate};
+pub(crate) use schema::{Dialect, create_or_check};
 pub(crate) use worker::{Connection, Control};
 
 use crate::StoreError;

@@ -97,7 +97,7 @@ fn record(row: &dyn SqlRow) -> StoreResult<OperationRecord> {
 
 impl SqlTables<'_> {
     /// Puts an operation among those of its project.
-    pub(super) fn list_operation(&mut self, record: &OperationRecord) -> StoreResult<()> {
+    fn list_operation(&mut self, record: &OperationRecord) -> StoreResult<()> {
         let id = record.id.as_str();
         self.execute(
             "INSERT INTO project_operations (project, number, operation) \

@@ -1,9 +1,8 @@
 //! The tables in SQL and their versions.
 
-use super::{SqlTables, SqlTx, decode, params};
+use super::{SqlRow, SqlTables, SqlTx, params};
 use crate::{HistoryEntry, HistoryKey, StoreError};
-use formwork_core_model::Row;
-use formwork_store_core::backend::{OperationTables as _, RowTables as _, StoreResult, objects_of};
+use formwork_store_core::backend::{OperationTables as _, StoreResult};
 
 /// The pieces of SQL that differ between the databases.
 #[derive(Clone, Copy, Debug)]
@@ -24,6 +23,9 @@ const MIGRATIONS: [&[&str]; 12] = [
 
 /// The newest format this program knows.
 pub(crate) const KNOWN_FORMAT: u32 = 12;
+
+/// The format of the first release.
+const OLDEST_FORMAT: u32 = 3;
 
 const META: &str = "CREATE TABLE IF NOT EXISTS meta (key {text} PRIMARY KEY, value {text} NOT NULL)";
 
@@ -71,14 +73,14 @@ const FORMAT_1: &[&str] = &[
     "CREATE INDEX audit_project ON audit (project, number)",
 ];
 
-/// Rows are found by their objects; [`index_objects`] fills it.
+/// Rows are found by their objects.
 const FORMAT_2: &[&str] = &[
     "CREATE TABLE row_objects (row_id {text}, native_id {text}, type {text}, \
      PRIMARY KEY (row_id, native_id, type)){clustered}",
     "CREATE INDEX row_objects_native ON row_objects (native_id, type)",
 ];
 
-/// A project's operations in their order; [`list_operations`] fills it.
+/// A project's operations in their order.
 const FORMAT_3: &[&str] =
     &["CREATE TABLE project_operations (project {text}, number BIGINT, operation {text} NOT NULL, \
      PRIMARY KEY (project, number)){clustered}"];
@@ -127,8 +129,8 @@ const FORMAT_11: &[&str] = &[
     "CREATE INDEX stack_targets_type ON stack_targets (type)",
 ];
 
-/// The tables stay as they are. An older program would ignore the addresses that a target's record keeps for its stacks, and
-/// could then delete the objects of another server.
+/// The tables stay as they are, and the records are [converted](Stage::Records). An older program would ignore the addresses
+/// that a target's record keeps for its stacks, and could then delete the objects of another server.
 const FORMAT_12: &[&str] = &[];
 
 /// The statements that make the empty tables of a format.
@@ -138,64 +140,75 @@ pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = St
 }
 
 /// How many records are read at a time.
-const BATCH: usize = 500;
+pub(super) const BATCH: usize = 500;
 
-/// Brings a store to the newest format. To be called within a transaction that no other writer can
-/// have at the same time.
-pub(crate) fn migrate(tx: &mut dyn SqlTx, dialect: Dialect) -> StoreResult<()> {
+/// The work that is left of a migration. The table `meta` holds it, so it survives a kill and is part of a backup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// The records have their old shapes. Converting them needs the instance key.
+    Records,
+    /// The database's free space may still hold the old records.
+    Remains,
+    Done,
+}
+
+impl Stage {
+    pub(super) fn read(tx: &mut dyn SqlTx) -> StoreResult<Self> {
+        let sql = "SELECT value FROM meta WHERE key = 'migration'";
+        let of_row =
+            |row: &dyn SqlRow| Ok(if row.text(0)? == "remains" { Self::Remains } else { Self::Records });
+        Ok(SqlTables::new(tx).one(sql, &[], of_row)?.unwrap_or(Self::Done))
+    }
+
+    pub(super) fn write(self, tx: &mut dyn SqlTx) -> StoreResult<()> {
+        match self {
+            Self::Records => set_meta(tx, "migration", "records"),
+            Self::Remains => set_meta(tx, "migration", "remains"),
+            Self::Done => tx.execute("DELETE FROM meta WHERE key = 'migration'", &[]).map(drop),
+        }
+    }
+}
+
+fn set_meta(tx: &mut dyn SqlTx, key: &str, value: &str) -> StoreResult<()> {
+    let sql = "INSERT INTO meta (key, value) VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = excluded.value";
+    tx.execute(sql, params![key, value]).map(drop)
+}
+
+/// Creates the tables of a new store, and refuses one that still needs a migration. To be called within a transaction
+/// that no other writer can have at the same time.
+pub(crate) fn create_or_check(tx: &mut dyn SqlTx, dialect: Dialect) -> StoreResult<()> {
     tx.execute(&spelled(META, dialect), &[])?;
+    match require_known_format(tx)? {
+        0 => migrate_tables(tx, dialect),
+        KNOWN_FORMAT if Stage::read(tx)? == Stage::Done => Ok(()),
+        _ => Err(StoreError::Unmigrated),
+    }
+}
+
+/// Brings the tables to the newest format, and notes that their records are still to be converted.
+pub(super) fn migrate_tables(tx: &mut dyn SqlTx, dialect: Dialect) -> StoreResult<()> {
     let found = require_known_format(tx)?;
     let missing = MIGRATIONS.iter().skip(found as usize);
     for statement in missing.copied().flatten() {
         tx.execute(&spelled(statement, dialect), &[])?;
     }
     // A table that a later format added is filled from the existing records.
-    if found == 1 {
-        index_objects(tx)?;
+    if (OLDEST_FORMAT..8).contains(&found) {
+        list_operations(tx)?;
     }
-    if (1..8).contains(&found) {
-        list_operations(tx, found)?;
-    }
-    if (1..11).contains(&found) {
+    if (OLDEST_FORMAT..11).contains(&found) {
         let mut tables = SqlTables::new(tx);
         tables.index_targets()?;
         tables.index_stacks()?;
     }
-    if found < KNOWN_FORMAT {
-        let format = KNOWN_FORMAT.to_string();
-        tx.execute(
-            "INSERT INTO meta (key, value) VALUES ('format', $1) \
-             ON CONFLICT (key) DO UPDATE SET value = excluded.value",
-            params![&format],
-        )?;
+    if (OLDEST_FORMAT..KNOWN_FORMAT).contains(&found) {
+        Stage::Records.write(tx)?;
     }
-    Ok(())
+    set_meta(tx, "format", &KNOWN_FORMAT.to_string())
 }
 
-/// Indexes the rows of a store of the first format by their provider objects. An unreadable row is skipped: it gives
-/// an error wherever it is used.
-fn index_objects(tx: &mut dyn SqlTx) -> StoreResult<()> {
-    let mut tables = SqlTables::new(tx);
-    let mut last = String::new();
-    loop {
-        let rows = tables.all(
-            "SELECT id, body FROM rows WHERE id > $1 ORDER BY id LIMIT $2",
-            params![&last, BATCH],
-            |found| {
-                let id = found.text(0)?;
-                Ok((id.to_owned(), found.text(1).and_then(|body| decode::<Row>("row", id, body))))
-            },
-        )?;
-        let Some((end, _)) = rows.last() else { return Ok(()) };
-        last.clone_from(end);
-        for row in rows.into_iter().filter_map(|(_, row)| row.ok()) {
-            tables.set_objects(&row.id, &objects_of(&row))?;
-        }
-    }
-}
-
-/// Lists the operations of a store of an older format by project and by stack, except those that can't be read.
-fn list_operations(tx: &mut dyn SqlTx, format: u32) -> StoreResult<()> {
+/// Lists the operations of a store of an older format by stack, except those that can't be read.
+fn list_operations(tx: &mut dyn SqlTx) -> StoreResult<()> {
     let mut tables = SqlTables::new(tx);
     let mut last = String::new();
     loop {
@@ -203,9 +216,6 @@ fn list_operations(tx: &mut dyn SqlTx, format: u32) -> StoreResult<()> {
         let Some((end, _)) = found.last() else { return Ok(()) };
         last.clone_from(end);
         for record in found.into_iter().filter_map(|(_, record)| record.ok()) {
-            if format < 3 {
-                tables.list_operation(&record)?;
-            }
             let mut entries = HistoryEntry::of_stacks(&record);
             entries.push(HistoryEntry::mark(HistoryKey::of_unindexed(&record.project)));
             tables.insert_history(&record.id, &entries)?;
@@ -226,6 +236,7 @@ pub(super) fn require_known_format(tx: &mut dyn SqlTx) -> StoreResult<u32> {
     })?;
     match found? {
         found if found > KNOWN_FORMAT => Err(StoreError::Newer { found, known: KNOWN_FORMAT }),
+        found @ 1..OLDEST_FORMAT => Err(StoreError::Unreleased { found }),
         found => Ok(found),
     }
 }

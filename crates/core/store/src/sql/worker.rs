@@ -54,6 +54,10 @@ pub(crate) trait Connection: SqlTx + Send + 'static {
     /// Whether a statement failed since the last savepoint: such a unit must not be kept, even if
     /// its job thinks it went well.
     fn has_failed_statement(&self) -> bool;
+
+    /// Rewrites the stored objects and rows, so that no remains of their earlier versions are left. There must be no
+    /// transaction.
+    fn erase_remains(&mut self) -> StoreResult<()>;
 }
 
 /// Why a job was not run, or its outcome is not known.

@@ -231,19 +231,22 @@ fn a_ledger_of_format_3_is_backed_up_as_it_is_and_restored_whole() {
     // Tables without records count as empty.
     drop(place.open("new"));
     assert_eq!(place.ledger("new").restore(bytes.as_slice()).unwrap().summary.header.format, 3);
+    migration::migrate(&place.path("new"));
     place.runtime.block_on(migration::assert_whole(&place.open("new")));
 }
 
 #[test]
-fn a_ledger_of_format_8_keeps_every_record_and_becomes_format_9() {
+fn a_migration_with_another_key_changes_nothing() {
     let place = Place::new();
     drop(place.filled("store"));
+    let migrated = contents(&place.path("store"));
+    rusqlite::Connection::open(place.path("store")).unwrap().execute_batch(migration::BACK_TO_10).unwrap();
     let before = contents(&place.path("store"));
-    let older = &format!("{}; UPDATE meta SET value = '8' WHERE key = 'format'", migration::BACK_TO_10);
-    rusqlite::Connection::open(place.path("store")).unwrap().execute_batch(older).unwrap();
-    assert_ne!(contents(&place.path("store")), before);
-    drop(place.open("store"));
+    let refused = place.ledger("store").migrate(&key(2), &migration::Unchanged);
+    assert!(matches!(refused, Err(AdminError::OtherKey)), "{refused:?}");
     assert_eq!(contents(&place.path("store")), before);
+    migration::migrate(&place.path("store"));
+    assert_eq!(contents(&place.path("store")), migrated);
 }
 
 #[test]
@@ -257,7 +260,7 @@ fn a_ledger_of_format_5_keeps_every_record_and_gets_the_newest_format() {
         migration::BACK_TO_10
     );
     rusqlite::Connection::open(place.path("store")).unwrap().execute_batch(older).unwrap();
-    drop(place.open("store"));
+    migration::migrate(&place.path("store"));
     let mut after = contents(&place.path("store"));
     // The history of each operation is marked as still to be built.
     let marks = after.remove("history").unwrap();

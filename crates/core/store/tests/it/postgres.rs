@@ -5,6 +5,7 @@ use crate::migration;
 
 use async_trait::async_trait;
 use formwork_rig::{NetworkPostgres, TestPostgres};
+use formwork_store::admin::{Access, Ledger};
 use formwork_store::contract::World;
 use formwork_store::{PostgresOptions, PostgresStore, Store, StoreError};
 use std::sync::Arc;
@@ -75,10 +76,15 @@ async fn two_processes_can_make_the_schema_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_store_of_format_3_opens_whole_and_becomes_format_6() {
+async fn a_store_of_format_3_opens_whole_and_gets_the_newest_format() {
     let Some(address) = fresh_database().await else { return };
     let dump = migration::format_3("TEXT COLLATE \"C\"", "", "BIGINT PRIMARY KEY");
     tamper(&address, format!("CREATE SCHEMA formwork; SET search_path TO formwork; {dump}")).await;
+    assert!(matches!(open(&address).await, Err(StoreError::Unmigrated)));
+    let url = address.clone();
+    let migrate =
+        move || Ledger::postgres(&url, Access::Write)?.migrate(&migration::key(), &migration::Unchanged);
+    std::thread::spawn(migrate).join().unwrap().unwrap();
     migration::assert_whole(&open(&address).await.unwrap()).await;
     tamper(
         &address,

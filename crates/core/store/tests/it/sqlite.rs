@@ -107,6 +107,7 @@ async fn a_store_of_format_3_opens_whole_and_gets_the_newest_format() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("store.db");
     tamper(&path, &migration::format_3("TEXT", " WITHOUT ROWID", "INTEGER PRIMARY KEY"));
+    migration::migrate(&path);
     migration::assert_whole(&SqliteStore::open(&path, &SqliteOptions::default()).unwrap()).await;
     let connection = rusqlite::Connection::open(&path).unwrap();
     let format: String =
@@ -114,26 +115,36 @@ async fn a_store_of_format_3_opens_whole_and_gets_the_newest_format() {
     assert_eq!(format, "12");
 }
 
-#[tokio::test]
-async fn rows_of_an_older_store_are_found_by_their_objects() {
+#[test]
+fn a_format_that_no_release_wrote_is_refused() {
     let file = File::new();
-    let rows = (0..1_200).map(|number| given::live(&format!("r{number}"), "a", &[]));
-    given::settle(&*file.store, "make", "a", rows.collect()).await;
-    let path = file.path();
-    let File { store, directory, options, .. } = file;
-    drop(store);
-    tamper(&path, migration::BACK_TO_10);
-    tamper(
-        &path,
-        "DROP TABLE row_objects; DROP TABLE project_operations; DROP TABLE blobs; DROP TABLE history; UPDATE meta SET value = '1' WHERE key = 'format'; \
-         UPDATE rows SET body = '{half' WHERE id = 'r1'",
-    );
-    let store = SqliteStore::open(&path, &options).unwrap();
-    for (row, expected) in [("r0", true), ("r1", false), ("r999", true)] {
-        let found = store.reader().owners(&given::owned(&format!("native-{row}"))).await.unwrap();
-        assert_eq!(!found.is_empty(), expected, "{row}");
+    tamper(&file.path(), "UPDATE meta SET value = '2' WHERE key = 'format'");
+    let refused = SqliteStore::open(file.path(), &file.options).map(drop);
+    assert!(matches!(refused, Err(StoreError::Unreleased { found: 2 })), "{refused:?}");
+}
+
+#[test]
+fn a_store_opens_only_when_its_migration_has_erased_the_old_records() {
+    const CANARY: &str = "canary-of-a-deleted-record";
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("store.db");
+    let open = || SqliteStore::open(&path, &SqliteOptions::default()).map(drop);
+    let has_canary = || String::from_utf8_lossy(&std::fs::read(&path).unwrap()).contains(CANARY);
+    // The file as an older release leaves it, and as a kill does before and after the records are converted.
+    for state in ["('format', '11')", "('migration', 'records')", "('migration', 'remains')"] {
+        open().unwrap();
+        tamper(
+            &path,
+            &format!(
+                "PRAGMA secure_delete = off; INSERT INTO plans VALUES ('old', '{}'); DELETE FROM plans; \
+                 INSERT OR REPLACE INTO meta VALUES {state}",
+                CANARY.repeat(2_000)
+            ),
+        );
+        assert!(matches!(open(), Err(StoreError::Unmigrated)) && has_canary(), "{state}");
+        migration::migrate(&path);
+        assert!(open().is_ok() && !has_canary(), "{state}");
     }
-    drop(directory);
 }
 
 #[tokio::test]
@@ -149,6 +160,7 @@ async fn the_stacks_of_an_older_store_are_indexed_and_a_damaged_row_may_be_anywh
     drop(store);
     tamper(&path, migration::BACK_TO_10);
     tamper(&path, "DELETE FROM object_links; UPDATE rows SET body = '{half' WHERE id = 'half'");
+    migration::migrate(&path);
     let store = SqliteStore::open(&path, &options).unwrap();
     let reader = store.reader();
     let project = "proj".into();
@@ -158,28 +170,6 @@ async fn the_stacks_of_an_older_store_are_indexed_and_a_damaged_row_may_be_anywh
 
     given::settle(&store, "destroy", "a", rows.map(given::deleted).to_vec()).await;
     assert!(reader.target_uses(&project, UseFilter::Stacks(vec!["a".into()])).await.unwrap().is_empty());
-    drop(directory);
-}
-
-#[tokio::test]
-async fn operations_of_an_older_store_are_listed_by_their_project() {
-    let file = File::new();
-    for name in ["one", "half", "two"] {
-        given::settle(&*file.store, name, "a", Vec::new()).await;
-    }
-    let path = file.path();
-    let File { store, directory, options, .. } = file;
-    drop(store);
-    tamper(&path, migration::BACK_TO_10);
-    tamper(
-        &path,
-        "DROP TABLE project_operations; DROP TABLE blobs; DROP TABLE history; UPDATE meta SET value = '2' WHERE key = 'format'; \
-         UPDATE operations SET body = '{half' WHERE id = 'half'",
-    );
-    let store = SqliteStore::open(&path, &options).unwrap();
-    let listed = store.reader().latest_operations(&"proj".into(), None, 9).await.unwrap();
-    let names: Vec<_> = listed.into_iter().map(|(_, record)| record.unwrap().id.to_string()).collect();
-    assert_eq!(names, ["two", "one"]);
     drop(directory);
 }
 

@@ -297,6 +297,27 @@ async fn unfit_arguments_and_a_tool_that_leads_elsewhere_leave_the_approval_pend
 }
 
 #[tokio::test]
+async fn the_migration_expires_a_held_call_that_does_not_say_where_it_goes() {
+    let world = World::new().await;
+    for (order, payments) in world.orders().await {
+        if payments == 0 {
+            continue;
+        }
+        let (_, approval) = world.held(&order).await;
+        let without_destination = |doc: &mut Json| {
+            doc["system"]
+                .as_object_mut()
+                .and_then(|system| system.shift_remove("destination"))
+                .expect("it has one");
+        };
+        world.migrate(&approval["/approvals/".len()..], without_destination).await;
+        world.post(&format!("{approval}/approve"), json!({})).await.refused(409, "APPROVAL_EXPIRED");
+        assert_eq!(world.get(&approval).await["status"], "expired");
+    }
+    assert_eq!(world.calls(), [0, 0]);
+}
+
+#[tokio::test]
 async fn an_agents_approved_call_whose_process_died_is_not_to_be_sent_again() {
     let world = World::new().await;
     world.take_up_work();

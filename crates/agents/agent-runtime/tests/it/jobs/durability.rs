@@ -3,7 +3,6 @@
 use super::id_of;
 use crate::world::World;
 use formwork_model::Json;
-use formwork_platform::records;
 use formwork_platform::work::queue::{self, Kind};
 use formwork_scripted_provider::Reply;
 use serde_json::json;
@@ -116,15 +115,11 @@ async fn a_long_delay_is_only_a_record() {
     assert_eq!(queued(&world).await, 0);
 }
 
-/// Makes a webhook or trigger what an earlier release stored.
+/// Migrates a webhook or trigger that release 0.1.0 stored and did not run.
 async fn age(world: &World, id: &str) {
+    world.migrate(id, |_| {}).await;
     let id = id.to_owned();
-    let aged = world.runtime.write(move |tx| {
-        let object = tx.raw.get(&id)?.expect("it exists");
-        records::rewrite(tx.raw, tx.key, &object, |_, system| drop(system.shift_remove("live")))?;
-        Ok(queue::remove(tx.raw, &id)?)
-    });
-    aged.await.expect("written");
+    world.runtime.write(move |tx| Ok(queue::remove(tx.raw, &id)?)).await.expect("written");
 }
 
 #[tokio::test]

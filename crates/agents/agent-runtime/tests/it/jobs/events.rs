@@ -283,16 +283,9 @@ async fn what_was_inert_stays_paused_after_an_upgrade() {
     let untouched = id_of(&world.webhook_at("/other", &["shop.*"]).await).to_owned();
     let trigger = world.on_event("documents.created", "tool", &tool, json!({})).await;
     let workflow = world.create("/workflows", flow(&calling(&tool))).await;
-    let ids = [hook.clone(), untouched.clone(), trigger.clone(), workflow.clone()];
-    // The previous version wrote the same records without this mark.
-    let aged = world.runtime.write(move |tx| {
-        ids.iter().try_for_each(|id| {
-            let object = tx.raw.get(id)?.expect("it exists");
-            records::rewrite(tx.raw, tx.key, &object, |_, system| drop(system.shift_remove("acts_from")))?;
-            Ok(())
-        })
-    });
-    aged.await.expect("written");
+    for id in [&hook, &untouched, &trigger, &workflow] {
+        world.migrate(id, |doc| doc["system"]["live"] = json!(true)).await;
+    }
     for path in [format!("/triggers/{trigger}"), format!("/workflows/{workflow}")] {
         assert_eq!(world.send("PATCH", &path, json!({ "description": "d" })).await.ok()["paused"], true);
     }

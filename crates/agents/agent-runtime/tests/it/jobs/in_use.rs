@@ -4,7 +4,6 @@ use super::id_of;
 use crate::world::World;
 use formwork_model::Json;
 use formwork_scripted_provider::Reply;
-use formwork_store::{NewObject, ObjectChange};
 use serde_json::json;
 
 impl World {
@@ -117,29 +116,11 @@ async fn generations_approvals_evals_and_firings_keep_what_they_need() {
 }
 
 #[tokio::test]
-async fn a_waiting_run_of_an_earlier_release_is_found_before_and_after_it_is_indexed() {
+async fn a_waiting_run_of_an_earlier_release_is_found_after_the_migration() {
     let world = World::new().await;
     let flow = world.pipeline(json!([{ "id": "a", "type": "human" }])).await;
     let run = world.start_run(&flow, Json::Null, true).await;
-    let id = id_of(&run).to_owned();
-    let aged = world.runtime.write(move |tx| {
-        let run = tx.raw.get(&id)?.expect("it exists");
-        for number in 0..250 {
-            let id = format!("orch_run_{number}");
-            let type_name = run.type_name.clone();
-            let project = run.project.clone();
-            let mut doc = run.doc.clone();
-            doc["system"]["status"] = json!("succeeded");
-            tx.raw.insert(NewObject { id, type_name, project, doc, keys: Vec::new(), links: Vec::new() })?;
-        }
-        let keys = Vec::new();
-        let links = Vec::new();
-        Ok(tx.raw.update(ObjectChange { id, expected_version: None, doc: run.doc, keys, links })?)
-    });
-    aged.await.expect("written");
-    world.assert_needed(&format!("/orchestrations/{flow}"), id_of(&run)).await;
-    world.remove(&format!("/tools/{}", world.tool_at("/unused").await)).await;
-    assert!(world.runtime.reader.object("unfinished_work_index").await.expect("readable").is_some());
+    world.migrate(id_of(&run), |_| {}).await;
     world.assert_needed(&format!("/orchestrations/{flow}"), id_of(&run)).await;
 }
 

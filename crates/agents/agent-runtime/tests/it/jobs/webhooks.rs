@@ -4,7 +4,6 @@ use super::{hmac_hex, id_of};
 use crate::world::World;
 use formwork_agent_runtime::jobs::send_due_deliveries;
 use formwork_model::Json;
-use formwork_platform::records;
 use formwork_platform::work::queue::{self, Kind};
 use formwork_scripted_provider::{Provider, Reply};
 use formwork_store::{MemOptions, MemStore};
@@ -123,12 +122,12 @@ async fn the_url_of_slack_is_secret_also_if_an_earlier_release_stored_it() {
     assert_eq!(plan["changes"][0]["action"], "no-op");
 
     let earlier = world.webhook_at(&path, &["shop.sold"]).await;
-    let id = id_of(&earlier).to_owned();
-    let as_released = world.runtime.write(move |tx| {
-        let webhook = tx.raw.get(&id)?.expect("it is stored");
-        Ok(records::rewrite(tx.raw, tx.key, &webhook, |properties, _| properties["format"] = json!("slack"))?)
-    });
-    assert!(as_released.await.expect("written").doc.to_string().contains(TOKEN));
+    world
+        .migrate(id_of(&earlier), |doc| {
+            doc["properties"]["format"] = json!("slack");
+            doc["system"]["live"] = json!(true);
+        })
+        .await;
     let listed = world.get("/webhooks").await;
 
     world.take_up_work();

@@ -46,18 +46,12 @@ static DEPENDENTS: [Dependents; 2] = [
     Dependents { type_name: "task", fields: &["workflow_id"], rule: DependentRule::Cascade },
 ];
 
-static EXTRAS: [Extra; 1] =
-    [Extra { name: "paused", kind: "boolean", nullable: false, value: |_| false.into() }];
-
-/// Whether a workflow has actions, stalls or approvals. An encrypted list or entry may have any.
-fn has_automation(properties: &Json) -> bool {
-    let any = |list: &str, members: &[&str]| {
-        let is_set = |entry: &Json, name: &str| !matches!(entry[name], Json::Null | Json::Bool(false));
-        let acts = |entry: &Json| entry["name"].is_null() || members.iter().any(|name| is_set(entry, name));
-        properties[list].as_array().is_none_or(|entries| entries.iter().any(acts))
-    };
-    any("states", &["on_enter", "stalled_after"]) || any("transitions", &["requires_approval"])
-}
+static EXTRAS: [Extra; 1] = [Extra {
+    name: "paused",
+    kind: "boolean",
+    nullable: false,
+    value: |system| crate::pause::is_paused(system).into(),
+}];
 
 impl PlatformType for Workflow {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
@@ -99,12 +93,6 @@ impl PlatformType for Workflow {
     /// Each change to a workflow is recorded as a version.
     fn describe_versions(&self) -> Option<&'static Versions> {
         Some(&version::WORKFLOW)
-    }
-
-    /// Earlier releases stored actions, stalls and approvals without running them. They are paused after an upgrade,
-    /// until an operator resumes the workflow.
-    fn detect_inert_settings(&self) -> Option<fn(&Json) -> bool> {
-        Some(has_automation)
     }
 
     /// The read-only fields that REST responses add to the properties.

@@ -26,7 +26,7 @@ pub(in crate::forma) struct PolicyDoc {
     pub(in crate::forma) label: String,
     /// The policy in a forma's wire format.
     pub(in crate::forma) policy: Json,
-    /// The caller who last changed it. Earlier releases did not record that.
+    /// The caller who last changed it, if that is recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(in crate::forma) author: Option<Author>,
     /// The latest version whose author could apply every stack that referred to it.

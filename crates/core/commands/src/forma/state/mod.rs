@@ -31,7 +31,7 @@ use formwork_deploy::authorise::{Clearance, Effects, HIDDEN_RESOURCE, Purpose};
 use formwork_deploy::shared::history::state_edit::StateEdit;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
-use formwork_deploy::shared::secrets::attributes::{shown_attributes, shown_properties};
+use formwork_deploy::shared::secrets::attributes::shown_attributes;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
@@ -291,7 +291,7 @@ impl State {
             let listed @ (stack, row) = find_row(name, &rows)?;
             let object = row.current.as_ref();
             let mut shown = StateEntry {
-                properties: object.map(|object| shown_properties(object, &self.catalog)),
+                properties: object.map(|object| object.sent.masked()),
                 attributes: if may_plan(stack) {
                     object.map(|object| shown_attributes(object, &self.catalog))
                 } else {

@@ -131,7 +131,7 @@ impl Record for UnmanagedDoc {
 }
 
 /// Removes each content that only the object's owner may read, and returns whether there was any. A plugin may list it
-/// all the same, and the records of earlier releases have it.
+/// all the same.
 pub fn withhold_content(doc: &mut UnmanagedDoc, hints: &PluginHints) -> bool {
     let private =
         hints.contents(&doc.type_name).iter().filter(|content| content.is_owner_only(&doc.properties));

@@ -93,7 +93,7 @@ impl Renderer {
         Ok(ExtractedForma { forma, packages, published, provider_versions: BTreeMap::new() })
     }
 
-    /// Hides what earlier releases stored in the clear: write-only strings in nested keys, and the platform's credentials.
+    /// Hides the write-only strings and the platform's credentials that the state has in the clear.
     fn hide_write_only(&self, resource: &mut FoundResource) {
         let Some(rules) = self.catalog.get(&resource.type_name) else {
             return;

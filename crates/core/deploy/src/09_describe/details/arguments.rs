@@ -8,7 +8,7 @@ use formwork_core_model::{Patch, Path, PlannedLeaf, Step, Stored, StoredLeaf, Tr
 use indexmap::IndexMap;
 use std::convert::Infallible;
 
-/// The arguments of the last read; `None` for a first read, and in a plan of an earlier release.
+/// The arguments of the last read; `None` for a first read, or if the plan does not have them.
 pub(crate) fn earlier(step: &Step) -> Option<Stored> {
     let Patch::Final(patch) = &step.patch else { return None };
     let Ok(mut arguments) = step.after.as_ref()?.try_map::<_, Infallible>(&mut |_, leaf| {

@@ -219,7 +219,7 @@ impl<'a> TargetChange<'a> {
                 rows.insert(row.id);
             }
         }
-        record.entries.extend((!rows.is_empty()).then_some(Displacement { rows, from, is_strict: None }));
+        record.entries.extend((!rows.is_empty()).then_some(Displacement { rows, from }));
         Ok(())
     }
 

@@ -77,12 +77,11 @@ pub(super) async fn check(
         return Ok(());
     }
     let Some(id) = &context.options.review_id else { return Ok(()) };
-    // A review of release 0.2.0 has no marks. A closed one has no request, and the approval guard refuses it.
-    let request = context.assessor.reader.object(&ReviewRecord::request_id(id)).await?;
-    let Some(stored) = request.as_ref().and_then(|request| request.doc.get("object_marks")) else {
+    // A closed review has no request, and the approval guard refuses it.
+    let Some(request) = context.assessor.reader.object(&ReviewRecord::request_id(id)).await? else {
         return Ok(());
     };
-    let submitted = ObjectMarks::deserialize(stored).map_err(|_| {
+    let submitted = ObjectMarks::deserialize(&request.doc["object_marks"]).map_err(|_| {
         ControlError::new(WireCode::PlanOutdated, "Its objects cannot be compared. Submit the plan again.")
     })?;
     let present = marks(context, &BTreeMap::new()).await?;

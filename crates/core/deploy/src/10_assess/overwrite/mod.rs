@@ -5,7 +5,6 @@
 
 mod attempts;
 mod lost;
-mod old_patches;
 pub mod patches;
 
 use crate::observe::drift::read_marks::{has_declared_checksum, is_unwritten, may_be_stale, mixed_parts};

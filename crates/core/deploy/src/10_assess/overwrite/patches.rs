@@ -195,17 +195,6 @@ impl OverwriteFinder {
     ) -> Result<(), ControlError> {
         let mut all = missing_in(prepared);
         all.retain(|_, missing| missing.is_undone());
-        for (step, row) in self.deletes_of_old_patches(prepared).await {
-            let mut mark = PatchMark::default();
-            mark.is_created = true;
-            all.entry(&row.id).or_insert(MissingPatch {
-                row,
-                step,
-                mark,
-                edits: Vec::new(),
-                undone: Vec::new(),
-            });
-        }
         let all: Vec<MissingPatch<'_>> = all.into_values().collect();
         for MissingPatch { row, step, mark, edits, undone } in all {
             if found.iter().all(|overwrite| overwrite.drift.row != row.id)

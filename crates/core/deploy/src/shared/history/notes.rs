@@ -35,7 +35,7 @@ pub struct Notes {
     pub lines: BTreeMap<StepId, BTreeMap<String, Line>>,
     /// The report of the client that made a saved plan.
     pub planned_from: Option<ClientReport>,
-    /// The directory in which a saved plan was made. Earlier releases did not record it.
+    /// The directory in which a saved plan was made, if that is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub planned_in: Option<WorkingDirectory>,
     pub rollback_to: Option<OperationId>,
@@ -48,7 +48,7 @@ pub struct Notes {
     /// A template's parameters as its formation records them, with secrets masked.
     #[serde(skip)]
     pub resolved_parameters: Option<Json>,
-    /// Where a template came from. Earlier releases did not record it.
+    /// Where a template came from, if that is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<TemplateOrigin>,
 }

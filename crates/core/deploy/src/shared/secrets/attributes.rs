@@ -1,6 +1,5 @@
 //! The attributes of an object as users see them. No I/O.
 
-use crate::shared::secrets::clear_credentials;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::report::is_unknown;
 use formwork_core_model::reserved::{APPLIED_CONTENT, REPLACED, TARGET_ADDRESS, UNDECLARABLE};
@@ -30,12 +29,7 @@ pub fn shown_attributes(object: &Object, catalog: &TypeCatalog) -> Json {
         }
     }
     mask_derived(&mut attributes, &properties, hints.contents(&object.type_name), hints);
-    clear_credentials::masked(attributes, object, catalog)
-}
-
-/// The properties that were last sent to an object, with its secrets masked.
-pub fn shown_properties(object: &Object, catalog: &TypeCatalog) -> Json {
-    clear_credentials::masked(object.sent.masked(), object, catalog)
+    attributes
 }
 
 /// The masked attributes of one object in a group's response. The secrets that the response leaves out are missing.

@@ -4,8 +4,8 @@ use super::file::{LAYOUT, Reader, Writer};
 use super::layout::tables_of;
 use super::restrictions::Restrictions;
 use super::{AdminError, BackupHeader, BackupSummary, LaterAccess, Ledger, Revocations};
-use crate::sql::schema::creation;
-use crate::sql::{SqlTables, migrate};
+use crate::sql::SqlTables;
+use crate::sql::schema::{creation, migrate_tables};
 use crate::{InstanceRecord, Record as _, RestoreRecord, RestoreStage, StoredObject, mark_restored};
 use formwork_core_model::{OperationId, Timestamp};
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, OperationTables as _, StoreResult};
@@ -76,8 +76,9 @@ impl Ledger {
         self.transaction(require_empty)
     }
 
-    /// Fills an empty ledger from a backup and brings it to the newest format, all in one transaction. The ledger gets
-    /// a [`RestoreRecord`], which makes the first process that opens it pause its work.
+    /// Fills an empty ledger from a backup and brings its tables to the newest format, all in one transaction. The records
+    /// of an older format still need [`migrate`](Self::migrate). The ledger gets a [`RestoreRecord`], which makes the first
+    /// process that opens it pause its work.
     ///
     /// # Errors
     /// The ledger is not empty, the backup is damaged, or the store fails.
@@ -125,7 +126,7 @@ impl Ledger {
                 }
                 Ok(())
             })?;
-            migrate(tables.tx, dialect)?;
+            migrate_tables(tables.tx, dialect)?;
             let revocations = later
                 .map(|later| later.revoke(tables, summary.header.created_at, &restrictions))
                 .transpose()?;

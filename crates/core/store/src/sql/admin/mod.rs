@@ -1,4 +1,4 @@
-//! An operator's work on a whole ledger: backup, restore, key rotation and pruning.
+//! An operator's work on a whole ledger: migration, backup, restore, key rotation and pruning.
 //!
 //! Everything here blocks, so it must not run on a thread of an async runtime. Tables and columns are taken from the
 //! schema's migrations, so a new table is backed up, restored and re-encrypted without a change here.
@@ -7,6 +7,7 @@ mod backup;
 mod file;
 mod layout;
 mod lineage;
+mod migrate;
 mod prune;
 mod restrictions;
 mod reviews;
@@ -24,7 +25,7 @@ pub use revocations::{LaterAccess, Revocations};
 use super::schema::require_known_format;
 use super::{Connection, Control, Dialect, SqlTables};
 use crate::{AuditRecord, InstanceRecord, Record as _, StoreError};
-use formwork_core_model::{Json, OperationId};
+use formwork_core_model::{InstanceKey, Json, OperationId};
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, RecordTables as _, StoreResult};
 use std::fmt;
 use std::io;
@@ -66,7 +67,7 @@ pub enum AdminError {
     #[error("a server is running operation {0}")]
     Running(OperationId),
     /// The ledger belongs to another instance key.
-    #[error("the ledger is not encrypted with the key that is to be replaced")]
+    #[error("the ledger is not encrypted with this instance key")]
     OtherKey,
     /// The new key is the ledger's, or was once.
     #[error("the ledger has used the new key before")]
@@ -171,6 +172,15 @@ impl Ledger {
             Err(_) => drop(self.connection.control(Control::RollBack)),
         }
         done
+    }
+}
+
+/// A ledger's key, with the material of the keys that it has replaced. Fails if the ledger has another one.
+fn with_inheritance(key: &InstanceKey, record: InstanceRecord) -> Result<InstanceKey, AdminError> {
+    match record.inheritance {
+        _ if record.key_id != key.id().to_string() => Err(AdminError::OtherKey),
+        Some(inheritance) => key.inherit(&inheritance).map_err(|_| AdminError::OtherKey),
+        None => Ok(key.clone()),
     }
 }
 

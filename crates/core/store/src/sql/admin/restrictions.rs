@@ -48,7 +48,7 @@ pub struct RequiredApproval {
     pub approvers: Option<u32>,
     /// `place` or `objects`, if one was chosen.
     pub covers: Option<String>,
-    /// Whether it leaves other guarded stacks' updates to their approvers, which one of an earlier release does not.
+    /// Whether it leaves other guarded stacks' updates to their approvers.
     #[serde(default)]
     pub allow_own_updates: bool,
 }

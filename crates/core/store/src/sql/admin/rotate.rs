@@ -3,9 +3,9 @@
 //! A *sealed* value is an encrypted one. The *instance key* encrypts all of a ledger's secrets.
 
 use super::layout::{Record, Table, param, places, tables_of};
-use super::{AdminError, Ledger};
-use crate::sql::schema::KNOWN_FORMAT;
-use crate::sql::{Param, SqlTables, encode, migrate, params};
+use super::{AdminError, Ledger, with_inheritance};
+use crate::sql::schema::{KNOWN_FORMAT, migrate_tables};
+use crate::sql::{Param, SqlTables, encode, params};
 use crate::{InstanceRecord, encode_over};
 use formwork_core_model::{InstanceKey, Sealed};
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, StoreResult};
@@ -31,12 +31,8 @@ impl Ledger {
             if format == 0 {
                 return Err(AdminError::NoLedger);
             }
-            migrate(tables.tx, dialect)?;
-            let record = tables.instance()?.filter(|record| record.key_id == old.id().to_string());
-            let old = match record.ok_or(AdminError::OtherKey)?.inheritance {
-                Some(inheritance) => old.inherit(&inheritance).map_err(|_| AdminError::OtherKey)?,
-                None => old.clone(),
-            };
+            migrate_tables(tables.tx, dialect)?;
+            let old = with_inheritance(old, tables.instance()?.ok_or(AdminError::OtherKey)?)?;
             if old.descends_from(new.id()) {
                 return Err(AdminError::UsedKey);
             }

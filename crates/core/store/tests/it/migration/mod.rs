@@ -1,9 +1,12 @@
 //! A store that the first release wrote opens whole. Used by the tests of SQLite and of PostgreSQL.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use formwork_core_model::{OperationStatus, StackId};
+use formwork_core_model::{InstanceKey, OperationStatus, Row, StackId};
+use formwork_store::admin::{Access, Ledger};
+use formwork_store::backend::{StoreResult, Tables};
 use formwork_store::contract::given;
-use formwork_store::{HistoryKey, OwnedObject, Store, UseFilter};
+use formwork_store::{Conversion, HistoryKey, OwnedObject, Store, StoredObject, UseFilter};
+use std::path::Path;
 
 const PROJECT: &str = "proj_TOI3AGmOlmoZPVga";
 const FORMATION: &str = "form_paj7LsIUGWhRSCOH";
@@ -13,9 +16,36 @@ const FORMA: &str = "stk_789e86eabeb0987c27521b17";
 pub(crate) const BACK_TO_10: &str = "DROP TABLE stack_targets; ALTER TABLE rows DROP COLUMN targets; \
      UPDATE meta SET value = '10' WHERE key = 'format'";
 
+/// A conversion that sees the records of stacks and all rows, and changes none.
+pub(crate) struct Unchanged;
+
+impl Conversion for Unchanged {
+    fn object_types(&self) -> Vec<&'static str> {
+        vec![formwork_store::STACK_TYPE]
+    }
+
+    fn convert_object(&self, _: &mut dyn Tables, _: &InstanceKey, _: StoredObject) -> StoreResult<()> {
+        Ok(())
+    }
+
+    fn convert_row(&self, _: &InstanceKey, _: &mut Row) -> bool {
+        false
+    }
+}
+
+pub(crate) fn key() -> InstanceKey {
+    InstanceKey::from_bytes([1; 32])
+}
+
+/// Migrates the tables of a SQLite store.
+pub(crate) fn migrate(path: &Path) {
+    Ledger::sqlite(path, Access::Write).unwrap().migrate(&key(), &Unchanged).unwrap();
+}
+
 /// The statements that make the store, in a database's own spelling.
 pub(crate) fn format_3(text: &str, clustered: &str, serial: &str) -> String {
-    let statements = include_str!("format-3.sql");
+    // The store's own key is not kept, so it has none.
+    let statements = format!("{}DELETE FROM objects WHERE id = 'instance';", include_str!("format-3.sql"));
     statements.replace("{text}", text).replace("{clustered}", clustered).replace("{serial}", serial)
 }
 

@@ -38,7 +38,7 @@ impl SecretRows {
         let values = row.current.iter().flat_map(|object| [&object.sent, &object.echo]);
         let mut paths: Vec<Path> =
             values.chain(row.intent.iter().map(|intent| &intent.sent)).flat_map(secret_paths_of).collect();
-        paths.extend(row.current.iter().flat_map(|object| clear_credentials::paths(object, catalog)));
+        paths.extend(row.current.iter().flat_map(clear_credentials::paths));
         for content in catalog.hints().contents(&row.type_name) {
             if content.spelling_paths().iter().any(|path| paths.contains(path)) {
                 paths.extend(content.spelling_paths());

@@ -1,0 +1,85 @@
+//! Brings the ledger of an earlier release to the newest format: its tables, and the shapes of its records.
+
+use super::{AdminError, Ledger, with_inheritance};
+use crate::sql::schema::{BATCH, Stage, migrate_tables};
+use crate::sql::{SqlTables, params};
+use crate::{Conversion, StoreError};
+use formwork_core_model::{InstanceKey, Row};
+use formwork_store_core::backend::{ObjectTables as _, RowPlacement, RowTables as _, StoreResult};
+
+impl Ledger {
+    /// Migrates the tables and converts the records in one transaction, and then erases the remains of the old records.
+    /// A store opens only when both are done, so after a kill this is called again, and does what is left.
+    ///
+    /// # Errors
+    /// `key` is not the ledger's, which changes nothing; the store fails.
+    pub fn migrate(&mut self, key: &InstanceKey, conversion: &dyn Conversion) -> Result<(), AdminError> {
+        let dialect = self.dialect;
+        let stage = self.transaction(|tables, format| {
+            if format == 0 {
+                return Err(AdminError::NoLedger);
+            }
+            let key = match tables.instance()? {
+                Some(record) => with_inheritance(key, record)?,
+                None => key.clone(),
+            };
+            migrate_tables(tables.tx, dialect)?;
+            if Stage::read(tables.tx)? == Stage::Records {
+                tables.convert_objects(&key, conversion)?;
+                tables.convert_rows(&key, conversion)?;
+                Stage::Remains.write(tables.tx)?;
+            }
+            Ok(Stage::read(tables.tx)?)
+        })?;
+        if stage == Stage::Remains {
+            self.connection.erase_remains()?;
+            self.transaction(|tables, _| Ok(Stage::Done.write(tables.tx)?))?;
+        }
+        Ok(())
+    }
+}
+
+/// Passes over a damaged record, which gives an error wherever it is used, and must not keep the rest from opening.
+fn unless_damaged(result: StoreResult<()>) -> StoreResult<()> {
+    match result {
+        Err(StoreError::Unreadable { .. }) => Ok(()),
+        other => other,
+    }
+}
+
+impl SqlTables<'_> {
+    fn convert_objects(&mut self, key: &InstanceKey, conversion: &dyn Conversion) -> StoreResult<()> {
+        for type_name in conversion.object_types() {
+            let sql = "SELECT id FROM objects WHERE type = $1";
+            for id in self.all(sql, params![type_name], |found| Ok(found.text(0)?.to_owned()))? {
+                unless_damaged(self.object(&id).and_then(|found| match found {
+                    Some(object) => conversion.convert_object(self, key, object),
+                    None => Ok(()),
+                }))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn convert_rows(&mut self, key: &InstanceKey, conversion: &dyn Conversion) -> StoreResult<()> {
+        let mut last = String::new();
+        loop {
+            let page = self.all(
+                "SELECT id, body FROM rows WHERE id > $1 ORDER BY id LIMIT $2",
+                params![&last, BATCH],
+                |found| Ok((found.text(0)?.to_owned(), found.text(1).map(str::to_owned))),
+            )?;
+            let Some((end, _)) = page.last() else { return Ok(()) };
+            last.clone_from(end);
+            for (id, body) in page {
+                unless_damaged(body.and_then(|body| {
+                    let mut row: Row = self.unpack("row", &id, &body)?;
+                    if conversion.convert_row(key, &mut row) {
+                        self.update_row(&row, RowPlacement::Kept)?;
+                    }
+                    Ok(())
+                }))?;
+            }
+        }
+    }
+}
