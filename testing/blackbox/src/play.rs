@@ -141,7 +141,7 @@ impl<'w, 's> Play<'w, 's> {
         let source = self.prepare(stack, &resources, &foreign)?;
         let fair = self.is_fair(stack, interruption)?;
         let formation = self.stacks.get(&stack).and_then(|stack| stack.formation.clone());
-        let failure = if keep { "keep" } else { "rollback" };
+        let failure = if keep { "continue" } else { "rollback" };
         let (plan, hash) = match planned {
             Planned::No => (None, None),
             Planned::Shown => (self.plan(formation.as_deref(), &source, failure, false, fair)?, None),
@@ -154,7 +154,7 @@ impl<'w, 's> Play<'w, 's> {
         let name = format!("s{stack}");
         let mut arguments: Vec<String> = match (&hash, &formation) {
             (Some(hash), Some(_)) => vec!["apply-plan".into(), hash.clone()],
-            (Some(hash), None) => vec!["apply-plan".into(), hash.clone(), "--name".into(), name],
+            (Some(hash), None) => vec!["apply-plan".into(), hash.clone(), "--stack".into(), name],
             (None, Some(id)) => vec!["update-formation".into(), "--formation-id".into(), id.clone()],
             (None, None) => vec!["create-formation".into(), "--name".into(), name],
         };

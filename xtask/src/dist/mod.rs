@@ -109,8 +109,8 @@ fn contents(
 ) -> Result<Vec<File>, TaskError> {
     let formwork = |arguments: &[&str]| output(&binary.to_string_lossy(), arguments);
     let help = formwork(&["--help"])?;
-    // The main help leaves the commands for teams and servers to a page of their own.
-    let pages = format!("{help}\n{}", formwork(&["help", "teams"])?);
+    // The main help leaves the commands for teams, and those of formae, to pages of their own.
+    let pages = format!("{help}\n{}\n{}", formwork(&["help", "teams"])?, formwork(&["help", "formae"])?);
     let mut commands = Vec::new();
     for command in listed(&pages, &formwork(&["list-commands"])?) {
         commands.push((command, formwork(&[command, "--help"])?));

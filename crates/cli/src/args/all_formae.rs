@@ -1,6 +1,6 @@
 //! `--all` and `--from`, which run a command on the formae that `formwork.json` lists.
 
-use super::{ParameterArgs, Static};
+use super::Static;
 use clap::Args;
 use clap::error::ErrorKind;
 use formwork_api::FormaMode;
@@ -58,11 +58,6 @@ impl Conflict {
     fn stack(is_given: bool) -> Self {
         Self::new(is_given, "the name of a stack", "Pass only one of them")
     }
-
-    fn parameters(given: &ParameterArgs) -> Self {
-        let is_given = !given.parameter.is_empty() || given.parameters.is_some() || given.env_file.is_some();
-        Self::new(is_given, "a template's parameters", "To set a forma's variable, pass `-p NAME=VALUE`")
-    }
 }
 
 /// Rejects the arguments that cannot apply to several formae. The command has `flags`.
@@ -70,8 +65,7 @@ pub(super) fn reject_conflicts(command: &Static, flags: &AllFlags) -> Result<(),
     let conflicts = match command {
         Static::Apply(apply) => vec![
             Conflict::file(apply.forma.file.is_some()),
-            Conflict::stack(apply.template.name.is_some()),
-            Conflict::parameters(&apply.template.parameters),
+            Conflict::stack(apply.stack.is_some()),
             Conflict::new(
                 apply.plan.is_some(),
                 "`--plan`",
@@ -84,20 +78,16 @@ pub(super) fn reject_conflicts(command: &Static, flags: &AllFlags) -> Result<(),
         ],
         Static::Destroy(destroy) => vec![
             Conflict::file(destroy.forma.file.is_some()),
-            Conflict::stack(destroy.stack.is_some() || destroy.template.name.is_some()),
-            Conflict::parameters(&destroy.template.parameters),
+            Conflict::stack(destroy.stack.is_some()),
             Conflict::new(destroy.query.is_some(), "`--query`", "Pass only one of them"),
             Conflict::new(!destroy.only.is_empty(), "`--only`", NAME_ITS_FILE),
         ],
         Static::Validate(validate) => {
-            vec![Conflict::file(validate.forma.file.is_some()), Conflict::parameters(&validate.parameters)]
+            vec![Conflict::file(validate.forma.file.is_some())]
         }
         Static::Drift(drift) => vec![
             Conflict::file(drift.file.is_some()),
-            Conflict::stack(
-                drift.stack().is_some() || drift.formation().is_some() || drift.formation_name.is_some(),
-            ),
-            Conflict::parameters(&drift.parameters),
+            Conflict::stack(drift.stack().is_some() || drift.formation().is_some()),
             Conflict::new(drift.absorb, "`--absorb`", "It edits one forma, so pass `--absorb --file FILE`"),
         ],
         _ => Vec::new(),
@@ -143,15 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_property_wins_over_both_flags() {
-        for name in ["all", "from"] {
-            let command = parsed(&format!("f destroy FILE --{name}"), name).expect(name);
-            assert!(all_flags(&command).is_none(), "{name}");
-            assert!(
-                matches!(command, Static::Destroy(destroy) if destroy.forma.property.len() == 1),
-                "{name}"
-            );
-        }
+    fn the_file_of_a_prefixed_flag_may_have_a_variable_of_that_name() {
         assert!(all_flags(&parsed("f plan --formwork-from FILE", "from").expect("parsed")).is_some());
     }
 

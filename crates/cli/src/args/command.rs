@@ -18,10 +18,10 @@ pub(crate) enum Layout {
 #[group(skip)]
 pub(crate) struct Watch {
     /// Follow the operation until it ends; this is the default
-    #[arg(long)]
+    #[arg(long, hide = true)]
     watch: bool,
     /// How much of the finished operation to show
-    #[arg(long, value_enum, default_value_t, value_name = "LAYOUT")]
+    #[arg(long, hide = true, value_enum, default_value_t, value_name = "LAYOUT")]
     pub(crate) status_output_layout: Layout,
 }
 
@@ -54,6 +54,7 @@ pub(crate) enum Commands {
 }
 
 #[derive(Debug, Args)]
+#[command(mut_arg("output_layout", |arg| arg.hide(false)))]
 pub(crate) struct CommandsOf {
     /// List only the commands of this stack or formation
     #[arg(long, value_name = "NAME")]
@@ -89,7 +90,7 @@ pub(crate) struct CommandList {
     #[arg(long, value_name = "N", default_value_t = 50)]
     pub(crate) max_results: u32,
     /// How much of each command to show
-    #[arg(long, value_enum, default_value_t, value_name = "LAYOUT")]
+    #[arg(long, hide = true, value_enum, default_value_t, value_name = "LAYOUT")]
     pub(crate) output_layout: Layout,
     /// The tenant's id
     #[arg(long, value_name = "ID")]
@@ -119,7 +120,7 @@ pub(crate) struct Cancel {
     #[arg(long)]
     pub(crate) watch: bool,
     /// With `--watch`: how much of each stopped command to show
-    #[arg(long, value_enum, default_value_t, value_name = "LAYOUT")]
+    #[arg(long, hide = true, value_enum, default_value_t, value_name = "LAYOUT")]
     pub(crate) status_output_layout: Layout,
     /// The tenant's id
     #[arg(long, value_name = "ID")]

@@ -1,7 +1,7 @@
 //! Arguments of `drift`.
 
 use super::pkl::assignment;
-use super::{AllFlags, Assignment, FormaApply, FormaOutput, ParameterArgs, VarFiles};
+use super::{AllFlags, Assignment, FormaApply, FormaOutput, VarFiles};
 use clap::Args;
 use std::path::PathBuf;
 
@@ -14,14 +14,11 @@ pub(crate) struct Drift {
     /// A stack's name, a formation's name or id, or a forma's file [default: the whole tenant]
     #[arg(value_name = "STACK")]
     name: Option<String>,
-    /// The formation's name or id (`form_…`)
-    #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with_all = ["name", "project_id"])]
+    /// The formation that the name was resolved to.
+    #[arg(skip)]
     formation_id: Option<String>,
-    /// The formation's name
-    #[arg(long = "name", value_name = "NAME", conflicts_with_all = ["name", "formation_id", "stack"])]
-    pub(crate) formation_name: Option<String>,
     /// The stack or formation
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["name", "formation_id"])]
+    #[arg(long, value_name = "NAME", conflicts_with = "name")]
     pub(crate) stack: Option<String>,
     /// The tenant's id
     #[arg(long, value_name = "ID")]
@@ -30,7 +27,7 @@ pub(crate) struct Drift {
     #[arg(long, conflicts_with = "absorb")]
     pub(crate) diff: bool,
     /// The forma or template. Only its resources are checked, unless a stack is named; changes are shown with their lines
-    #[arg(long, short, alias = "template-file", value_name = "FILE")]
+    #[arg(long, short, value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) all: AllFlags,
@@ -38,7 +35,7 @@ pub(crate) struct Drift {
     #[arg(long)]
     pub(crate) absorb: bool,
     /// Show the edits without writing them
-    #[arg(long, requires = "absorb")]
+    #[arg(long = "dry-run", alias = "simulate", requires = "absorb")]
     pub(crate) simulate: bool,
     /// Do not ask for confirmation
     #[arg(long, short, requires = "absorb")]
@@ -51,8 +48,6 @@ pub(crate) struct Drift {
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]
     pub(crate) var_files: VarFiles,
-    #[command(flatten)]
-    pub(crate) parameters: ParameterArgs,
     /// Exit with 10 if there is drift
     #[arg(long)]
     pub(crate) detailed_exitcode: bool,
@@ -66,7 +61,6 @@ impl Drift {
         Self {
             name: None,
             formation_id: None,
-            formation_name: apply.template.name.clone(),
             stack: None,
             project_id: apply.project_id.clone(),
             diff: false,
@@ -78,7 +72,6 @@ impl Drift {
             include_shared: false,
             property: apply.forma.property.clone(),
             var_files: VarFiles { paths: apply.forma.var_files.paths.clone() },
-            parameters: apply.template.parameters.clone(),
             detailed_exitcode: false,
             output: apply.output.clone(),
         }

@@ -1,7 +1,7 @@
 //! Arguments of the commands on formae.
 
 use super::pkl::assignment;
-use super::{AllFlags, Assignment, PlanFormat, TemplateFlags, VarFiles, Watch};
+use super::{AllFlags, Assignment, PlanFormat, VarFiles, Watch};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 use formwork_api::{FormaMode, OnDependents, OnFailure};
@@ -52,11 +52,14 @@ pub(crate) struct FormaDecisions {
 /// For whom the answer is.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct FormaOutput {
+    /// Print the result, or the error, as one JSON document
+    #[arg(long, conflicts_with_all = ["output_consumer", "output_schema"])]
+    json: bool,
     /// Print text for a person, or one document for a program
-    #[arg(long, value_enum, default_value_t, value_name = "WHO")]
+    #[arg(long, hide = true, value_enum, default_value_t, default_value_if("json", "true", "machine"))]
     pub(crate) output_consumer: Consumer,
     /// The format of the document
-    #[arg(long, value_enum, default_value_t, value_name = "FORMAT")]
+    #[arg(long, hide = true, value_enum, default_value_t)]
     pub(crate) output_schema: Machine,
     /// Set by `plan`, which prints the plan on stdout in this format.
     #[arg(skip)]
@@ -64,6 +67,18 @@ pub(crate) struct FormaOutput {
     /// Set by `plan`, which also writes the plan to this file in Terraform's format.
     #[arg(skip)]
     pub(crate) terraform_json: Option<PathBuf>,
+}
+
+impl FormaOutput {
+    /// Text for a person.
+    #[cfg(feature = "terraform")]
+    pub(crate) const TEXT: Self = Self {
+        json: false,
+        output_consumer: Consumer::Human,
+        output_schema: Machine::Json,
+        plan_format: None,
+        terraform_json: None,
+    };
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -89,13 +104,14 @@ pub(crate) enum Machine {
 pub(crate) struct FormaApply {
     #[command(flatten)]
     pub(crate) forma: MaybeForma,
-    #[command(flatten)]
-    pub(crate) template: TemplateFlags,
+    /// The name of a template's formation
+    #[arg(long, value_name = "NAME")]
+    pub(crate) stack: Option<String>,
     /// Whether the forma declares all resources of its stacks, or only some [default: reconcile]
     #[arg(long, value_enum, value_name = "MODE")]
     mode: Option<Mode>,
     /// Show the plan without applying it
-    #[arg(long)]
+    #[arg(long = "dry-run", alias = "simulate")]
     pub(crate) simulate: bool,
     /// Show long values in full, and the properties of more than 50 new resources
     #[arg(long)]
@@ -132,7 +148,7 @@ pub(crate) struct FormaApply {
     #[arg(
         long,
         value_name = "FILE",
-        conflicts_with_all = ["file", "mode", "force", "on_failure", "plan_out", "name", "parameter", "parameters", "env_file"]
+        conflicts_with_all = ["file", "mode", "force", "on_failure", "plan_out", "stack"]
     )]
     pub(crate) plan: Option<PathBuf>,
     /// Overwrite changes that were made outside Formwork: to this resource or CALL/ADDRESS (repeatable), or to all
@@ -199,7 +215,6 @@ pub(super) enum OnDrift {
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum AfterFailure {
     /// Continue with the steps that do not depend on it
-    #[value(alias = "keep")]
     Continue,
     /// Stop, and delete the resources that this apply created; updates, moves and deletes are not undone
     Rollback,
@@ -273,22 +288,17 @@ impl FormaApply {
 pub(crate) struct FormaDestroy {
     #[command(flatten)]
     pub(crate) forma: MaybeForma,
-    #[command(flatten)]
-    pub(crate) template: TemplateFlags,
     /// Destroy all of this stack or formation
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["query", "name"])]
+    #[arg(long, value_name = "NAME", conflicts_with = "query")]
     pub(crate) stack: Option<String>,
-    /// The value of `--stack`, if the line names no file and a property of the default forma has taken the flag.
-    #[arg(skip)]
-    pub(crate) stack_property: Option<String>,
     /// Destroy the resources that match this query: `stack:site type:LOCAL::*`
-    #[arg(long, value_name = "QUERY", conflicts_with_all = ["file", "property", "var_file", "name"], allow_hyphen_values = true)]
+    #[arg(long, value_name = "QUERY", conflicts_with_all = ["file", "property", "var_file"], allow_hyphen_values = true)]
     pub(crate) query: Option<String>,
     /// Destroy only this resource, or this `CALL/ADDRESS` and the objects that depend on it (repeatable)
-    #[arg(long, value_name = "LABEL", conflicts_with_all = ["stack", "query", "name"])]
+    #[arg(long, value_name = "LABEL", conflicts_with_all = ["stack", "query"])]
     pub(crate) only: Vec<String>,
     /// Show the plan without destroying anything
-    #[arg(long)]
+    #[arg(long = "dry-run", alias = "simulate")]
     pub(crate) simulate: bool,
     /// Show the plan and save it to a file, for `apply --plan`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["yes", "adopt", "discard", "submit"])]
@@ -379,7 +389,7 @@ pub(crate) struct FormaExtract {
     #[arg(long, value_name = "LABEL")]
     pub(crate) stack: Option<String>,
     /// Overwrite existing files
-    #[arg(long, short, alias = "force", requires = "target")]
+    #[arg(long, short, requires = "target")]
     pub(crate) yes: bool,
     /// The tenant's id
     #[arg(long, value_name = "ID")]
@@ -394,7 +404,7 @@ pub(crate) struct FormaExtract {
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
     pub(crate) secrets: Secrets,
     /// Print text for a person, or one document with files and reports for a program
-    #[arg(long, value_enum, default_value_t, value_name = "WHO")]
+    #[arg(long, hide = true, value_enum, default_value_t, default_value_if("json", "true", "machine"))]
     pub(crate) output_consumer: Consumer,
     /// Print the result, or the error, as one JSON document
     #[arg(long, conflicts_with = "output_consumer")]

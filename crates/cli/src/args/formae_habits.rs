@@ -77,7 +77,7 @@ mod tests {
             "status agent",
             "agent status --output-consumer machine --output-schema yaml",
             "cancel --force --yes --watch --status-output-layout summary",
-            "project init site -y --schema pkl --include aws@local --include k8s",
+            "project init site -y --include aws@local --include k8s",
         ] {
             parsed(line).unwrap_or_else(|error| panic!("{line}: {error}"));
         }

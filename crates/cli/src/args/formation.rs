@@ -9,20 +9,17 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct TemplateArgs {
     /// The template, inline as JSON
-    #[arg(long, value_name = "JSON", conflicts_with_all = ["template_file", "template_path"])]
+    #[arg(long, value_name = "JSON", conflicts_with = "template_file")]
     pub(crate) template: Option<String>,
     /// The template file, JSON or YAML; `-` is standard input
-    #[arg(long, value_name = "FILE", conflicts_with = "template_path")]
+    #[arg(long, alias = "template-path", value_name = "FILE")]
     pub(crate) template_file: Option<PathBuf>,
-    /// The same as `--template-file`
-    #[arg(long, value_name = "FILE", hide = true)]
-    pub(crate) template_path: Option<PathBuf>,
 }
 
 impl TemplateArgs {
-    /// The file, under either name.
+    /// The file, unless the template is inline.
     pub(crate) fn file(&self) -> Option<&PathBuf> {
-        self.template_file.as_ref().or(self.template_path.as_ref())
+        self.template_file.as_ref()
     }
 }
 
@@ -46,7 +43,7 @@ pub(crate) enum OnFailure {
     /// Delete the resources that this deploy created
     Rollback,
     /// Keep them, and continue with the steps that do not depend on the failed one
-    #[value(name = "continue", alias = "keep")]
+    #[value(name = "continue")]
     Keep,
 }
 
@@ -83,7 +80,7 @@ pub(crate) struct FormationId {
     #[arg(value_name = "FORMATION_ID", required_unless_present = "formation_id")]
     id: Option<String>,
     /// The formation's name or id (`form_…`)
-    #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with = "id")]
+    #[arg(long, visible_alias = "id", alias = "stack", value_name = "ID", conflicts_with = "id")]
     formation_id: Option<String>,
     /// The tenant in which to look up the name
     #[arg(long, value_name = "ID")]
@@ -121,10 +118,10 @@ pub(crate) struct PlanFormation {
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// Plan an update of this formation
-    #[arg(long, value_name = "ID")]
+    #[arg(long, alias = "stack", value_name = "ID")]
     pub(crate) formation_id: Option<String>,
     /// Plan this revision's template
-    #[arg(long, value_name = "N", requires = "formation_id", conflicts_with_all = ["template", "template_file", "template_path"])]
+    #[arg(long, value_name = "N", requires = "formation_id", conflicts_with_all = ["template", "template_file"])]
     pub(crate) revision: Option<u64>,
     /// Plan from the stored state, without reading the live objects
     #[arg(long)]
@@ -155,7 +152,7 @@ pub(crate) struct CreateFormation {
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// The formation's name, unique in its tenant
-    #[arg(long)]
+    #[arg(long = "stack", alias = "name")]
     pub(crate) name: String,
     /// Static annotations, as JSON
     #[arg(long, value_name = "JSON")]
@@ -179,7 +176,7 @@ pub(crate) struct UpdateFormation {
     #[command(flatten)]
     pub(crate) parameters: ParameterArgs,
     /// Apply this revision's template again
-    #[arg(long, value_name = "N", conflicts_with_all = ["template", "template_file", "template_path"])]
+    #[arg(long, value_name = "N", conflicts_with_all = ["template", "template_file"])]
     pub(crate) revision: Option<u64>,
     /// Static annotations, as JSON; `null` clears them
     #[arg(long, value_name = "JSON")]
@@ -267,7 +264,7 @@ pub(crate) struct ApplyPlan {
     #[command(flatten)]
     pub(crate) plan: PlanHash,
     /// The formation's name, if the plan creates one
-    #[arg(long)]
+    #[arg(long = "stack")]
     pub(crate) name: Option<String>,
     /// Do not wait for the deploy to finish
     #[arg(long)]

@@ -5,7 +5,6 @@ use clap::{Args, ValueEnum};
 
 /// Flags of every command.
 #[derive(Clone, Debug, Args)]
-#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct Global {
     /// Use this environment of the project's `formwork.json`
     #[arg(
@@ -16,19 +15,14 @@ pub(crate) struct Global {
         help_heading = "Global options"
     )]
     pub(crate) environment: Option<String>,
-    /// Whether the line has `--environment`, and a property of the forma has taken it.
-    #[arg(skip)]
-    pub(crate) is_environment_hidden: bool,
-    /// The same for `--dry-run`.
-    #[arg(skip)]
-    pub(crate) is_dry_run_hidden: bool,
     /// Connect with this profile of the configuration file
-    #[arg(long, global = true, value_name = "NAME", help_heading = "Global options")]
+    #[arg(long, global = true, hide_short_help = true, value_name = "NAME", help_heading = "Global options")]
     pub(crate) profile: Option<String>,
     /// How to show progress
     #[arg(
         long,
         global = true,
+        hide_short_help = true,
         value_enum,
         default_value_t,
         value_name = "HOW",
@@ -39,6 +33,7 @@ pub(crate) struct Global {
     #[arg(
         long,
         global = true,
+        hide_short_help = true,
         value_enum,
         default_value_t,
         value_name = "WHEN",

@@ -2,13 +2,16 @@
 
 use super::pkl::assignment;
 use super::{Assignment, TemplateArgs, VarFiles};
+use clap::builder::Resettable;
 use clap::{Args, ValueEnum};
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, Args)]
+// Only the formation commands have SOAT's name for the flag.
+#[command(mut_arg("template_file", |arg| arg.alias(Resettable::Reset)))]
 pub(crate) struct Graph {
     /// The forma (`.pkl`) or the template
-    #[arg(value_name = "FILE", conflicts_with_all = ["template", "template_file", "template_path"])]
+    #[arg(value_name = "FILE", conflicts_with_all = ["template", "template_file"])]
     pub(crate) file: Option<PathBuf>,
     /// Set a variable of the forma (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
@@ -21,8 +24,17 @@ pub(crate) struct Graph {
     #[command(flatten)]
     pub(crate) template: TemplateArgs,
     /// The output format
-    #[arg(long, value_enum, default_value_t, value_name = "FORMAT")]
+    #[arg(
+        long,
+        value_enum,
+        default_value_t,
+        default_value_if("json", "true", "json"),
+        value_name = "FORMAT"
+    )]
     pub(crate) format: GraphFormat,
+    /// Print the result, or the error, as one JSON document
+    #[arg(long, conflicts_with = "format")]
+    json: bool,
 }
 
 impl Graph {

@@ -1,7 +1,7 @@
-//! The help pages that list commands: `--help`, `help teams`, `help formations` and `help platform`.
+//! The help pages that list commands: `-h`, `--help` and `help TOPIC`.
 
 use super::family::Family;
-use super::subjects::Page;
+use super::subjects::{Page, Subject};
 use clap::builder::StyledStr;
 use clap::{Arg, Command};
 use std::ffi::OsString;
@@ -15,55 +15,147 @@ const WIDTH: usize = 100;
 const MANUAL: &str = "share/doc/formwork/manual/index.html";
 
 /// The pages that `help TOPIC` shows, each with its topic and its title.
-pub(super) const TOPICS: [(&str, Page, &str); 3] = [
+pub(super) const TOPICS: [(&str, Page, &str); 4] = [
     ("teams", Page::Teams, "Commands for servers, backups, signing in, the console, reviews and rules"),
     ("formations", Page::Formations, "Commands for formations, saved plans and operations; they print JSON"),
     ("platform", Page::Platform, "Commands for tenants, users and the AI agent platform; they print JSON"),
+    ("formae", Page::Formae, "Commands and flags for scripts that were written for formae"),
+];
+
+/// The commands of `help teams` that the main page names too.
+const FOR_TEAMS: [&str; 3] = ["server", "login", "review"];
+
+/// formae's spellings, which the help of our own commands leaves out.
+pub(super) const FORMAE_SPELLINGS: [(&str, &str); 11] = [
+    ("agent", "The same as `server`"),
+    ("status agent", "The same as `server status`"),
+    ("status command", "List the last 10 commands, with the state of each resource"),
+    ("--simulate", "The same as `--dry-run`"),
+    ("--output-consumer <WHO>", "`machine` is the same as `--json`; the default is `human`"),
+    ("--output-schema <FORMAT>", "With `--output-consumer machine`: `json` or `yaml`"),
+    ("--forma-file <FILE>", "The same as the argument FILE"),
+    ("--properties <NAME=VALUE>", "The same as `-p`"),
+    ("--watch", "No effect on `apply` and `destroy`, which always wait"),
+    (
+        "--status-output-layout <LAYOUT>",
+        "On `apply`, `destroy` and `cancel`: `summary`, or `detailed` with each resource",
+    ),
+    ("--output-layout <LAYOUT>", "The same on `history`, `command` and `status command`"),
 ];
 
 /// A heading, and below it names with their descriptions.
 type Section = (&'static str, Vec<(String, String)>);
 
-/// Turns `TOPIC --help`, which `help TOPIC` has become, into `--help`, and returns the page to show for it.
+/// Turns `TOPIC --help`, which `help TOPIC` has become, into `--help`, and returns the page to show for the line.
 pub(super) fn take_topic(line: &mut Vec<OsString>) -> Page {
-    let [_, word, flag] = line.as_slice() else { return Page::Main };
-    let page = TOPICS.iter().find(|(topic, ..)| word == topic).map(|(_, page, _)| *page);
-    let Some(page) = page.or((word == "help").then_some(Page::Main)) else { return Page::Main };
-    if flag != "--help" && flag != "-h" {
-        return Page::Main;
+    if let [_, word, flag] = line.as_slice()
+        && (flag == "--help" || flag == "-h")
+    {
+        let page = TOPICS.iter().find(|(topic, ..)| word == topic).map(|(_, page, _)| *page);
+        if let Some(page) = page.or((word == "help").then_some(Page::Main)) {
+            line.remove(1);
+            return page;
+        }
     }
-    line.remove(1);
-    page
+    if line.iter().any(|word| word == "--help") { Page::Main } else { Page::Short }
 }
 
 /// Makes a page the tree's help. `soat` has few commands besides those of the topics, so it lists all on one page.
 pub(super) fn with_page(tree: Command, family: Family, page: Page) -> Command {
-    let title =
-        TOPICS.iter().find(|(_, topic_page, _)| *topic_page == page).map_or("{about}", |(.., title)| *title);
-    let is_main = page == Page::Main;
-    let lists_all = is_main && family == Family::Soat;
-    let pages =
-        if lists_all { vec![Page::Formations, Page::Platform, Page::Teams, Page::Main] } else { vec![page] };
-    let subjects = pages.into_iter().flat_map(Page::subjects);
-    let mut sections: Vec<Section> = subjects
-        .map(|subject| (subject.heading, subject.commands(&tree).into_iter().map(command_row).collect()))
-        .collect();
-    sections.retain(|(_, rows)| !rows.is_empty());
-    let more = if is_main && !lists_all {
-        Vec::from(TOPICS.map(|(topic, _, title)| (format!("help {topic}"), title.to_owned())))
+    let topic = TOPICS.iter().find(|(_, topic_page, _)| *topic_page == page);
+    let lists_all = topic.is_none() && family == Family::Soat;
+    let mut text =
+        format!("{}\n\n{{usage-heading}} {{usage}}\n", topic.map_or("{about}", |(.., title)| *title));
+    let mut more = Vec::new();
+    let mut sections = if lists_all {
+        let pages = [Page::Formations, Page::Platform, Page::Teams, Page::Main];
+        pages.into_iter().flat_map(Page::subjects).map(|subject| section(subject, &tree)).collect()
     } else {
-        vec![("help COMMAND".to_owned(), "Show a command's arguments and options".to_owned())]
+        sections_of(page, &tree)
     };
-    let mut text = if is_main && !lists_all {
+    sections.retain(|(_, rows)| !rows.is_empty());
+    if topic.is_none() && !lists_all {
+        more.extend(TOPICS.map(|(topic, _, title)| (format!("help {topic}"), title.to_owned())));
+    } else {
+        more.push(("help COMMAND".to_owned(), "Show a command's arguments and options".to_owned()));
+    }
+    if page == Page::Short && !lists_all {
+        more.insert(
+            0,
+            ("--help".to_owned(), "The other commands, the global options and the manual".to_owned()),
+        );
+        sections.push(("More help", more));
+        text.push_str(&listed(&tree, &sections));
+        return tree.help_template(StyledStr::from(text));
+    }
+    if page == Page::Main && !lists_all {
         let header = tree.get_styles().get_header();
         let manual = manual(&std::env::current_exe().unwrap_or_default());
-        format!("{title}\n{{usage-heading}} {{usage}}\n{header}Manual:{header:#} {manual}\n")
-    } else {
-        format!("{title}\n\n{{usage-heading}} {{usage}}\n")
-    };
+        let _ = writeln!(text, "{header}Manual:{header:#} {manual}");
+    } else if page == Page::Platform {
+        text.push_str(
+            "A command is VERB-NOUN, as in `get-agent`. `list` takes the plural, as in `list-agents`.\n",
+        );
+    }
     text.push_str(&listed(&tree, &sections));
     text.push_str(&listed(&tree, &[("More help", more), ("Options", option_rows(&tree))]));
     tree.help_template(StyledStr::from(text))
+}
+
+/// The commands of a page, by heading.
+fn sections_of(page: Page, tree: &Command) -> Vec<Section> {
+    let groups = page.subjects().map(|subject| section(subject, tree));
+    match page {
+        Page::Short => Page::Main.subjects().take(1).map(|subject| section(subject, tree)).collect(),
+        Page::Main => {
+            let rows = FOR_TEAMS.iter().filter_map(|name| tree.find_subcommand(name)).map(command_row);
+            groups.chain([("Teams", rows.collect())]).collect()
+        }
+        Page::Formae => {
+            let rows = FORMAE_SPELLINGS.map(|(name, about)| (name.to_owned(), about.to_owned()));
+            groups.chain([("Other spellings", rows.into())]).collect()
+        }
+        Page::Platform => {
+            page.subjects().map(|subject| (subject.heading, noun_rows(&subject.commands(tree)))).collect()
+        }
+        Page::Teams | Page::Formations => groups.collect(),
+    }
+}
+
+fn section(subject: &Subject, tree: &Command) -> Section {
+    (subject.heading, subject.commands(tree).into_iter().map(command_row).collect())
+}
+
+/// Each noun that several commands have, with their verbs. A last row has the whole names of the other commands.
+fn noun_rows(commands: &[&Command]) -> Vec<(String, String)> {
+    let names = || commands.iter().map(|command| command.get_name());
+    let mut rows = Vec::new();
+    let mut others: Vec<&str> = names().collect();
+    for (_, noun) in names().filter_map(|name| name.split_once('-')).filter(|(verb, _)| *verb != "list") {
+        let verbs: Vec<&str> = others.iter().filter_map(|name| verb_for(noun, name)).collect();
+        if verbs.len() > 1 {
+            rows.push((noun.to_owned(), verbs.join(", ")));
+            others.retain(|name| verb_for(noun, name).is_none());
+        }
+    }
+    if !others.is_empty() {
+        rows.push(("(other commands)".to_owned(), others.join(", ")));
+    }
+    rows
+}
+
+/// The verb of a command, if it is about this noun.
+fn verb_for<'c>(noun: &str, command: &'c str) -> Option<&'c str> {
+    let (verb, object) = command.split_once('-')?;
+    let is_about = if verb == "list" { object == plural(noun) } else { object == noun };
+    is_about.then_some(verb)
+}
+
+fn plural(noun: &str) -> String {
+    match noun.strip_suffix('y').filter(|stem| !stem.ends_with('e')) {
+        Some(stem) => format!("{stem}ies"),
+        None => format!("{noun}s"),
+    }
 }
 
 /// The path of the manual that was installed with a program, or else the places that have one.
@@ -156,24 +248,32 @@ mod tests {
     }
 
     #[test]
-    fn the_main_page_fits_in_60_lines_and_names_the_other_pages() {
-        let page = help("formwork --help");
-        assert!(page.lines().count() <= 60, "{page}");
+    fn the_short_page_fits_in_25_lines_and_names_the_other_pages() {
+        let page = help("formwork -h");
+        assert!(page.lines().count() <= 25, "{page}");
         assert!(page.lines().all(|line| line.chars().count() <= WIDTH), "{page}");
-        assert!(page.contains("help formations") && page.contains("help platform"), "{page}");
-        for line in ["formwork -h", "formwork help", "formwork help help"] {
-            assert_eq!(help(line), page, "{line}");
+        assert!(TOPICS.iter().all(|(topic, ..)| page.contains(&format!("help {topic}"))), "{page}");
+        for line in ["formwork help", "formwork help help"] {
+            assert_eq!(help(line), help("formwork --help"), "{line}");
         }
     }
 
     #[test]
-    fn every_command_is_on_exactly_one_page() {
+    fn every_command_is_on_a_page() {
         let pages =
-            ["formwork help", "formwork help teams", "formwork help formations", "formwork help platform"]
-                .map(help);
-        for command in visible(&command_tree()) {
-            let entry = format!("\n  {}  ", command.get_name());
-            assert_eq!(pages.iter().filter(|page| page.contains(&entry)).count(), 1, "{entry}");
+            ["", " teams", " formations", " formae"].map(|topic| help(&format!("formwork help{topic}")));
+        let tree = command_tree();
+        let mut by_noun = Vec::new();
+        for (noun, words) in sections_of(Page::Platform, &tree).into_iter().flat_map(|(_, rows)| rows) {
+            by_noun.extend(words.split(", ").map(|word| match word {
+                _ if noun.starts_with('(') => word.to_owned(),
+                "list" => format!("list-{}", plural(&noun)),
+                verb => format!("{verb}-{noun}"),
+            }));
+        }
+        for name in visible(&tree).map(Command::get_name) {
+            let has_row = pages.iter().any(|page| page.contains(&format!("\n  {name}  ")));
+            assert_ne!(has_row, by_noun.iter().any(|listed| listed == name), "{name}");
         }
     }
 

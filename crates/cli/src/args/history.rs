@@ -1,6 +1,5 @@
 //! Arguments of `history`, `blame`, `rollback` and `rotate`.
 
-use super::common_flags::StackArg;
 use super::forma::{Dependents, OnDrift};
 use super::{CommandList, FormaDecisions, StateApproval, StateScope};
 use clap::Args;
@@ -16,7 +15,7 @@ pub(crate) struct History {
     subject: Option<String>,
     /// Only the operations of this stack or formation
     #[arg(long, value_name = "NAME", conflicts_with = "subject")]
-    name: Option<String>,
+    stack: Option<String>,
     /// Only those that changed this resource: LABEL, STACK/LABEL or STACK/TYPE/LABEL
     #[arg(long, value_name = "RESOURCE")]
     pub(crate) resource: Option<String>,
@@ -32,6 +31,9 @@ pub(crate) struct History {
     /// With an id: show long values in full, and the properties of more than 50 new resources
     #[arg(long)]
     pub(crate) all_properties: bool,
+    /// With an id: follow the operation until it ends, and exit with its result
+    #[arg(long)]
+    pub(crate) watch: bool,
     #[command(flatten)]
     pub(crate) list: CommandList,
 }
@@ -47,7 +49,7 @@ impl History {
 
     /// The stack or formation whose operations to list.
     pub(crate) fn stack(&self) -> Option<&str> {
-        self.subject.as_deref().or(self.name.as_deref())
+        self.subject.as_deref().or(self.stack.as_deref())
     }
 }
 
@@ -75,10 +77,10 @@ pub(crate) struct Blame {
 }
 
 #[derive(Debug, Args)]
-#[command(mut_arg("stack", |arg| arg.required(false).help("The stack's label [default: that of the operation]")))]
 pub(crate) struct Rollback {
-    #[command(flatten)]
-    pub(crate) stack: StackArg,
+    /// The stack's label [default: that of the operation]
+    #[arg(long, value_name = "NAME")]
+    pub(crate) stack: Option<String>,
     /// The operation after which the stack was as it should be again
     #[arg(long, value_name = "ID")]
     pub(crate) to: String,

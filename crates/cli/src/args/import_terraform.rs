@@ -30,7 +30,7 @@ pub(crate) struct ImportTerraform {
     #[arg(long, requires = "source", conflicts_with_all = ["config", "target", "exclude"])]
     pub(crate) as_is: bool,
     /// A variable that Terraform was given with `-var` (repeatable)
-    #[arg(short, long, alias = "var", value_name = "NAME=VALUE", value_parser = assignment, requires = "as_is")]
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, requires = "as_is")]
     pub(crate) property: Vec<Assignment>,
     /// Start without a state, although the root module has a backend
     #[arg(long, requires = "as_is", conflicts_with = "state")]
@@ -48,7 +48,7 @@ pub(crate) struct ImportTerraform {
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) exclude: Vec<String>,
     /// Write the project and show the plan, but adopt nothing
-    #[arg(long)]
+    #[arg(long = "dry-run", alias = "simulate")]
     pub(crate) simulate: bool,
     /// Do not ask for confirmation
     #[arg(long, short)]

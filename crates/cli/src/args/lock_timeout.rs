@@ -79,11 +79,10 @@ pub(super) fn parsed(matches: &ArgMatches) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_client::forma::Parameter;
 
-    fn timeout(line: &str, properties: Vec<Parameter>) -> Result<Duration, clap::Error> {
+    fn timeout(line: &str) -> Result<Duration, clap::Error> {
         let words = std::iter::once("formwork").chain(line.split(' ')).map(Into::into);
-        Ok(crate::args::parse(words, |_| properties)?.global.lock_timeout)
+        Ok(crate::args::parse(words, |_| Vec::new())?.global.lock_timeout)
     }
 
     #[test]
@@ -93,21 +92,8 @@ mod tests {
             let command = path.iter().fold(&tree, |command, name| command.find_subcommand(name).expect(name));
             assert!(command.get_arguments().any(|flag| flag.get_long() == Some(FLAG)), "{path:?}");
         }
-        assert_eq!(timeout("state rm a --lock-timeout 2m", Vec::new()).expect("valid").as_secs(), 120);
-        assert_eq!(timeout("state rm a", Vec::new()).expect("valid"), Duration::ZERO);
-        assert!(timeout("state rm a --lock-timeout soon", Vec::new()).is_err());
-    }
-
-    #[test]
-    fn a_property_of_the_same_name_wins() {
-        let file = tempfile::Builder::new().suffix(".pkl").tempfile().expect("a file");
-        let property = Parameter {
-            flag: "lockTimeout".to_owned(),
-            type_name: "String".to_owned(),
-            doc: None,
-            default: None,
-        };
-        let line = format!("apply {} --lock-timeout 9h --formwork-lock-timeout 5s", file.path().display());
-        assert_eq!(timeout(&line, vec![property]).expect("valid").as_secs(), 5);
+        assert_eq!(timeout("state rm a --lock-timeout 2m").expect("valid").as_secs(), 120);
+        assert_eq!(timeout("state rm a").expect("valid"), Duration::ZERO);
+        assert!(timeout("state rm a --lock-timeout soon").is_err());
     }
 }

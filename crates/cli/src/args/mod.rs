@@ -8,6 +8,7 @@ mod chat;
 mod command;
 mod command_paths;
 mod common_flags;
+mod completion;
 mod console;
 mod drift;
 mod emergency;
@@ -73,6 +74,7 @@ pub(crate) use chat::Chat;
 pub(crate) use command::{
     Cancel, CommandList, CommandStatus, Commands, Layout, RecentCommands, Status, Watch,
 };
+pub(crate) use completion::visible_tree;
 pub(crate) use console::Console;
 pub(crate) use drift::Drift;
 pub(crate) use eval_limits::scan_eval_limits;
@@ -138,4 +140,4 @@ pub(crate) use spelling::kebab;
 pub(crate) use state::{ShowOutput, State, StateApproval, StateScope};
 pub(crate) use types::Types;
 pub(crate) use user::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Role, UserId};
-pub(crate) use verbs::{DEFAULT_FORMA, Fmt, PlanFormat, TemplateFlags, Validate, VarFiles};
+pub(crate) use verbs::{DEFAULT_FORMA, Fmt, PlanFormat, Validate, VarFiles};

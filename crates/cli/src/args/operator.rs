@@ -46,7 +46,7 @@ pub(crate) enum Admin {
     /// Remove credentials from the stored outputs of old formations
     PurgeSecretOutputs {
         /// List the outputs without removing them
-        #[arg(long)]
+        #[arg(long, alias = "simulate")]
         dry_run: bool,
     },
 }
@@ -67,7 +67,7 @@ pub(crate) struct PruneHistory {
     #[arg(long)]
     pub(crate) deliveries: bool,
     /// Count the records without deleting them
-    #[arg(long)]
+    #[arg(long, alias = "simulate")]
     pub(crate) dry_run: bool,
 }
 

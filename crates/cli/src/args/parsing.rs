@@ -29,7 +29,7 @@ struct Cli {
 
 /// The whole command tree.
 pub(crate) fn command_tree() -> clap::Command {
-    common_flags::unify(resource::add_commands(lock_timeout::add_flag(timings::add_flag(
+    common_flags::add_json(resource::add_commands(lock_timeout::add_flag(timings::add_flag(
         eval_limits::add_flags(review_source::add_flag(Cli::command())),
     ))))
 }
@@ -68,7 +68,7 @@ pub(crate) fn parse(
     soat_names::plain_force(&mut line);
     soat_names::ask_to_configure(family, &mut line);
     let page = help::take_topic(&mut line);
-    let (mut tree, parameters) = properties::prepare(tree_for(family, page), &mut line, parameters_of);
+    let (mut tree, parameters) = properties::prepare(tree_for(family, page), &mut line, parameters_of)?;
     // A usage error gets a tip if the line has a command or a flag of another tool.
     let matches = tree.try_get_matches_from_mut(&line);
     let matches = matches.map_err(|error| other_tools::with_tip(suggestions::fewer(error), &tree, &line));
@@ -98,9 +98,6 @@ pub(crate) fn parse(
     cli.global.message = lock_timeout::message(&matches);
     matches.subcommand_name().unwrap_or_default().clone_into(&mut cli.global.command);
     cli.global.json = common_flags::asks_for_json(&matches, &cli.global.command);
-    // Record whether a variable of the forma has taken over one of these flags, and collect the variables' values.
-    cli.global.is_environment_hidden = properties::taken("environment", &matches, &parameters).is_some();
-    cli.global.is_dry_run_hidden = properties::taken("dry-run", &matches, &parameters).is_some();
     properties::take(&mut cli.command, &matches, &parameters);
     // `status agent` is an older name for `server status`.
     if let Static::Status(Status::Agent(output)) = cli.command {
@@ -232,7 +229,7 @@ mod tests {
             let mut line: Vec<_> = format!("formwork {command} -h").split(' ').map(OsString::from).collect();
             // `parse` would wrap the text to the terminal that runs the test.
             let tree = tree_for(Family::Formwork, subjects::Page::Main).term_width(100);
-            let (tree, _) = properties::prepare(tree, &mut line, |_| Vec::new());
+            let (tree, _) = properties::prepare(tree, &mut line, |_| Vec::new()).expect(command);
             let help = tree.try_get_matches_from(line).expect_err(command);
             assert_eq!(help.kind(), ErrorKind::DisplayHelp, "{command}");
             insta::assert_snapshot!(format!("help_{}", command.replace([' ', '-'], "_")), help.to_string());
@@ -246,7 +243,6 @@ mod tests {
             "list-agents --limt 3",
             "create-formation --template-file a.yaml",
             "validate-formation --template {} --template-file a.yaml",
-            "validate-formation --template-file a.yaml --template-path a.yaml",
             "validate-formation --template {} --parameter A=1 --parameters {}",
             "graph --format svg --template {}",
             "configure",

@@ -66,9 +66,6 @@ pub(crate) struct PluginList {
     /// List the plugins of the configured server instead of this machine's
     #[arg(long)]
     pub(crate) server: bool,
-    /// Print JSON
-    #[arg(long)]
-    pub(crate) json: bool,
     #[command(flatten)]
     pub(crate) output: FormaOutput,
 }

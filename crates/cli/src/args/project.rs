@@ -40,9 +40,6 @@ pub(crate) struct ProjectInit {
     /// Accepted for scripts; this command never asks
     #[arg(long, short)]
     yes: bool,
-    /// Accepted for formae's scripts; projects are always in Pkl
-    #[arg(long, value_parser = ["pkl"], hide = true)]
-    schema: Option<String>,
 }
 
 /// The name of an installed plugin, which formae writes as `NAME@local`.

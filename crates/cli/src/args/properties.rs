@@ -1,59 +1,61 @@
 //! Makes the *properties* (input variables) of a forma available as flags of `validate`, `plan`, `apply`, `destroy` and
 //! `eval`.
 //!
-//! A property wins over every flag that is not [`RESERVED`], so adding a flag to these commands never changes what an
-//! existing command line means. The displaced flag stays available as `--formwork-NAME`.
+//! A name that is both a property and a built-in flag is a usage error, so that a flag which limits a command never
+//! turns into a property, nor a property into a flag. `-p` and `--formwork-NAME` each have only one meaning.
 
 use super::{Assignment, DEFAULT_FORMA, Static, kebab};
 use clap::builder::Resettable;
+use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use formwork_client::forma::Parameter;
+use formwork_client::project::Project;
 use std::collections::HashSet;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
-/// The commands that take a forma, each with the flags that win over a property, which is then set with `-p`.
-/// These lists are closed: an addition would take a flag away from existing formae.
-const RESERVED: [(&str, &[&str]); 3] = [
-    (
-        "apply",
-        &[
-            "mode",
-            "simulate",
-            "plan-out",
-            "plan",
-            "force",
-            "yes",
-            "on-failure",
-            "on-dependents",
-            "project-id",
-            "detailed-exitcode",
-        ],
-    ),
-    ("destroy", &["query", "simulate", "yes", "on-dependents", "project-id"]),
-    ("eval", &[]),
+/// The commands that take a forma.
+const COMMANDS: [&str; 5] = ["validate", "plan", "apply", "destroy", "eval"];
+
+/// The flags that win over a property, on the commands that have them. The list is closed: an addition would silently
+/// give another meaning to a line that sets a property.
+const RESERVED: [&str; 18] = [
+    "mode",
+    "force",
+    "yes",
+    "plan",
+    "plan-out",
+    "query",
+    "on-failure",
+    "on-dependents",
+    "project-id",
+    "detailed-exitcode",
+    "property",
+    "profile",
+    "progress",
+    "color",
+    "help",
+    "simulate",
+    "output-consumer",
+    "output-schema",
 ];
 
-/// The commands that reserve the same flags as `apply`, so that a property is set in the same way for all of them.
-const LIKE_APPLY: [&str; 2] = ["plan", "validate"];
-
-/// The flags that are reserved on all these commands.
-const ALWAYS_RESERVED: [&str; 7] =
-    ["help", "profile", "progress", "color", "property", "output-consumer", "output-schema"];
-
-/// The prefix under which a flag is available when a property has its name.
+/// The prefix under which a built-in flag is available, whatever the properties are named.
 const OWN: &str = "formwork-";
 
 /// The only global flag that is not reserved.
 const ENVIRONMENT: &str = "environment";
 
-/// formae's old way to name the file.
-const FILE_FLAG: &str = "--forma-file";
+const STACK: &str = "stack";
+
+/// formae's flag for the file, which is dropped from the line.
+const FILE_FLAG: &str = "forma-file";
 
 /// One of the commands that take a forma, on a command line.
 struct FormaLine {
     name: &'static str,
-    reserved: &'static [&'static str],
+    /// Every spelling of the command's flags and of the global ones, without the dashes.
+    built_in: Vec<String>,
     /// The index of the command's first argument.
     start: usize,
 }
@@ -61,23 +63,38 @@ struct FormaLine {
 /// Adds the properties of the forma on a command line as flags of its command, and rewrites the arguments that clap
 /// cannot parse by itself. Returns the properties that became flags. The forma is evaluated only if the line may use
 /// one of them.
+///
+/// # Errors
+/// The line has a flag that is both a property and a built-in flag.
 pub(super) fn prepare(
     tree: Command,
     line: &mut Vec<OsString>,
     parameters_of: impl FnOnce(&Path) -> Vec<Parameter>,
-) -> (Command, Vec<Parameter>) {
+) -> Result<(Command, Vec<Parameter>), clap::Error> {
     let found = FormaLine::find(line, &tree).filter(|found| found.may_name_properties(line));
-    let Some(found) = found else { return (tree, Vec::new()) };
-    let file = found.file(line, &tree).or_else(|| found.default_file(line, &tree));
+    let Some(found) = found else { return Ok((tree, Vec::new())) };
+    let named = found.file(line, &tree);
+    let file = named.clone().or_else(|| found.default_file(line, &tree));
     let mut parameters = file.as_deref().map(parameters_of).unwrap_or_default();
     // Of two properties whose names differ only in spelling, the first gets the flag.
     let mut seen = HashSet::new();
     parameters.retain(|parameter| {
-        !found.is_reserved(&kebab(&parameter.flag)) && seen.insert(kebab(&parameter.flag))
+        let flag = kebab(&parameter.flag);
+        let is_prefixed = flag.strip_prefix(OWN).is_some_and(|rest| found.is_built_in(rest));
+        !found.is_reserved(&flag) && !is_prefixed && seen.insert(flag)
     });
-    let tree = tree.mut_subcommand(found.name, |command| found.with_flags(command, &parameters));
+    // `destroy --stack NAME` uses no forma, so only `--stack` itself can have two meanings there.
+    if found.name == "destroy" && named.is_none() && line.iter().any(|word| long_name(word) == Some(STACK)) {
+        parameters.retain(|parameter| kebab(&parameter.flag) == STACK);
+    }
+    let tree = tree.mut_subcommand(found.name, |command| found.with_prefixes(command, &parameters));
+    let (clashing, parameters): (Vec<_>, Vec<_>) = parameters
+        .into_iter()
+        .partition(|parameter| found.has_meaning(&kebab(&parameter.flag), named.as_deref()));
+    let tree = tree.mut_subcommand(found.name, |command| command.args(parameters.iter().map(property_flag)));
+    found.reject_clashes(line, &tree, &clashing)?;
     found.rewrite(line, &tree, &parameters, file.as_deref());
-    (tree, parameters)
+    Ok((tree, parameters))
 }
 
 impl FormaLine {
@@ -87,23 +104,38 @@ impl FormaLine {
         while let Some(flag) = line.get(at)?.to_str().filter(|word| word.starts_with('-')) {
             at += if find_flag(tree, flag).is_some_and(takes_value) { 2 } else { 1 };
         }
-        let [(_, of_apply), ..] = RESERVED;
-        let mut commands = RESERVED.into_iter().chain(LIKE_APPLY.map(|name| (name, of_apply)));
-        let (name, reserved) = commands.find(|(name, _)| line[at] == *name)?;
-        Some(Self { name, reserved, start: at + 1 })
+        let name = COMMANDS.into_iter().find(|name| line[at] == *name)?;
+        let flags = tree.find_subcommand(name)?.get_arguments().chain(tree.get_arguments());
+        let built_in = flags.flat_map(spellings).chain(["help", FILE_FLAG]).map(str::to_owned).collect();
+        Some(Self { name, built_in, start: at + 1 })
+    }
+
+    fn is_built_in(&self, long: &str) -> bool {
+        self.built_in.iter().any(|flag| flag == long)
     }
 
     fn is_reserved(&self, long: &str) -> bool {
-        self.reserved.contains(&long) || ALWAYS_RESERVED.contains(&long)
+        RESERVED.contains(&long) && self.is_built_in(long)
+    }
+
+    /// Whether a built-in flag of this name means something on the line. `named` is the forma that the line names.
+    fn has_meaning(&self, long: &str, named: Option<&Path>) -> bool {
+        match long {
+            // A forma names its own stacks.
+            STACK => self.name == "destroy" && named.is_none(),
+            ENVIRONMENT => match Project::select(named, None) {
+                Ok(project) => project.is_some_and(|project| !project.environments().is_empty()),
+                Err(_) => true,
+            },
+            _ => self.is_built_in(long),
+        }
     }
 
     /// Whether the line asks for help or has a flag that is not reserved.
     fn may_name_properties(&self, line: &[OsString]) -> bool {
-        line[self.start..].iter().map(|word| word.to_string_lossy()).any(|word| {
-            match word.strip_prefix("--").and_then(|flag| flag.split('=').next()) {
-                Some(long) => long == "help" || !self.is_reserved(long),
-                None => word.starts_with('-') && word.ends_with('h'),
-            }
+        line[self.start..].iter().any(|word| match long_name(word) {
+            Some(long) => long == "help" || !self.is_reserved(long),
+            None => word.to_str().is_some_and(|word| word.starts_with('-') && word.ends_with('h')),
         })
     }
 
@@ -142,8 +174,7 @@ impl FormaLine {
     fn default_file(&self, line: &[OsString], tree: &Command) -> Option<PathBuf> {
         let instead: &[&str] = match self.name {
             "eval" => &[],
-            // `destroy --name site` must never destroy `main.pkl` because that has a property `name`.
-            "destroy" => &["--query", "--name", "--formwork-name", "--formwork-stack"],
+            "destroy" => &["--query", "--formwork-stack"],
             _ => &["--plan"],
         };
         let words: Vec<_> = line[self.start - 1..].iter().map(|word| word.to_string_lossy()).collect();
@@ -153,7 +184,7 @@ impl FormaLine {
                 return word.split('=').next().is_some_and(|flag| instead.contains(&flag));
             }
             let is_flag =
-                before.starts_with('-') && !before.contains('=') && !["--", FILE_FLAG].contains(&&**before);
+                before.starts_with('-') && !before.contains('=') && before != "--" && !is_file_flag(before);
             // A flag that is not reserved may be a property's, and this word its value.
             let is_certain = before.strip_prefix("--").is_none_or(|long| self.is_reserved(long));
             let is_source = is_certain || Path::new(&**word).exists();
@@ -162,34 +193,57 @@ impl FormaLine {
         Some(PathBuf::from(DEFAULT_FORMA)).filter(|file| !names_source && file.is_file())
     }
 
-    /// The command with a flag for each property, and its own flags out of their way.
-    fn with_flags(&self, mut command: Command, parameters: &[Parameter]) -> Command {
+    /// The command with `--formwork-NAME` for its flags, and without their names that are a property's.
+    fn with_prefixes(&self, mut command: Command, parameters: &[Parameter]) -> Command {
         let taken: Vec<String> = parameters.iter().map(|parameter| kebab(&parameter.flag)).collect();
-        if taken.iter().any(|name| name.trim_start_matches(OWN) == ENVIRONMENT) {
+        if taken.iter().any(|name| name == ENVIRONMENT) {
             // A flag of the command replaces the global one with its id, which still works before the command's name.
             let help = "Use this environment of the project's `formwork.json`";
             command = command
                 .arg(Arg::new(ENVIRONMENT).long(ENVIRONMENT).global(true).value_name("NAME").help(help));
         }
         // Each flag gets its spellings and their `formwork-` forms, except those that a property has taken.
-        let command = command.mut_args(|arg| {
-            let Some(long) = arg.get_long() else { return arg };
-            let spellings = std::iter::once(long).chain(arg.get_all_aliases().into_iter().flatten());
+        command.mut_args(|arg| {
             let mut names = Vec::new();
-            for name in spellings {
-                names.push(name.to_owned());
-                if !self.is_reserved(name) && !name.starts_with(OWN) {
+            for name in spellings(&arg).filter(|name| !name.starts_with(OWN)) {
+                if !taken.iter().any(|property| property == name) {
+                    names.push(name.to_owned());
+                }
+                if !self.is_reserved(name) {
                     names.push(format!("{OWN}{name}"));
                 }
             }
-            // The global flag has its prefixed name as an alias already.
-            names.dedup();
-            let mut free = names.into_iter().filter(|name| !taken.contains(name));
-            // A flag with neither a long nor a short name would become a positional argument.
-            let first = free.next().unwrap_or_else(|| format!("{OWN}{OWN}{long}"));
-            arg.long(first).alias(Resettable::Reset).aliases(free)
-        });
-        command.args(parameters.iter().map(property_flag))
+            match names.split_first() {
+                Some((first, others)) => arg.long(first).alias(Resettable::Reset).aliases(others),
+                None => arg,
+            }
+        })
+    }
+
+    /// Fails if the line has the flag of one of these properties, other than as the value of another flag.
+    fn reject_clashes(
+        &self,
+        line: &[OsString],
+        tree: &Command,
+        clashing: &[Parameter],
+    ) -> Result<(), clap::Error> {
+        let mut words = line[self.start..].iter().take_while(|word| *word != "--");
+        while let Some(word) = words.next() {
+            let is_given = |parameter: &&Parameter| long_name(word) == Some(&kebab(&parameter.flag));
+            if let Some(parameter) = clashing.iter().find(is_given) {
+                let flag = kebab(&parameter.flag);
+                let message = format!(
+                    "`--{flag}` is both a variable of the forma and a flag of `{}`. To set the variable, pass \
+                     `-p {}=VALUE`. For the flag, pass `--{OWN}{flag}`\n",
+                    self.name, parameter.flag
+                );
+                return Err(clap::Error::raw(ErrorKind::ArgumentConflict, message));
+            }
+            if self.flag(tree, &word.to_string_lossy()).is_some_and(takes_value) {
+                words.next();
+            }
+        }
+        Ok(())
     }
 
     /// Makes `--name` of a Boolean property mean `--name=true` where no value follows, and drops [`FILE_FLAG`].
@@ -213,7 +267,7 @@ impl FormaLine {
             match self.flag(tree, &word) {
                 Some(_) if lacks_value && parameters.iter().any(is_this_boolean) => line[at].push("=true"),
                 Some(flag) if takes_value(flag) => at += 1,
-                None if word == FILE_FLAG => _ = line.remove(at),
+                None if is_file_flag(&word) => _ = line.remove(at),
                 _ => {}
             }
             at += 1;
@@ -221,12 +275,25 @@ impl FormaLine {
     }
 }
 
+/// The name in `--name` or `--name=VALUE`.
+fn long_name(word: &OsStr) -> Option<&str> {
+    let name = word.as_encoded_bytes().strip_prefix(b"--")?.split(|byte| *byte == b'=').next()?;
+    std::str::from_utf8(name).ok()
+}
+
+fn is_file_flag(word: &str) -> bool {
+    word.strip_prefix("--").is_some_and(|long| long.trim_start_matches(OWN) == FILE_FLAG)
+}
+
+/// A flag's long name and its aliases.
+fn spellings(flag: &Arg) -> impl Iterator<Item = &str> {
+    flag.get_long().into_iter().chain(flag.get_all_aliases().into_iter().flatten())
+}
+
 /// The flag that a word is exactly: `--name` or `-n`.
 fn find_flag<'c>(command: &'c Command, word: &str) -> Option<&'c Arg> {
     command.get_arguments().find(|arg| match word.strip_prefix("--") {
-        Some(long) => {
-            arg.get_long() == Some(long) || arg.get_all_aliases().is_some_and(|all| all.contains(&long))
-        }
+        Some(long) => spellings(arg).any(|name| name == long),
         None => arg.get_short().is_some_and(|short| word == format!("-{short}")),
     })
 }
@@ -256,22 +323,11 @@ fn id(flag: &str) -> String {
     format!("property:{flag}")
 }
 
-/// The value of a flag that is on the line, if a property has taken it.
-pub(super) fn taken<'m>(flag: &str, matches: &'m ArgMatches, parameters: &[Parameter]) -> Option<&'m String> {
-    let property = parameters.iter().find(|parameter| kebab(&parameter.flag) == flag)?;
-    matches.subcommand()?.1.try_get_one(&id(&property.flag)).ok()?
-}
-
 /// Adds the values of the properties' flags to those that `-p` gives.
 pub(super) fn take(command: &mut Static, matches: &ArgMatches, parameters: &[Parameter]) {
     let given = match command {
         Static::Apply(arguments) => &mut arguments.forma.property,
-        Static::Destroy(arguments) => {
-            let stack =
-                if arguments.forma.file.is_none() { taken("stack", matches, parameters) } else { None };
-            arguments.stack_property = stack.cloned();
-            &mut arguments.forma.property
-        }
+        Static::Destroy(arguments) => &mut arguments.forma.property,
         Static::Eval(arguments) => &mut arguments.forma.property,
         Static::Plan(arguments) => &mut arguments.apply.forma.property,
         Static::Validate(arguments) => &mut arguments.forma.property,
@@ -321,41 +377,57 @@ mod tests {
     }
 
     #[test]
-    fn a_property_wins_over_every_flag_that_is_not_reserved() {
+    fn no_built_in_flag_turns_into_a_property() {
         let tree = command_tree();
-        for (name, reserved) in RESERVED {
-            let command = tree.find_subcommand(name).expect("a command");
-            let names = |arg: &Arg| {
-                let all = arg.get_long().into_iter().chain(arg.get_all_aliases().into_iter().flatten());
-                all.map(str::to_owned).collect::<Vec<_>>()
-            };
-            let mut flags: Vec<String> = command.get_arguments().flat_map(names).collect();
-            assert!(reserved.iter().all(|flag| flags.iter().any(|known| known == flag)), "{name}");
-            flags.retain(|flag| {
-                !reserved.contains(&flag.as_str()) && !ALWAYS_RESERVED.contains(&flag.as_str())
-            });
-            assert!(flags.len() > 2, "{name}: {flags:?}");
-            flags.extend(["forma-file".to_owned(), "formwork-watch".to_owned()]);
-            let mode = if name == "apply" { " --mode patch" } else { "" };
-            for flag in &flags {
-                for rest in
-                    [format!("--{flag} x FILE"), format!("FILE --{flag} x"), format!("--{flag}=x FILE")]
+        for name in COMMANDS {
+            let flags = tree.find_subcommand(name).expect(name).get_arguments().flat_map(spellings);
+            for flag in flags.chain([FILE_FLAG]).filter(|flag| !RESERVED.contains(flag) && *flag != STACK) {
+                for rest in [format!("--{flag} x FILE"), format!("FILE --{flag}"), format!("--{flag}=x FILE")]
                 {
-                    let line = format!("f --profile eval {name}{mode} {rest}");
-                    assert_eq!(given(&line, &[(flag, "String")]), [format!("{flag}=x")], "{line}");
+                    let line = format!("f --profile eval {name} {rest}");
+                    let error = parse(&line, &[(flag, "String")]).expect_err(&line).to_string();
+                    let remedies = [format!("`-p {flag}=VALUE`"), format!("`--formwork-{flag}`")];
+                    assert!(remedies.iter().all(|remedy| error.contains(remedy)), "{line}: {error}");
                 }
             }
         }
     }
 
     #[test]
-    fn a_property_wins_over_the_flags_of_plan() {
-        let line = "f plan --format x FILE --name y --formwork-format markdown";
-        assert_eq!(given(line, &[("format", "String"), ("name", "String")]), ["format=x", "name=y"]);
+    fn both_remedies_for_a_clash_work_on_one_line() {
+        let line = "f destroy FILE --formwork-only cache -p only=x";
+        for declared in ["only", "formworkOnly"] {
+            let Ok(Static::Destroy(arguments)) = parse(line, &[(declared, "String")]) else {
+                panic!("{declared}")
+            };
+            assert_eq!(arguments.only, ["cache"]);
+            assert_eq!(arguments.forma.property.len(), 1);
+        }
     }
 
     #[test]
-    fn a_displaced_flag_is_available_under_a_prefix() {
+    fn a_value_that_looks_like_a_flag_is_no_clash() {
+        let declared = [("only", "String"), ("note", "String")];
+        assert_eq!(given("f apply FILE --note --only", &declared), ["note=--only"]);
+    }
+
+    #[test]
+    fn a_flag_without_a_meaning_in_its_place_is_no_clash() {
+        for (command, flag) in [
+            ("apply", "stack"),
+            ("plan", "stack"),
+            ("destroy", "stack"),
+            ("apply", "environment"),
+            ("apply", "query"),
+            ("destroy", "mode"),
+        ] {
+            let line = format!("f {command} --{flag} x FILE");
+            assert_eq!(given(&line, &[(flag, "String")]), [format!("{flag}=x")], "{line}");
+        }
+    }
+
+    #[test]
+    fn a_prefixed_flag_works_with_and_without_a_clash() {
         let line = "f destroy FILE --formwork-status-output-layout detailed";
         for declared in [&[][..], &[("statusOutputLayout", "String")]] {
             let Ok(Static::Destroy(arguments)) = parse(line, declared) else { panic!("{declared:?}") };
@@ -365,22 +437,29 @@ mod tests {
     }
 
     #[test]
-    fn a_property_takes_the_environment_flag_only_after_the_command() {
-        let file = tempfile::Builder::new().suffix(".pkl").tempfile().expect("a file");
-        let parsed = |line: &str, flag: &str| {
-            let property =
-                Parameter { flag: flag.to_owned(), type_name: "String".to_owned(), doc: None, default: None };
-            let words = line.split(' ').map(OsString::from).chain([file.path().into()]);
-            let global = args::parse(words, |_| vec![property]).expect(line).global;
-            (global.environment.unwrap_or_default(), global.is_environment_hidden)
+    fn the_environment_flag_clashes_only_after_the_command_in_a_project_with_environments() {
+        let project = tempfile::tempdir().expect("a directory");
+        let file = project.path().join("main.pkl");
+        std::fs::write(&file, "").expect("written");
+        std::fs::write(project.path().join("formwork.json"), r#"{"environments": {"a": {}}}"#)
+            .expect("written");
+        let selected = |line: &str| {
+            let property = Parameter {
+                flag: ENVIRONMENT.to_owned(),
+                type_name: "String".to_owned(),
+                doc: None,
+                default: None,
+            };
+            let words = line.split(' ').map(OsString::from).chain([file.clone().into()]);
+            args::parse(words, |_| vec![property]).map(|parsed| parsed.global.environment)
         };
-        let selected = ("a".to_owned(), false);
-        let hidden = (String::new(), true);
-        assert_eq!(parsed("f plan --environment a", "env"), selected);
-        assert_eq!(parsed("f plan --environment a", "environment"), hidden);
-        assert_eq!(parsed("f plan --formwork-environment a", "environment"), selected);
-        assert_eq!(parsed("f --environment a plan --force", "environment"), selected);
-        assert_eq!(parsed("f --environment a plan --all-properties", "environment"), selected);
+        assert_eq!(
+            selected("f plan --environment a").expect_err("a clash").kind(),
+            ErrorKind::ArgumentConflict
+        );
+        for line in ["f plan --formwork-environment a", "f --environment a plan --all-properties"] {
+            assert_eq!(selected(line).expect(line).as_deref(), Some("a"));
+        }
     }
 
     #[test]
@@ -404,6 +483,10 @@ mod tests {
             given("f apply --mode patch --yes FILE --size 1 -p mode=x", &declared),
             ["mode=x", "size=1"]
         );
+        let declared = [("mode", "String"), ("planOut", "String"), ("size", "Int")];
+        for line in ["f eval --mode patch FILE --size 1", "f destroy --plan-out a FILE --size 1"] {
+            assert_eq!(given(line, &declared), ["size=1"], "{line}");
+        }
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Generates `docs/reference/cli.md` from the command definitions, and checks that the file is current.
 
 use super::command_tree;
+use super::help::FORMAE_SPELLINGS;
 use super::subjects::{Page, visible};
 use clap::{Arg, Command};
 use std::collections::BTreeMap;
@@ -24,7 +25,8 @@ type Shared = BTreeMap<String, String>;
 fn page() -> String {
     let mut tree = command_tree();
     tree.build();
-    let subjects = || [Page::Main, Page::Teams, Page::Formations].into_iter().flat_map(Page::subjects);
+    let subjects =
+        || [Page::Main, Page::Teams, Page::Formations, Page::Formae].into_iter().flat_map(Page::subjects);
     let mut commands = Vec::new();
     for subject in subjects() {
         for command in subject.commands(&tree) {
@@ -39,6 +41,10 @@ fn page() -> String {
         for (_, path, command) in group {
             describe(path, command, &shared, &mut page);
         }
+    }
+    page.push_str("\n## Other spellings of formae\n\n");
+    for (name, about) in FORMAE_SPELLINGS {
+        let _ = writeln!(page, "- `{name}`: {about}");
     }
     page.push_str("\n## Shared options\n\n");
     page.extend(shared.into_values());

@@ -1,6 +1,5 @@
 //! Arguments of `review`.
 
-use super::common_flags::StackArg;
 use super::{FormaDecisions, FormaOutput, StateScope};
 use clap::{Args, Subcommand};
 
@@ -39,16 +38,16 @@ pub(crate) enum Review {
         #[command(flatten)]
         review: ReviewId,
         /// Show the plan and whether the review can be applied, and change nothing
-        #[arg(long)]
+        #[arg(long = "dry-run", alias = "simulate")]
         simulate: bool,
         #[command(flatten)]
         decisions: FormaDecisions,
     },
     /// Make a stack or formation require approval; without `--stack`, list those that do
-    #[command(mut_arg("stack", |arg| arg.required(false)))]
     Require {
-        #[command(flatten)]
-        stack: StackArg,
+        /// The stack or formation
+        #[arg(long, value_name = "NAME")]
+        stack: Option<String>,
         /// Let the person who submitted a review approve it
         #[arg(long, requires = "stack")]
         allow_self: bool,
@@ -66,8 +65,9 @@ pub(crate) enum Review {
     },
     /// Submit a review that lifts a requirement
     Lift {
-        #[command(flatten)]
-        stack: StackArg,
+        /// The stack or formation
+        #[arg(long, value_name = "NAME")]
+        stack: String,
         /// Keep the requirement, and only allow self-approval
         #[arg(long)]
         allow_self: bool,
@@ -122,7 +122,7 @@ impl Review {
     /// Whether the command changes nothing.
     pub(crate) fn only_reads(&self) -> bool {
         match self {
-            Self::Require { stack, .. } => stack.given().is_none(),
+            Self::Require { stack, .. } => stack.is_none(),
             Self::Apply { simulate, .. } => *simulate,
             _ => matches!(self, Self::List { .. } | Self::Show { .. }),
         }

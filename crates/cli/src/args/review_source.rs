@@ -40,7 +40,7 @@ mod tests {
             "plan a.pkl",
             "apply a.pkl",
             "destroy --stack site",
-            "rollback site --to op_1",
+            "rollback --to op_1",
             "state mv a b",
             "state rm a",
         ] {
@@ -48,7 +48,10 @@ mod tests {
             assert_eq!(given.expect(command).as_deref(), Some("main"));
             assert!(source(&format!("{command} --review-source main")).is_err(), "{command}");
         }
-        assert_eq!(source("review lift site --review-source main").expect("valid").as_deref(), Some("main"));
+        assert_eq!(
+            source("review lift --stack site --review-source main").expect("valid").as_deref(),
+            Some("main")
+        );
         assert_eq!(source("plan a.pkl --submit --review-source=").expect("valid"), None);
     }
 }

@@ -18,7 +18,7 @@ pub(crate) struct StateScope {
 #[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
 pub(crate) struct StateApproval {
     /// Show the plan and change nothing
-    #[arg(long)]
+    #[arg(long = "dry-run", alias = "simulate")]
     pub(crate) simulate: bool,
     /// Show the plan and keep it on the server for approval
     #[arg(long, conflicts_with = "simulate")]
@@ -38,9 +38,6 @@ pub(crate) enum State {
         /// List only the resources of this stack or formation
         #[arg(long, value_name = "STACK")]
         stack: Option<String>,
-        /// List the resources of this formation
-        #[arg(long, value_name = "NAME", conflicts_with = "stack")]
-        name: Option<String>,
         /// Include the resources of formations in the JSON; a table always has them
         #[arg(long)]
         formations: bool,
@@ -53,7 +50,7 @@ pub(crate) enum State {
         resource: String,
         /// The stack or formation that has the resource
         #[arg(long, value_name = "NAME")]
-        name: Option<String>,
+        stack: Option<String>,
         #[command(flatten)]
         scope: StateScope,
     },
@@ -104,7 +101,7 @@ pub(crate) struct ShowOutput {
     /// Print only this output's value: a string without quotes, anything else as JSON
     pub(crate) name: Option<String>,
     /// The stack or formation; needed only if several have outputs
-    #[arg(long, alias = "name", value_name = "STACK")]
+    #[arg(long, value_name = "STACK")]
     pub(crate) stack: Option<String>,
     /// Print the values of secret outputs too. Each one that is read is recorded in the audit log
     #[arg(long)]

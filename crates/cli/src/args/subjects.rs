@@ -7,6 +7,8 @@ use formwork_platform::rest_routes;
 /// A help page that lists commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Page {
+    /// `formwork -h`, which has only the first group of the main page.
+    Short,
     /// `formwork --help`.
     Main,
     /// `formwork help teams`.
@@ -15,6 +17,8 @@ pub(super) enum Page {
     Formations,
     /// `formwork help platform`.
     Platform,
+    /// `formwork help formae`.
+    Formae,
 }
 
 /// Commands that belong together.
@@ -50,50 +54,47 @@ fn heading_of(tag: &str) -> &'static str {
 const SUBJECTS: &[Subject] = &[
     Subject {
         page: Page::Main,
-        heading: "Main commands",
-        commands: &["init", "validate", "plan", "apply", "destroy", "output"],
-        types: &[],
-    },
-    Subject {
-        page: Page::Main,
-        heading: "Resources and operations",
+        heading: "Everyday commands",
         commands: &[
-            "drift",
-            "discover",
-            "extract",
-            "import",
-            "export",
-            "state",
-            "inventory",
-            "sync",
-            "history",
-            "blame",
-            "rollback",
-            "rotate",
-            "command",
-            "cancel",
+            "init", "types", "validate", "fmt", "plan", "apply", "destroy", "output", "drift", "state",
+            "history", "provider",
         ],
         types: &[],
     },
     Subject {
         page: Page::Main,
-        heading: "Source files",
-        commands: &["types", "fmt", "eval", "graph", "schema", "project", "pkl", "lsp", "mcp"],
+        heading: "Adopt and export",
+        commands: &["discover", "extract", "import", "export"],
         types: &[],
     },
     Subject {
         page: Page::Main,
-        heading: "Setup and information",
-        commands: &[
-            "provider",
-            "module",
-            "chart",
-            "plugin",
-            "completions",
-            "explain",
-            "list-commands",
-            "version",
-        ],
+        heading: "Inspect",
+        commands: &["inventory", "sync", "blame", "eval", "graph", "explain"],
+        types: &[],
+    },
+    Subject {
+        page: Page::Main,
+        heading: "Undo and rotate",
+        commands: &["cancel", "rollback", "rotate"],
+        types: &[],
+    },
+    Subject {
+        page: Page::Main,
+        heading: "Dependencies",
+        commands: &["module", "chart", "plugin", "schema"],
+        types: &[],
+    },
+    Subject {
+        page: Page::Main,
+        heading: "Tools",
+        commands: &["pkl", "lsp", "mcp", "completions", "list-commands", "version"],
+        types: &[],
+    },
+    Subject {
+        page: Page::Formae,
+        heading: "Commands of formae",
+        commands: &["command", "project"],
         types: &[],
     },
     Subject {

@@ -48,11 +48,10 @@ pub(super) fn parsed(matches: &ArgMatches) -> Option<bool> {
 mod tests {
     use super::*;
     use crate::args::Global;
-    use formwork_client::forma::Parameter;
 
-    fn global(line: &str, properties: Vec<Parameter>) -> Global {
+    fn global(line: &str) -> Global {
         let words = std::iter::once("formwork").chain(line.split(' ')).map(Into::into);
-        crate::args::parse(words, |_| properties).expect(line).global
+        crate::args::parse(words, |_| Vec::new()).expect(line).global
     }
 
     #[test]
@@ -65,23 +64,8 @@ mod tests {
         for (line, expected) in
             [("state rm a --timings", (true, true)), ("sync", (true, false)), ("state list", (false, false))]
         {
-            let global = global(line, Vec::new());
+            let global = global(line);
             assert_eq!((global.plans, global.timings), expected, "{line}");
-        }
-    }
-
-    #[test]
-    fn a_property_of_the_same_name_wins() {
-        let file = tempfile::Builder::new().suffix(".pkl").tempfile().expect("a file");
-        for (flag, expected) in [("--timings", false), ("--formwork-timings", true)] {
-            let property = Parameter {
-                flag: FLAG.to_owned(),
-                type_name: "Boolean".to_owned(),
-                doc: None,
-                default: None,
-            };
-            let line = format!("apply {} {flag}", file.path().display());
-            assert_eq!(global(&line, vec![property]).timings, expected, "{flag}");
         }
     }
 }

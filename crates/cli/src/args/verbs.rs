@@ -1,7 +1,7 @@
 //! Arguments of the everyday commands, which take a forma or a template, and their defaults.
 
 use super::forma::MaybeForma;
-use super::{FormaApply, FormaOutput, ParameterArgs, Static, all_flags, all_formae, program};
+use super::{FormaApply, FormaOutput, Static, all_flags, all_formae, program};
 use clap::error::ErrorKind;
 use clap::{Args, ValueEnum};
 use std::path::{Path, PathBuf};
@@ -15,16 +15,6 @@ pub(crate) struct VarFiles {
     /// Read values from a .pkl, .json, .yaml, .tfvars or .env file, or a pipe; `-` is standard input (repeatable; later files and `-p` win)
     #[arg(long = "var-file", id = "var_file", value_name = "FILE")]
     pub(crate) paths: Vec<PathBuf>,
-}
-
-/// The flags that only templates take.
-#[derive(Debug, Args)]
-pub(crate) struct TemplateFlags {
-    /// The name of a template's formation
-    #[arg(long, value_name = "NAME")]
-    pub(crate) name: Option<String>,
-    #[command(flatten)]
-    pub(crate) parameters: ParameterArgs,
 }
 
 /// How `plan` prints its plan.
@@ -42,8 +32,6 @@ pub(crate) enum PlanFormat {
 #[command(
     mut_arg("simulate", |arg| arg.hide(true)),
     mut_arg("yes", |arg| arg.hide(true)),
-    mut_arg("watch", |arg| arg.hide(true)),
-    mut_arg("status_output_layout", |arg| arg.hide(true)),
     mut_arg("plan", |arg| arg.help("Show a saved plan")),
     mut_arg("review", |arg| arg.help("Check that this approved review can be applied, and that the source plans the same")),
     mut_arg("plan_out", |arg| arg.visible_alias("out").help("Save the plan in a file, for `apply --plan`")),
@@ -53,7 +41,7 @@ pub(crate) struct Plan {
     #[command(flatten)]
     pub(super) apply: FormaApply,
     /// How to print the plan
-    #[arg(long, value_enum, default_value_t, value_name = "FORMAT", conflicts_with = "output_consumer")]
+    #[arg(long, value_enum, default_value_t, value_name = "FORMAT", conflicts_with_all = ["json", "output_consumer"])]
     format: PlanFormat,
     /// Also write the plan to a file in the format of `terraform show -json`, without secrets
     #[arg(long, value_name = "FILE", conflicts_with_all = ["plan", "review", "refresh"])]
@@ -64,8 +52,6 @@ pub(crate) struct Plan {
 pub(crate) struct Validate {
     #[command(flatten)]
     pub(crate) forma: MaybeForma,
-    #[command(flatten)]
-    pub(crate) parameters: ParameterArgs,
     /// Also run the Terraform providers' own validation, which needs no credentials
     #[arg(long)]
     pub(crate) providers: bool,
@@ -107,11 +93,7 @@ pub(super) fn complete(command: Static) -> Result<Static, clap::Error> {
     // The file argument of a command that needs a source and has been given no other.
     let file = match &mut command {
         Static::Apply(arguments) if arguments.plan.is_none() => &mut arguments.forma.file,
-        Static::Destroy(arguments)
-            if arguments.query.is_none()
-                && arguments.template.name.is_none()
-                && arguments.stack.is_none() =>
-        {
+        Static::Destroy(arguments) if arguments.query.is_none() && arguments.stack.is_none() => {
             &mut arguments.forma.file
         }
         Static::Validate(arguments) => &mut arguments.forma.file,

@@ -193,10 +193,10 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
         for id in &command_ids {
             let program = hint::program();
             if settled.iter().any(|stopped| stopped.as_str() == id) {
-                say(format_args!("{id} has stopped; to see its steps, run `{program} command status {id}`"));
+                say(format_args!("{id} has stopped; to see its steps, run `{program} history {id}`"));
             } else {
                 say(format_args!(
-                    "{id} was asked to stop; to follow it, run `{program} command status {id} --watch`"
+                    "{id} was asked to stop; to follow it, run `{program} history {id} --watch`"
                 ));
             }
         }

@@ -1,6 +1,6 @@
 //! Completion scripts, and the list of commands.
 
-use crate::args::{Completions, command_tree};
+use crate::args::{Completions, command_tree, visible_tree};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::json;
@@ -8,7 +8,7 @@ use crate::ui::json;
 /// Prints the completion script for a shell.
 pub(crate) fn run(arguments: &Completions) -> Result<Exit, CommandError> {
     let mut script = Vec::new();
-    clap_complete::generate(arguments.shell, &mut command_tree(), "formwork", &mut script);
+    clap_complete::generate(arguments.shell, &mut visible_tree(), "formwork", &mut script);
     json::print_text(&String::from_utf8_lossy(&script))?;
     Ok(Exit::Done)
 }
@@ -17,8 +17,7 @@ pub(crate) fn run(arguments: &Completions) -> Result<Exit, CommandError> {
 pub(crate) fn list() -> Result<Exit, CommandError> {
     let tree = command_tree();
     let shown = tree.get_subcommands().filter(|command| !command.is_hide_set());
-    // Scripts may look for the released name of `server`.
-    let names: Vec<_> = shown.map(clap::Command::get_name).chain(["agent"]).collect();
+    let names: Vec<_> = shown.map(clap::Command::get_name).collect();
     json::print_text(&format!("{}\n", names.join("\n")))?;
     Ok(Exit::Done)
 }

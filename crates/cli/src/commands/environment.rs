@@ -62,16 +62,6 @@ pub(super) fn select(global: &Global, command: &Command) -> Result<(), CommandEr
     if usage != EnvironmentUse::Adds {
         hint::set_environment(project.environment());
     }
-    if global.is_environment_hidden && !project.environments().is_empty() {
-        let program = crate::args::program();
-        let verb = &global.command;
-        return Err(CommandError::Argument(format!(
-            "`--environment` is ambiguous: the forma has a property of that name, and the project has the environments \
-             `{}`. To select an environment, put the flag first: `{program} --environment NAME {verb}`. To set the \
-             property, pass `-p environment=VALUE`",
-            project.environments().join("`, `")
-        )));
-    }
     if usage != EnvironmentUse::None {
         for key in project.ignored_keys() {
             notice::warn(&format!("the key `{key}` in `{}` is ignored", project.path().display()));

@@ -60,8 +60,8 @@ pub(super) fn address(name: &str) -> Option<&str> {
 /// Classifies a command by how it is limited to the environment, and finds the stack or address that it names.
 fn limit_of(command: &Static) -> EnvironmentLimit<'_> {
     let named = match command {
-        Static::State(State::List { stack, name, .. }) => stack.as_deref().or(name.as_deref()),
-        Static::State(State::Show { resource, name, .. }) => name.as_deref().or_else(|| address(resource)),
+        Static::State(State::List { stack, .. }) => stack.as_deref(),
+        Static::State(State::Show { resource, stack, .. }) => stack.as_deref().or_else(|| address(resource)),
         Static::Inventory(
             Inventory::Resources(list)
             | Inventory::Stacks(list)
@@ -209,7 +209,7 @@ mod tests {
         ("destroy", "a.pkl"),
         ("state mv", "a b"),
         ("state rm", "a"),
-        ("rollback", "a --to b"),
+        ("rollback", "--to b"),
         ("rotate", "a"),
         ("plan-formation", "--template-file a"),
         ("create-formation", "--name a --template-file b"),

@@ -2,8 +2,9 @@
 //!
 //! Both show an operation's provenance, which the command that starts the operation reports.
 
-use super::answer::{print_decoded, print_output, send_request};
+use super::answer::{exit_code, print_decoded, print_output, send_request};
 use super::command::{decode_for_display, fetch, fetch_details, search, single_command};
+use super::deploy::follow;
 use crate::args::{Blame, Command, Global, History, Layout, Review, Static};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -47,6 +48,10 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
     if let Some(id) = arguments.id() {
         return show(session, arguments, id).await;
     }
+    if arguments.watch {
+        let message = "`--watch` follows one operation. Pass its id, as in `history ID --watch`";
+        return Err(CommandError::Argument(message.to_owned()));
+    }
     let [since, until] = [arguments.since, arguments.until].map(|time| time.map(|time| time.to_string()));
     let filters = [
         ("stack", arguments.stack()),
@@ -81,8 +86,14 @@ fn provenances(found: &Value) -> Result<Vec<Provenance>, CommandError> {
     commands.map(|command| Ok(decode::<CommandDetails>(command)?.provenance.unwrap_or_default())).collect()
 }
 
-/// Prints an operation with the plan that it applied.
+/// Prints an operation with the plan that it applied. With `--watch`, follows it to its end first, and the exit code
+/// reflects its result.
 async fn show(session: &Session, arguments: &History, id: &str) -> Result<Exit, CommandError> {
+    if arguments.watch
+        && let Some(exit) = follow(session, id, None).await?
+    {
+        return Ok(exit);
+    }
     let mut found = fetch(session, id).await?;
     let path = format!("/commands/{}/plan", Client::segment(id));
     let answer = match send_request(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await {
@@ -107,6 +118,9 @@ async fn show(session: &Session, arguments: &History, id: &str) -> Result<Exit, 
         }
         json::print_text(&ui::unfinished(&command))
     })?;
+    if arguments.watch {
+        return Ok(exit_code(session, command.state == "Success", command.error.as_ref()));
+    }
     Ok(Exit::Done)
 }
 

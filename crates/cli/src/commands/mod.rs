@@ -94,14 +94,6 @@ pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     environment::select(&invocation.global, &invocation.command).inspect_err(machine::print_error)?;
     context::set_rollback_policy(RollbackPolicy::of(&invocation.command));
     local_only::note(&invocation.command);
-    // A property of the forma named `dry-run` takes the flag over, so the command would really run.
-    if invocation.global.is_dry_run_hidden
-        && matches!(invocation.global.command.as_str(), "apply" | "destroy")
-    {
-        notice::warn(
-            "`--dry-run` sets the forma's property of that name. To only see the plan, pass `--formwork-dry-run`",
-        );
-    }
     drop(start_up);
     execute(invocation).inspect_err(machine::print_error)
 }
@@ -225,6 +217,7 @@ fn need(command: &Command) -> Need {
         Command::Static(Static::PlanFormation(arguments)) if arguments.save => Need::Write,
         Command::Static(Static::Command(Commands::Status(arguments))) if arguments.watch => Need::Follow,
         Command::Static(Static::Status(Status::Command(arguments))) if arguments.watch => Need::Follow,
+        Command::Static(Static::History(arguments)) if arguments.watch => Need::Follow,
         Command::Static(
             Static::Inventory(_)
             | Static::Output(_)

@@ -60,7 +60,7 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
             return preview(session, review, decisions).await;
         }
         args::Review::Apply { review, decisions, .. } => return apply(session, review, decisions).await,
-        args::Review::Require { stack, scope, .. } if stack.given().is_none() => {
+        args::Review::Require { stack: None, scope, .. } => {
             let found = get(session, REQUIREMENTS, &project_query(scope)).await?;
             let row = |required: ApprovalRequirement| {
                 let approvers = approvers_in_words(&required);
@@ -78,15 +78,22 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
                 ))
             })?;
         }
-        args::Review::Require { stack, allow_self, approvers, covers, forbid_own_updates, scope } => {
-            let mut body = requirement(scope, stack.get(), *allow_self, *approvers, covers.as_deref());
+        args::Review::Require {
+            stack: Some(stack),
+            allow_self,
+            approvers,
+            covers,
+            forbid_own_updates,
+            scope,
+        } => {
+            let mut body = requirement(scope, stack, *allow_self, *approvers, covers.as_deref());
             if *forbid_own_updates {
                 body["allow_own_updates"] = false.into();
             }
             require(session, scope, &body).await?;
         }
         args::Review::Lift { stack, allow_self, approvers, covers, allow_own_updates, scope, .. } => {
-            let mut lift = requirement(scope, stack.get(), *allow_self, *approvers, covers.as_deref());
+            let mut lift = requirement(scope, stack, *allow_self, *approvers, covers.as_deref());
             if *allow_own_updates {
                 lift["allow_own_updates"] = true.into();
             }

@@ -138,15 +138,16 @@ pub(super) async fn already_destroyed<'a>(
     session: &Session,
     destroy: &'a FormaDestroy,
 ) -> Result<Option<&'a str>, CommandError> {
-    let name = destroy.stack.as_deref().or(destroy.template.name.as_deref());
-    let Some(name) = name.filter(|name| session.has_resumed_destroy(name)) else { return Ok(None) };
+    let Some(name) = destroy.stack.as_deref().filter(|name| session.has_resumed_destroy(name)) else {
+        return Ok(None);
+    };
     let project = destroy.project_id.as_deref();
     let remains = exists(session, name, project).await?
         || formation_name::id_of(session, name, project).await?.is_some();
     Ok((!remains).then_some(name))
 }
 
-/// Turns `--stack` into the query or the formation that the command works on.
+/// Turns `--stack` into the query or the formation that the command works on. `destroy` keeps it only for a formation.
 ///
 /// # Errors
 /// A request fails, or `destroy` cannot tell what the name refers to.
@@ -167,7 +168,7 @@ pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(
                 )));
             }
             if is_formation {
-                arguments.template.name = Some(name);
+                arguments.stack = Some(name);
             } else if !arguments.forma.property.is_empty() || !arguments.forma.var_files.paths.is_empty() {
                 let message = "`--stack` destroys the whole stack and evaluates no forma, so it takes no properties. \
                                Leave them out, or name the forma in place of `--stack`";
@@ -194,77 +195,6 @@ pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(
     Ok(())
 }
 
-/// Guards against a misread `destroy --stack NAME`. If `main.pkl` has a property `stack`, the flag sets that property
-/// and selects nothing, so this warns or fails where the user may have meant the stack or formation `NAME`.
-///
-/// # Errors
-/// A stack or a formation has this name, and the forma would not destroy it.
-pub(super) async fn check_property(
-    session: &Session,
-    name: &str,
-    forma: &formwork_forma::Forma,
-    project: Option<&str>,
-) -> Result<(), CommandError> {
-    let is_formation = formation_name::id_of(session, name, project).await?.is_some();
-    let is_declared = forma.resources.iter().any(|resource| *resource.stack == *name);
-    if is_declared && !is_formation {
-        return Ok(());
-    }
-    let is_stack = exists(session, name, project).await?;
-    let cause = if is_declared {
-        "`--stack` sets the property `stack` of `main.pkl`, and does not select the formation of that name"
-    } else {
-        "`--stack` sets the property `stack` of `main.pkl`, which declares other stacks"
-    };
-    if is_declared && is_stack {
-        let program = hint::program();
-        let name = crate::ui::text::shell_word(name);
-        crate::ui::notice::warn(&format!(
-            "{cause}. To destroy that, run `{program} destroy TEMPLATE_FILE --stack {name}`"
-        ));
-        return Ok(());
-    }
-    if !is_stack && !is_formation {
-        crate::ui::notice::warn(cause);
-        return Ok(());
-    }
-    Err(CommandError::Argument(misread_flag(cause, name)))
-}
-
-/// The error for an empty plan of a `destroy --stack NAME` that has set the property. There is one if that stack has
-/// resources, which the user has probably meant.
-///
-/// # Errors
-/// A request fails.
-pub(super) async fn empty_destroy_error(
-    session: &Session,
-    name: &str,
-    project: Option<&str>,
-) -> Result<Option<String>, CommandError> {
-    // The plan is then empty because this command has finished an interrupted destroy.
-    if session.has_resumed_destroy(name) {
-        return Ok(None);
-    }
-    let stacks: Vec<FormaStack> =
-        list_if_permitted(session, "/stacks", project, &[]).await?.unwrap_or_default();
-    if !stacks.iter().any(|stack| stack.label == name && stack.resources > 0) {
-        return Ok(None);
-    }
-    let cause =
-        "`--stack` sets the property `stack` of `main.pkl`, which declares none of that stack's resources";
-    Ok(Some(misread_flag(cause, name)))
-}
-
-/// Says that `destroy --stack NAME` has destroyed nothing, and gives a command for each meaning of the flag.
-fn misread_flag(cause: &str, name: &str) -> String {
-    let program = hint::program();
-    let name = crate::ui::text::shell_word(name);
-    format!(
-        "{cause}, so nothing was destroyed. Run `{program} destroy --formwork-stack {name}` to destroy {name}, or \
-         `{program} destroy main.pkl --stack {name}` to set the property"
-    )
-}
-
 /// Resolves `drift NAME`. A stack wins over a formation of the same name, unless `--file` is a template.
 async fn resolve_drift(session: &Session, drift: &mut Drift) -> Result<(), CommandError> {
     drift.take_file();
@@ -272,9 +202,7 @@ async fn resolve_drift(session: &Session, drift: &mut Drift) -> Result<(), Comma
     // `None` without a file, and `Some(false)` for a template.
     let is_forma =
         drift.file.as_ref().map(|file| file.extension().is_some_and(|extension| extension == "pkl"));
-    let id = if let Some(name) = &drift.formation_name {
-        Some(formation_name::require(session, name, project).await?.id)
-    } else if let Some(name) = drift.stack.as_deref()
+    let id = if let Some(name) = drift.stack.as_deref()
         && is_forma != Some(true)
     {
         match is_forma {

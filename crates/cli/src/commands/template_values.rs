@@ -8,8 +8,8 @@ use formwork_client::forma::Variables;
 use formwork_formation::Limits;
 use serde_json::{Map, Value};
 
-/// Merges a template's parameters from the environment, variable files, `-p` and `--parameter`; later ones take precedence. Returns
-/// `None` if none of them is given.
+/// Merges a template's parameters from the environment, variable files and `-p`; later ones take precedence.
+/// Returns `None` if none of them is given.
 ///
 /// # Errors
 /// A file cannot be read, or a parameter is malformed.
@@ -17,13 +17,11 @@ pub(super) fn template_parameters(
     template: &SourceText,
     files: &VarFiles,
     property: &[Assignment],
-    flags: &ParameterArgs,
 ) -> Result<Option<Map<String, Value>>, CommandError> {
-    let from_flags = parameters_from_flags(flags, Some(template))?;
     let paths = context().var_files(&files.paths);
     let is_given = !paths.is_empty() || !property.is_empty();
     if !is_given && !Variables::are_in_environment() {
-        return Ok(from_flags);
+        return Ok(None);
     }
     // Variable files and the environment contribute only the parameters that the template declares.
     let document = template_value(template);
@@ -41,11 +39,7 @@ pub(super) fn template_parameters(
             || CommandError::Argument(format!("the parameter `{name}` needs a value: `-p {name}=VALUE`"));
         all.insert(name.clone(), value.as_deref().ok_or_else(missing)?.into());
     }
-    if all.is_empty() && !is_given {
-        return Ok(from_flags);
-    }
-    all.extend(from_flags.unwrap_or_default());
-    Ok(Some(all))
+    Ok((is_given || !all.is_empty()).then_some(all))
 }
 
 /// The parameters of a formation command: those of the environment's variable files, and the flags'.
@@ -58,7 +52,11 @@ pub(super) fn formation_parameters(
 ) -> Result<Option<Map<String, Value>>, CommandError> {
     match template {
         Some(template) if !context().var_files(&[]).is_empty() => {
-            template_parameters(template, &VarFiles { paths: Vec::new() }, &[], flags)
+            let from_flags = parameters_from_flags(flags, Some(template))?;
+            let mut all =
+                template_parameters(template, &VarFiles { paths: Vec::new() }, &[])?.unwrap_or_default();
+            all.extend(from_flags.unwrap_or_default());
+            Ok(Some(all))
         }
         None if !context().var_files(&[]).is_empty() => Err(CommandError::Argument(
             "the environment's variable files need the template: pass `--template-file`".to_owned(),

@@ -326,7 +326,7 @@ fn forma_hint(error: &ApiError) -> Option<String> {
     let program = crate::args::program();
     match (error.body.code.as_str(), error.body.known_meta().operation_id) {
         ("OPERATION_IN_PROGRESS", Some(operation)) => {
-            Some(format!("{WAIT_FOR_LOCK}; to follow it, run `{program} command status {operation} --watch`"))
+            Some(format!("{WAIT_FOR_LOCK}; to follow it, run `{program} history {operation} --watch`"))
         }
         ("OPERATION_IN_PROGRESS", None) => Some(WAIT_FOR_LOCK.to_owned()),
         ("DRIFTED" | "VALIDATION_FAILED", _) => {

@@ -84,7 +84,7 @@ fn with_flags(hint: &str, profile: &str, environment: &str) -> String {
     parts.join("`")
 }
 
-/// Repeats each of these flags as `--formwork-NAME` if the user wrote it so. A forma's property may have its plain name.
+/// Repeats each of these flags as `--formwork-NAME` if the user wrote it so. A forma's variable may have its plain name.
 pub(crate) fn as_given(flags: &str) -> String {
     let line: Vec<String> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
     respelled(flags, &line)
@@ -118,7 +118,7 @@ pub(crate) fn variables(files: &VarFiles, properties: &[Assignment]) -> String {
     files.chain(properties).collect()
 }
 
-/// The flags that repeat a template's parameters, each after a space.
+/// The flags that repeat a formation command's parameters, each after a space.
 pub(crate) fn parameters(given: &ParameterArgs) -> String {
     let file = given.env_file.as_deref().map(|path| file_flag("--env-file", path)).unwrap_or_default();
     match (given.parameter.is_empty(), &given.parameters) {

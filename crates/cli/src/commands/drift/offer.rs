@@ -47,12 +47,7 @@ pub(in crate::commands) async fn offer_to_absorb(
 /// Whether the trial is worthwhile and possible: a person reads the error, and the whole source can be planned a second
 /// time. That requires regular files, since a pipe can be read only once.
 fn may_try(session: &Session, apply: &FormaApply) -> bool {
-    let mut inputs = apply
-        .forma
-        .file
-        .iter()
-        .chain(&apply.forma.var_files.paths)
-        .chain(&apply.template.parameters.env_file);
+    let mut inputs = apply.forma.file.iter().chain(&apply.forma.var_files.paths);
     apply.output.output_consumer == Consumer::Human
         && session.supervision().is_none()
         && apply.plan.is_none()
@@ -64,7 +59,7 @@ fn may_try(session: &Session, apply: &FormaApply) -> bool {
 async fn offer(session: &Session, apply: &FormaApply) -> Option<String> {
     let file = apply.forma.file.as_deref()?;
     let mut arguments = Drift::absorbing(apply);
-    if let Some(name) = &apply.template.name {
+    if let Some(name) = &apply.stack {
         let formation = formation_name::find(session, name, apply.project_id.as_deref()).await.ok()??;
         arguments.set_formation(formation.id);
     }
@@ -96,15 +91,13 @@ async fn offer(session: &Session, apply: &FormaApply) -> Option<String> {
 /// The command line that absorbs the drift of an apply's source.
 fn command(apply: &FormaApply, file: &Path) -> String {
     let program = hint::program();
-    let stack =
-        apply.template.name.as_ref().map(|name| format!(" --stack {}", shell_word(name))).unwrap_or_default();
+    let stack = apply.stack.as_ref().map(|name| format!(" --stack {}", shell_word(name))).unwrap_or_default();
     let file = if file == Path::new(args::DEFAULT_FORMA) {
         String::new()
     } else {
         format!(" --file {}", shell_word(&file.display().to_string()))
     };
     let variables = hint::variables(&apply.forma.var_files, &apply.forma.property);
-    let parameters = hint::parameters(&apply.template.parameters);
     let project = forma::project_flag(apply.project_id.as_ref());
-    format!("{program} drift --absorb{stack}{file}{variables}{parameters}{project}")
+    format!("{program} drift --absorb{stack}{file}{variables}{project}")
 }

@@ -223,12 +223,11 @@ impl Source {
     pub(super) async fn apply_advice(&self, session: &Session, arguments: &Drift) -> String {
         let program = hint::program();
         let file = shell_word(&self.file.display().to_string());
-        let forma_flags = hint::variables(&arguments.var_files, &arguments.property);
-        let template_flags = hint::parameters(&arguments.parameters);
+        let variables = hint::variables(&arguments.var_files, &arguments.property);
         let command = match arguments.formation() {
             None => self.apply_command(arguments),
-            Some(id) if forma_flags.is_empty() => {
-                format!("{program} update-formation {id} --template-file {file}{template_flags}")
+            Some(id) if variables.is_empty() => {
+                format!("{program} update-formation {id} --template-file {file}")
             }
             // Only `apply` takes those flags, and it needs the formation's name.
             Some(id) => {
@@ -237,9 +236,7 @@ impl Source {
                 let found = answer.ok().and_then(|answer| answer.body).unwrap_or_default();
                 let [name, project] = ["name", "project_id"]
                     .map(|key| found[key].as_str().map_or_else(|| "…".to_owned(), shell_word));
-                format!(
-                    "{program} apply {file} --stack {name}{forma_flags}{template_flags} --project-id {project}"
-                )
+                format!("{program} apply {file} --stack {name}{variables} --project-id {project}")
             }
         };
         hint::run(&command)
@@ -315,12 +312,7 @@ async fn plan_template(
         .with("template", Some(template.text.as_str()))
         .with(
             "parameters",
-            template_values::template_parameters(
-                &template,
-                &arguments.var_files,
-                &arguments.property,
-                &arguments.parameters,
-            )?,
+            template_values::template_parameters(&template, &arguments.var_files, &arguments.property)?,
         )
         .build();
     let client = session.client().clone().with_timeout(None);

@@ -189,7 +189,7 @@ pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
     reject_saved_decisions(arguments)?;
     let exit = match (&arguments.plan, &arguments.forma.file) {
         (Some(file), _) => Box::pin(apply_plan(session, arguments, file)).await?,
-        (None, Some(file)) if Language::of(file, arguments.template.name.is_some()) == Language::Template => {
+        (None, Some(file)) if Language::of(file, arguments.stack.is_some()) == Language::Template => {
             template::apply(session, arguments, file).await?
         }
         (None, Some(file)) => Box::pin(apply_forma(session, arguments, file)).await?,
@@ -202,8 +202,7 @@ pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
 /// Rejects `--adopt` together with `--plan-out` or `--submit`, unless it imports an object into a Terraform module. Any
 /// other `--adopt` settles a create with an unknown outcome, and is passed when the plan is applied.
 fn reject_saved_decisions(arguments: &FormaApply) -> Result<(), CommandError> {
-    let is_template =
-        |file: &Path| Language::of(file, arguments.template.name.is_some()) == Language::Template;
+    let is_template = |file: &Path| Language::of(file, arguments.stack.is_some()) == Language::Template;
     let is_decision = |pair: &String| {
         !crate::commands::deploy::names_object_in_call(pair)
             || arguments.forma.file.as_deref().is_some_and(is_template)
@@ -219,7 +218,7 @@ fn reject_saved_decisions(arguments: &FormaApply) -> Result<(), CommandError> {
 
 /// Evaluates a forma, then plans it and applies it as the arguments ask. It repeats that while a chart waits.
 async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> Result<Exit, CommandError> {
-    template::reject_template_flags(arguments.template.name.as_ref(), &arguments.template.parameters)?;
+    template::reject_stack(arguments.stack.as_deref())?;
     // A forma that `import terraform` wrote must not be applied before its objects are adopted.
     unfinished_import::reject(file)?;
     let is_default = file == Path::new(crate::args::DEFAULT_FORMA);
@@ -353,7 +352,6 @@ fn apply_workflow<'a>(
             again += &hint::as_given(&(flags + &selection::retry_flags(arguments)));
             again + &session.parallelism_flag() + &project_flag(arguments.project_id.as_ref())
         }),
-        error_if_empty: None,
     }
 }
 
@@ -401,7 +399,6 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         layout: arguments.watch.status_output_layout,
         confirm: None,
         again: None,
-        error_if_empty: None,
     };
     // Keep the request, so that `--plan-format` can show a plan that can no longer be applied. Not so with
     // `--detailed-exitcode`, with which a script asks whether it can.
@@ -431,7 +428,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     if let Some(query) = &arguments.query {
         super::stacks::note_unknown_in(session, query, arguments.project_id.as_deref()).await;
     }
-    let is_named = arguments.template.name.is_some();
+    let is_named = arguments.stack.is_some();
     // A template file, or a formation's name without any file, means that a formation is deleted.
     if arguments
         .forma
@@ -441,7 +438,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     {
         return template::destroy(session, arguments).await;
     }
-    template::reject_template_flags(arguments.template.name.as_ref(), &arguments.template.parameters)?;
+    template::reject_stack(arguments.stack.as_deref())?;
     let input = &arguments.forma;
     let base = FormaCommand {
         on_dependents: arguments.on_dependents(),
@@ -468,9 +465,6 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             let Evaluated { mut forma, drawn } = evaluated;
             #[cfg(feature = "terraform")]
             super::root::check_workspaces(&forma, false)?;
-            if let Some(name) = &arguments.stack_property {
-                super::stacks::check_property(session, name, &forma, arguments.project_id.as_deref()).await?;
-            }
             check_no_stack_left_behind(session, &forma, arguments.project_id.as_deref()).await?;
             if !arguments.only.is_empty() {
                 forma.selection.only.clone_from(&arguments.only);
@@ -492,12 +486,6 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             });
             (request, drawn, again)
         }
-    };
-    let error_if_empty = match &arguments.stack_property {
-        Some(name) => {
-            super::stacks::empty_destroy_error(session, name, arguments.project_id.as_deref()).await?
-        }
-        None => None,
     };
     let source = match &input.file {
         Some(file) => Source::of_file(file)?,
@@ -524,7 +512,6 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         layout: arguments.watch.status_output_layout,
         confirm: None,
         again,
-        error_if_empty,
     };
     let exit = work.run(session, request, drawn).await?;
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })

@@ -23,8 +23,8 @@ pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<
     let mut body = formwork_api::Rollback::default();
     // `--force` without labels allows overwriting the drift of every resource.
     let forces_all = arguments.force.as_ref().is_some_and(Vec::is_empty);
-    body.stack = match arguments.stack.given() {
-        Some(stack) => stack.to_owned(),
+    body.stack = match &arguments.stack {
+        Some(stack) => stack.clone(),
         None => stack_of(session, arguments).await?,
     };
     let keeps_by_default = context().project()?.is_some_and(Project::keeps_drift);
@@ -55,7 +55,6 @@ pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<
         layout: Layout::Summary,
         confirm: None,
         again: None,
-        error_if_empty: None,
     };
     let request = FormaCommand { force: forces_all, ..request(FormaCommandKind::Apply, None) };
     let exit = work.run(session, request, Arc::default()).await?;

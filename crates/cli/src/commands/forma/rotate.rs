@@ -41,7 +41,6 @@ pub(crate) async fn rotate(session: &Session, arguments: &Rotate) -> Result<Exit
         confirm: None,
         // Repeating this command would draw yet another value.
         again: Some(format!("{} apply", hint::program())),
-        error_if_empty: None,
     };
     let request = FormaCommand { force: arguments.force, ..request(FormaCommandKind::Apply, None) };
     let exit = work.run(session, request, Arc::default()).await?;

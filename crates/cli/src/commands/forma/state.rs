@@ -27,20 +27,13 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
     let scope = command.scope();
     let project = scope.project_id.as_deref();
     match command {
-        State::List { stack, name, formations, .. } => {
-            let mut entries = if let Some(name) = name {
-                let formation = formation_name::require(session, name, project).await?;
-                entries(session, project, Some(&formation.id), None).await?
-            } else {
-                let mut entries =
-                    fetch(session, [("project_id", project), ("stack", stack.as_deref())]).await?;
-                // Machine output includes the resources of formations (deployed templates) only with `--formations`.
-                if *formations || scope.output.output_consumer == Consumer::Human {
-                    let all = of_formations(session, project, stack.as_deref()).await?;
-                    entries.extend(all.into_iter().flat_map(|(_, entries)| entries));
-                }
-                entries
-            };
+        State::List { stack, formations, .. } => {
+            let mut entries = fetch(session, [("project_id", project), ("stack", stack.as_deref())]).await?;
+            // Machine output includes the resources of formations (deployed templates) only with `--formations`.
+            if *formations || scope.output.output_consumer == Consumer::Human {
+                let all = of_formations(session, project, stack.as_deref()).await?;
+                entries.extend(all.into_iter().flat_map(|(_, entries)| entries));
+            }
             entries.retain(|(entry, _)| stack.as_ref().is_none_or(|stack| entry.stack == *stack));
             if entries.is_empty()
                 && let Some(stack) = stack
@@ -53,9 +46,9 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
                 json::print_text(&format_table(entries))
             })?;
         }
-        State::Show { resource, name, .. } => {
+        State::Show { resource, stack, .. } => {
             // `--stack` names a formation or else a stack. If it is neither, `require` reports the error.
-            let (formation, address) = match name {
+            let (formation, address) = match stack {
                 None => (None, resource.clone()),
                 Some(name) => match formation_name::id_of(session, name, project).await? {
                     None if stacks::exists(session, name, project).await? => {
@@ -71,7 +64,7 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
             // If no stack has the resource, look for it in the formations.
             let is_unmatched =
                 matches!(&found, Err(CommandError::Refused { error, .. }) if error.status == 400);
-            if name.is_none()
+            if stack.is_none()
                 && is_unmatched
                 && let Some((id, label)) = in_formation(session, project, resource).await?
             {
@@ -222,7 +215,6 @@ async fn edit_state(
         layout: crate::args::Layout::Summary,
         confirm: None,
         again: None,
-        error_if_empty: None,
     };
     let exit = work.run(session, request(FormaCommandKind::Destroy, None), Arc::default()).await?;
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })

@@ -7,7 +7,7 @@ use super::template_plan::{self, SavedPlan};
 use super::template_safeguards::DeclaredResources;
 use super::work::{PlanWorkflow, Route};
 use super::{project_flag, selection};
-use crate::args::{self, FormaApply, FormaDestroy, TemplateArgs, TemplateFlags};
+use crate::args::{FormaApply, FormaDestroy, TemplateArgs};
 use crate::commands::answer::send_request;
 use crate::commands::deploy::unknown_outcomes;
 
@@ -86,15 +86,10 @@ pub(super) async fn apply(
         ("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade),
     ])?;
     let template = read(file)?;
-    let name = required_name(&arguments.template)?;
+    let name = required_name(arguments.stack.as_deref())?;
     let var_files = &arguments.forma.var_files;
     let properties = arguments.forma.property.as_slice();
-    let parameters = template_values::template_parameters(
-        &template,
-        var_files,
-        properties,
-        &arguments.template.parameters,
-    )?;
+    let parameters = template_values::template_parameters(&template, var_files, properties)?;
     session.check_nothing_left_behind(Planned::Formation(name), arguments.project_id.as_deref()).await?;
     let attempt = async || {
         let existing = formation_name::find(session, name, arguments.project_id.as_deref()).await?;
@@ -103,8 +98,7 @@ pub(super) async fn apply(
             template: template.clone(),
             parameters: parameters.clone(),
             existing,
-            variables: hint::variables(var_files, properties)
-                + &hint::parameters(&arguments.template.parameters),
+            variables: hint::variables(var_files, properties),
             project_id: arguments.project_id.clone(),
             on_failure: arguments.chosen_on_failure(),
         };
@@ -184,7 +178,6 @@ async fn run_apply(
         layout: arguments.watch.status_output_layout,
         confirm: None,
         again,
-        error_if_empty: None,
     };
     work.run_source(session, arguments, request, sources).await
 }
@@ -196,7 +189,7 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         ("--plan-out", arguments.plan_out.is_some()),
         ("--only", !arguments.only.is_empty()),
     ])?;
-    let name = required_name(&arguments.template)?;
+    let name = required_name(arguments.stack.as_deref())?;
     let declared = arguments.forma.file.as_deref().map(DeclaredResources::read).transpose()?;
     let found = formation_name::require(session, name, arguments.project_id.as_deref()).await?;
     let work = PlanWorkflow {
@@ -224,7 +217,6 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         layout: arguments.watch.status_output_layout,
         confirm: None,
         again: None,
-        error_if_empty: None,
     };
     let attempt =
         async || Box::pin(work.run(session, request(FormaCommandKind::Destroy, None), Arc::default())).await;
@@ -480,13 +472,9 @@ pub(super) fn in_file(mut error: CommandError, file: &str) -> CommandError {
 }
 
 /// The formation's name from `--stack`. Fails if it is missing or empty.
-fn required_name(flags: &TemplateFlags) -> Result<&str, CommandError> {
+fn required_name(stack: Option<&str>) -> Result<&str, CommandError> {
     let message = "a template needs the name of its formation. Add `--stack NAME`";
-    flags
-        .name
-        .as_deref()
-        .filter(|name| !name.is_empty())
-        .ok_or_else(|| CommandError::Argument(message.to_owned()))
+    stack.filter(|name| !name.is_empty()).ok_or_else(|| CommandError::Argument(message.to_owned()))
 }
 
 /// Fails for the first forma-only flag that was given. Each pair is a flag and whether it was given.
@@ -495,20 +483,9 @@ fn reject_forma_flags(flags: &[(&str, bool)]) -> Result<(), CommandError> {
     Err(CommandError::Argument(format!("`{flag}` works only with a forma, not with a template")))
 }
 
-/// Rejects template-only flags on a command for a forma, where they would have no effect.
-pub(super) fn reject_template_flags(
-    name: Option<&String>,
-    flags: &args::ParameterArgs,
-) -> Result<(), CommandError> {
-    let values = "Set a forma's properties with `-p NAME=VALUE` or `--var-file FILE`";
-    let (flag, advice) = if name.is_some() {
-        ("--stack", "A forma names its own stacks, and this one has no property `stack` or `name`")
-    } else if !flags.parameter.is_empty() || flags.parameters.is_some() {
-        ("--parameter", values)
-    } else if flags.env_file.is_some() {
-        ("--env-file", values)
-    } else {
-        return Ok(());
-    };
-    Err(CommandError::Argument(format!("`{flag}` works only with a template. {advice}")))
+/// Rejects `--stack` on a command for a forma, where it would have no effect.
+pub(super) fn reject_stack(stack: Option<&str>) -> Result<(), CommandError> {
+    let message = "`--stack` works only with a template. A forma names its own stacks, and this one has no \
+                   property `stack`";
+    stack.map_or(Ok(()), |_| Err(CommandError::Argument(message.to_owned())))
 }

@@ -1,7 +1,7 @@
 //! `validate`: runs the checks on a forma or a template that need no target.
 
 use super::all;
-use super::template::{self, reject_template_flags};
+use super::template;
 use super::template_plan::locate_details;
 use crate::args::{DEFAULT_FORMA, Validate};
 use crate::commands::answer::{print_output, response_body, send_request};
@@ -113,7 +113,6 @@ async fn validate_forma(
     arguments: &Validate,
     file: &Path,
 ) -> Result<Unchecked, CommandError> {
-    reject_template_flags(None, &arguments.parameters)?;
     if !forma::is_json(file) {
         language::reject_other_files(file)?;
     }
@@ -203,12 +202,8 @@ fn query(flag: &'static str, arguments: &Validate) -> Vec<(&'static str, &'stati
 /// Has the server validate a template, and prints the warnings. An invalid template is an error.
 async fn validate_template(session: &Session, arguments: &Validate, file: &Path) -> Result<(), CommandError> {
     let source = template::read(file)?;
-    let parameters = template_values::template_parameters(
-        &source,
-        &arguments.forma.var_files,
-        &arguments.forma.property,
-        &arguments.parameters,
-    )?;
+    let parameters =
+        template_values::template_parameters(&source, &arguments.forma.var_files, &arguments.forma.property)?;
     let body =
         Body::default().with("template", Some(source.text.as_str())).with("parameters", parameters).build();
     let map = template::source_map(&source);

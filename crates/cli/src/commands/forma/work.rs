@@ -142,8 +142,6 @@ pub(super) struct PlanWorkflow<'a> {
     pub(super) confirm: Option<&'a formwork_forma::Description>,
     /// The command to suggest after a failure; `None` suggests repeating the same one.
     pub(super) again: Option<String>,
-    /// The error to end with if the plan has no change; `None` if that is a success.
-    pub(super) error_if_empty: Option<String>,
 }
 
 impl PlanWorkflow<'_> {
@@ -201,7 +199,6 @@ impl PlanWorkflow<'_> {
                 .warnings
                 .retain(|warning| warning.precise_code() != Some(ErrorCode::NeedsApproval.as_str()));
         }
-        self.reject_empty(&planned)?;
         let changed = self.show(&request, &planned, &sources)?;
         // Unless forced, reject a plan for which live objects could not be read. A rollback has its `--force` in its
         // own request body, which `is_forced` does not see.
@@ -331,14 +328,6 @@ impl PlanWorkflow<'_> {
             print(&response, self.output.output_schema)?;
         }
         Ok(if changed || is_waiting { Exit::Changes } else { Exit::Done })
-    }
-
-    /// Fails if the plan has no change, and the command expects one.
-    fn reject_empty(&self, planned: &FormaResult) -> Result<(), CommandError> {
-        match &self.error_if_empty {
-            Some(message) if !planned.changes_required => Err(CommandError::Argument(message.clone())),
-            _ => Ok(()),
-        }
     }
 
     /// Ends the apply of a template that needs no deploy.
@@ -482,7 +471,6 @@ impl PlanWorkflow<'_> {
         let failure = match answer {
             Ok(mut response) => {
                 let planned = self.decode_result(&mut response)?;
-                self.reject_empty(&planned)?;
                 self.show(request, &planned, sources)?;
                 return Ok(StartedRequest::new(request, &planned, response));
             }

@@ -4,7 +4,7 @@
 //! that it may use.
 
 use super::project;
-use crate::args::{self, Assignment, Command, Mcp, ParameterArgs, Static};
+use crate::args::{self, Assignment, Command, Mcp, Static};
 use crate::commands::answer::send_request;
 use crate::commands::language::Language;
 use crate::commands::{
@@ -170,12 +170,7 @@ impl JobContext<'_> {
                 value: Some(value.clone()),
             };
             let flags: Vec<Assignment> = source.variables.iter().map(assignment).collect();
-            let given = template_values::template_parameters(
-                &text,
-                &self.arguments.var_files,
-                &flags,
-                &ParameterArgs::default(),
-            )?;
+            let given = template_values::template_parameters(&text, &self.arguments.var_files, &flags)?;
             let template = template_values::template_value(&text);
             let given = given.unwrap_or_default();
             // Stored targets cost several requests, so they are fetched only if the check fails without them.
@@ -275,7 +270,7 @@ impl JobContext<'_> {
         }
         let path = plans_directory()?.join(format!("{}.plan", job.id));
         let mut flags = vec![flag("plan-out", &path)];
-        flags.extend(job.formation.iter().map(|name| flag("name", name)));
+        flags.extend(job.formation.iter().map(|name| flag("stack", name)));
         if job.patch {
             flags.push(flag("mode", "patch"));
         }

@@ -1,6 +1,6 @@
 //! `plugin list` and `plugin info`: this machine's plugins, as a local server would load them.
 
-use crate::args::{Consumer, Machine, PluginInfo, PluginList};
+use crate::args::{Consumer, PluginInfo, PluginList};
 use crate::context::context;
 use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
@@ -68,9 +68,8 @@ pub(super) fn print_summaries(
     columns: &[&str],
     arguments: &PluginList,
 ) -> Result<Exit, CommandError> {
-    if arguments.json || arguments.output.output_consumer == Consumer::Machine {
-        let format = if arguments.json { Machine::Json } else { arguments.output.output_schema };
-        crate::ui::machine::print(&Json::from(summaries), format)?;
+    if arguments.output.output_consumer == Consumer::Machine {
+        crate::ui::machine::print(&Json::from(summaries), arguments.output.output_schema)?;
         return Ok(Exit::Done);
     }
     json::print_text(&table::of_items(columns, &summaries, "no plugins are installed"))?;

@@ -13,7 +13,7 @@ fn what_was_changed_by_hand_is_shown_until_a_deploy_heals_it() {
          T: { type: tool, properties: { name: ask, type: client } }\n",
     );
     let id = text(&home.deploy("s", "a.yaml", &[]), "id").to_owned();
-    let drift = ["drift", "--formation-id", &id, "--detailed-exitcode"];
+    let drift = ["drift", &id, "--detailed-exitcode"];
     let clean = home.run(&drift).ok();
     assert_eq!(clean.stderr, "Drift   none (of 2 checked)\n");
 

@@ -7,7 +7,9 @@ use crate::golden;
 fn each_family_and_its_main_commands_have_help() {
     let home = Home::new();
     for line in [
+        "-h",
         "--help",
+        "help formae",
         "help formations",
         "help platform",
         "apply -h",
@@ -46,6 +48,7 @@ fn every_shell_completes_every_command() {
         for word in commands.lines().chain(["template-file"]) {
             assert!(script.contains(word), "{shell} does not know {word}");
         }
+        assert!(!script.contains("output-consumer"), "{shell} offers a hidden flag");
     }
 }
 

@@ -124,7 +124,7 @@ fn what_a_failed_deploy_made_is_kept_where_that_is_asked_for() {
     let update = ["update-formation", id, "--template-file", "b.yaml"];
     home.run(&update).exits(1);
     assert_eq!(home.objects().len(), 2);
-    home.run(&[&update[..], &["--on-failure", "keep"]].concat()).exits(1);
+    home.run(&[&update[..], &["--on-failure", "continue"]].concat()).exits(1);
     assert_eq!(home.objects().len(), 3);
     assert_eq!(home.redeploy(id, "a.yaml", &[])["status"], "active");
     assert_eq!(home.objects().len(), 4);
@@ -140,11 +140,11 @@ fn what_a_failure_means_is_part_of_the_plan_that_is_approved() {
         text(&plan, "plan_hash").to_owned()
     };
     assert_eq!(planned(&[]), planned(&["--on-failure", "rollback"]));
-    let hash = planned(&["--on-failure", "keep"]);
+    let hash = planned(&["--on-failure", "continue"]);
     let create = ["create-formation", "--name", "s", "--template-file", "a.yaml", "--plan-hash", &hash];
     let refused = home.run(&create).exits(3);
     assert!(refused.stderr.contains("PLAN_OUTDATED"), "{}", refused.stderr);
-    home.run(&[&create[..], &["--on-failure", "keep"]].concat()).ok();
+    home.run(&[&create[..], &["--on-failure", "continue"]].concat()).ok();
     home.run(&[&create[..], &["--on-failure", "stop"]].concat()).exits(2);
 }
 

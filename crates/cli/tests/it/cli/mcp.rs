@@ -72,7 +72,7 @@ fn an_assistant_applies_with_consent_and_submits_where_a_review_is_required() {
     let audit = home.json(&["list-audit-entries"]);
     assert_eq!(audit["data"][0]["detail"]["mcp_client"], "editor", "{audit}");
 
-    home.run(&["review", "require", "site"]).ok();
+    home.run(&["review", "require", "--stack", "site"]).ok();
     let submitted = client.apply(&json!({ "destroy": true }), &Value::Null);
     assert_eq!(submitted["review_status"], "pending", "{submitted}");
     assert!(home.path().join("site/files/hello.txt").exists());

@@ -105,10 +105,10 @@ fn a_later_backup_names_each_restriction_that_is_lost() {
     run("admin backup early");
     original.write("main.pkl", forma.replace("\"kept\"", "\"kept\"; formwork { protect = true }"));
     run("apply --yes");
-    run("review require trial --approvers 2 --covers objects");
+    run("review require --stack trial --approvers 2 --covers objects");
     run("admin backup lenient");
     // This stores the requirement as release 0.4.0 did.
-    run("review require trial --forbid-own-updates");
+    run("review require --stack trial --forbid-own-updates");
     original
         .write("freeze.pkl", "amends \"@formae/rule.pkl\"\ndescription = \"No.\"\ncheck = (_) -> \"no\"\n");
     run("rules add freeze.pkl");

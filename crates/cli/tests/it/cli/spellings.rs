@@ -29,7 +29,7 @@ pub(super) fn both() -> Home {
         home.path().display()
     );
     home.write("pages.yaml", template);
-    run(&home, "apply --yes --on-failure keep").ok();
+    run(&home, "apply --yes --on-failure continue").ok();
     run(&home, "apply pages.yaml --stack pages --yes").ok();
     home
 }
@@ -92,39 +92,41 @@ fn stack_never_selects_another_stack_than_the_one_it_names() {
     for line in ["destroy --stack site -p a=b --yes", "cancel --stack pages --query stack:site"] {
         assert!(run(&home, line).exits(2).stderr.contains("`--stack`"), "{line}");
     }
-    let properties = "class P {\n  stack: String = \"lamp\"\n  dryRun: Boolean = false\n}\nproperties: P\n";
-    home.write("main.pkl", format!("{FORMA}{properties}"));
-    assert!(run(&home, "destroy --stack pages --yes").exits(2).stderr.contains("--formwork-stack pages"));
-    home.write("main.pkl", format!("{}{properties}", FORMA.replace(r#""site""#, "properties.stack")));
-    assert!(run(&home, "destroy --stack pages --yes").exits(2).stderr.contains("--formwork-stack pages"));
-    home.write("main.pkl", format!("{FORMA}{properties}"));
-    assert!(run(&home, "destroy --dry-run").exits(2).stderr.contains("pass `--formwork-dry-run`"));
+}
+
+#[test]
+fn a_flag_that_limits_a_destroy_never_sets_a_variable() {
+    let home = both();
+    let variables =
+        "class P { stack: String = \"lamp\"; dryRun: Boolean = false; only: String = \"\" }\nproperties: P\n";
+    home.write("main.pkl", format!("{FORMA}{variables}"));
+    for (flags, remedies) in [
+        ("--stack pages", ["-p stack=VALUE", "--formwork-stack"]),
+        ("--dry-run", ["-p dryRun=VALUE", "--formwork-dry-run"]),
+        ("--only a", ["-p only=VALUE", "--formwork-only"]),
+    ] {
+        let stderr = run(&home, &format!("destroy {flags} --yes")).exits(2).stderr;
+        assert!(remedies.iter().all(|remedy| stderr.contains(remedy)), "{stderr}");
+    }
     assert!(run(&home, "destroy --help").ok().stdout.contains("--formwork-dry-run"));
     run(&home, "destroy --formwork-stack pages --yes").ok();
     assert_eq!(["a.txt", "b.txt"].map(|name| home.path().join(name).exists()), [true, false]);
 }
 
 #[test]
-fn destroying_a_stack_fails_if_the_default_forma_takes_the_flag_and_deletes_nothing() {
+fn a_flag_is_no_clash_where_only_one_meaning_is_possible() {
     let home = both();
     let other =
         FORMA.replace(r#""site""#, "properties.stack").replace(r#""a""#, r#""c""#).replace("a.txt", "c.txt");
-    home.write("main.pkl", format!("{other}class P {{\n  stack: String = \"lamp\"\n}}\nproperties: P\n"));
-    for line in ["destroy --stack site --yes", "destroy --stack site --dry-run", "destroy --stack site"] {
-        assert!(run(&home, line).exits(2).stderr.contains("--formwork-stack site"), "{line}");
-    }
-    // With the file, the flag can only be the property.
-    run(&home, "destroy main.pkl --stack site --yes").ok();
-    assert!(home.path().join("a.txt").exists());
-
-    // The forma's own stack is destroyed, and destroying it again is no error.
+    home.write("main.pkl", format!("{other}class P {{ stack: String }}\nproperties: P\n"));
     run(&home, "apply --stack lamp --yes").ok();
-    run(&home, "destroy --stack lamp --yes").ok();
-    run(&home, "destroy --stack lamp --yes").ok();
-    assert!(!home.path().join("c.txt").exists());
+    run(&home, "destroy main.pkl --stack lamp --yes").ok();
+    assert_eq!(["a.txt", "c.txt"].map(|name| home.path().join(name).exists()), [true, false]);
 
-    run(&home, "destroy --formwork-stack site --yes").ok();
-    assert!(!home.path().join("a.txt").exists());
+    // `destroy --stack` uses no forma, so no variable is meant.
+    home.write("main.pkl", format!("{FORMA}class P {{ dryRun: Boolean = false }}\nproperties: P\n"));
+    run(&home, "destroy --stack site --dry-run --yes").ok();
+    assert!(home.path().join("a.txt").exists());
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn site() -> Home {
 
 fn deployed() -> Home {
     let home = site();
-    run(&home, "apply site.yaml --name site -p Title=one --yes").ok();
+    run(&home, "apply site.yaml --stack site -p Title=one --yes").ok();
     home
 }
 
@@ -76,49 +76,48 @@ fn answering_to(home: &Home, line: &str, answer: &str, meanwhile: impl FnOnce(&s
 #[test]
 fn a_template_is_planned_created_updated_and_destroyed_by_name() {
     let home = site();
-    let planned = run(&home, "plan site.yaml --name site -p Title=one --detailed-exitcode").exits(10);
+    let planned = run(&home, "plan site.yaml --stack site -p Title=one --detailed-exitcode").exits(10);
     golden!("plan of a new template", planned.shown());
     assert!(!home.data().exists(), "planning stores nothing");
-    let unasked = run(&home, "apply site.yaml --name site -p Title=one").exits(2);
+    let unasked = run(&home, "apply site.yaml --stack site -p Title=one").exits(2);
     let (plan, summary) = planned.stdout.split_once("\nSummary").expect("a plan ends with its summary");
     assert!(unasked.stderr.starts_with(plan), "the same plan: {}", unasked.stderr);
     assert!(unasked.stderr.contains(summary), "the same summary: {}", unasked.stderr);
     assert!(unasked.stderr.contains("--yes") && memories(&home).is_empty());
 
-    run(&home, "apply site.yaml --name site -p Title=one --yes").ok();
-    run(&home, "plan site.yaml --name site -p Title=one --detailed-exitcode").ok();
-    golden!("plan of a changed template", run(&home, "plan site.yaml --name site -p Title=two").shown());
-    let applied =
-        run(&home, "apply site.yaml --name site --parameter Title=two --yes --output-consumer machine");
+    run(&home, "apply site.yaml --stack site -p Title=one --yes").ok();
+    run(&home, "plan site.yaml --stack site -p Title=one --detailed-exitcode").ok();
+    golden!("plan of a changed template", run(&home, "plan site.yaml --stack site -p Title=two").shown());
+    let applied = run(&home, "apply site.yaml --stack site -p Title=two --yes --output-consumer machine");
     assert_eq!(applied.ok().json()["status"], "succeeded");
     assert_eq!(memories(&home), ["two"]);
 
-    let state = run(&home, "state show Notes --name site --output-consumer machine").ok().json();
+    let state = run(&home, "state show Notes --stack site --output-consumer machine").ok().json();
     assert_eq!(state["properties"]["name"], "two");
-    assert!(run(&home, "state list --name site").ok().stdout.contains(text(&state, "id")));
-    assert_eq!(run(&home, "output notes --name site").ok().stdout.trim(), text(&state, "id"));
+    assert!(run(&home, "state list --stack site").ok().stdout.contains(text(&state, "id")));
+    assert_eq!(run(&home, "output notes --stack site").ok().stdout.trim(), text(&state, "id"));
     let history = |name: &str| run(&home, &format!("history {name} --output-consumer machine")).ok().json();
     assert_eq!(history("site")["Commands"].as_array().map(Vec::len), Some(2));
     assert_eq!(history("other")["Commands"], json!([]));
 
-    golden!("plan of destroying a formation", run(&home, "destroy --name site --simulate").shown());
-    run(&home, "destroy site.yaml --name site").exits(2);
+    golden!("plan of destroying a formation", run(&home, "destroy --stack site --simulate").shown());
+    run(&home, "destroy site.yaml --stack site").exits(2);
     home.write("kept.yaml", SITE.replace("type: memory", "type: memory\n    deletion_policy: protect"));
     for flag in ["--simulate", "--yes"] {
-        let refused = run(&home, &format!("destroy kept.yaml --name site {flag}")).exits(1);
+        let refused = run(&home, &format!("destroy kept.yaml --stack site {flag}")).exits(1);
         assert!(refused.stderr.contains("would delete `Notes`"), "{}", refused.stderr);
     }
-    run(&home, "destroy --name site --yes").ok();
+    run(&home, "destroy --stack site --yes").ok();
     assert!(memories(&home).is_empty());
-    run(&home, "destroy --name site --yes").exits(1);
-    run(&home, "apply site.yaml --name site -p Title=again --yes").ok();
+    run(&home, "destroy --stack site --yes").exits(1);
+    run(&home, "apply site.yaml --stack site -p Title=again --yes").ok();
 }
 
 #[test]
 fn the_question_follows_the_counts_and_the_deletes_and_an_apply_ends_with_its_outputs() {
     let home = deployed();
     home.write("other.yaml", SITE.replace("Notes", "Diary"));
-    let apply = "apply other.yaml --name site -p Title=two --color never";
+    let apply = "apply other.yaml --stack site -p Title=two --color never";
     let ends_with_summary = |shown: &str| {
         let last: Vec<&str> = shown.lines().skip_while(|line| !line.starts_with("Summary")).collect();
         let counts = "Summary for stack site   1 to create · 1 to delete · 1 output to change";
@@ -127,7 +126,7 @@ fn the_question_follows_the_counts_and_the_deletes_and_an_apply_ends_with_its_ou
     assert_eq!(answering_to(&home, apply, "n", ends_with_summary), Some(1));
 
     let applied = run(&home, &format!("{apply} --yes")).ok();
-    let id = run(&home, "output notes --name site").ok().stdout;
+    let id = run(&home, "output notes --stack site").ok().stdout;
     let outputs = format!("\nOutputs of stack site\n  notes  \"{}\"\n", id.trim());
     assert!(applied.stderr.ends_with(&outputs), "{}", applied.stderr);
     let again = run(&home, &format!("{apply} --yes")).ok().stderr;
@@ -186,12 +185,12 @@ forma {{
 fn only_the_plan_that_was_approved_is_applied() {
     let home = deployed();
     let _agent = home.agent();
-    let apply = "apply site.yaml --name site -p Title=two";
+    let apply = "apply site.yaml --stack site -p Title=two";
     let change =
-        |title: &str| drop(run(&home, &format!("apply site.yaml --name site -p Title={title} -y")).ok());
+        |title: &str| drop(run(&home, &format!("apply site.yaml --stack site -p Title={title} -y")).ok());
     assert_eq!(answering(&home, apply, "n", || ()), Some(1));
     assert_eq!(answering(&home, apply, "y", || change("three")), Some(3));
-    assert_eq!(answering(&home, "destroy --name site", "y", || change("four")), Some(3));
+    assert_eq!(answering(&home, "destroy --stack site", "y", || change("four")), Some(3));
     assert_eq!(memories(&home), ["four"]);
     assert_eq!(answering(&home, apply, "y", || ()), Some(0));
     assert_eq!(memories(&home), ["two"]);
@@ -201,9 +200,9 @@ fn only_the_plan_that_was_approved_is_applied() {
 fn a_change_of_outputs_alone_needs_approval() {
     let home = deployed();
     home.write("site.yaml", SITE.replace("  notes:", "  id:"));
-    let planned = run(&home, "plan site.yaml --name site -p Title=one --detailed-exitcode").exits(10).stdout;
+    let planned = run(&home, "plan site.yaml --stack site -p Title=one --detailed-exitcode").exits(10).stdout;
     assert!(planned.contains("+ output id") && planned.contains("- output notes"), "{planned}");
-    run(&home, "apply site.yaml --name site -p Title=one").exits(2);
+    run(&home, "apply site.yaml --stack site -p Title=one").exits(2);
     run(&home, "output notes").ok();
 }
 
@@ -212,30 +211,28 @@ fn drift_is_overwritten_only_with_force() {
     let home = deployed();
     let id = run(&home, "output notes").ok().stdout;
     home.json(&["update-memory", id.trim(), "--name", "edited"]);
-    for line in
-        ["drift site", "drift --name site", "drift --formation-id site", "drift site --file site.yaml"]
-    {
+    for line in ["drift site", "drift --stack site", "drift site --file site.yaml"] {
         run(&home, &format!("{line} --detailed-exitcode")).exits(10);
     }
-    run(&home, "plan site.yaml --name site -p Title=one --out drifted.plan").exits(3);
-    golden!("apply over drift", run(&home, "apply site.yaml --name site -p Title=one --yes").shown());
+    run(&home, "plan site.yaml --stack site -p Title=one --out drifted.plan").exits(3);
+    golden!("apply over drift", run(&home, "apply site.yaml --stack site -p Title=one --yes").shown());
     assert_eq!(memories(&home), ["edited"]);
-    run(&home, "apply site.yaml --name site -p Title=one --yes --force").ok();
+    run(&home, "apply site.yaml --stack site -p Title=one --yes --force").ok();
     assert_eq!(memories(&home), ["one"]);
     home.json(&["update-memory", id.trim(), "--name", "edited"]);
-    run(&home, "apply site.yaml --name site -p Title=one --yes --force=Nothing").exits(2);
-    run(&home, "apply site.yaml --name site -p Title=one --yes --force=Notes").ok();
+    run(&home, "apply site.yaml --stack site -p Title=one --yes --force=Nothing").exits(2);
+    run(&home, "apply site.yaml --stack site -p Title=one --yes --force=Notes").ok();
     assert_eq!(memories(&home), ["one"]);
 }
 
 #[test]
 fn a_saved_plan_is_applied_without_its_template_and_only_once() {
     let home = site();
-    let planned = run(&home, "plan site.yaml --name site -p Title=one --out first.plan").ok().stdout;
+    let planned = run(&home, "plan site.yaml --stack site -p Title=one --out first.plan").ok().stdout;
     assert_eq!(run(&home, "plan --plan first.plan").ok().stdout, planned);
     run(&home, "apply --plan first.plan --yes").ok();
     assert!(run(&home, "plan --plan first.plan").exits(1).stderr.contains("NAME_CONFLICT"));
-    run(&home, "plan site.yaml --name site -p Title=two --plan-out second.plan").ok();
+    run(&home, "plan site.yaml --stack site -p Title=two --plan-out second.plan").ok();
     fs::remove_file(home.path().join("site.yaml")).expect("removed");
     run(&home, "apply --plan second.plan").exits(2);
     run(&home, "apply --plan second.plan --yes").ok();
@@ -249,7 +246,7 @@ fn a_name_works_wherever_an_id_does_but_only_in_its_project() {
     let home = deployed();
     let project = home.json(&["create-project", "--name", "other"]);
     let elsewhere = format!("--project-id {}", text(&project, "id"));
-    run(&home, &format!("apply site.yaml --name far -p Title=far --yes {elsewhere}")).ok();
+    run(&home, &format!("apply site.yaml --stack far -p Title=far --yes {elsewhere}")).ok();
     run(&home, "get-formation far").exits(1);
     assert_eq!(run(&home, &format!("get-formation far {elsewhere}")).ok().json()["name"], "far");
     for line in [
@@ -275,7 +272,7 @@ fn a_json_template_takes_its_parameters_from_a_file() {
     home.write("site.json", template.to_string());
     home.write("prod.tfvars", "title = \"prod\"\ntitel = \"canary\"\n");
     assert_eq!(run(&home, "validate site.json").ok().stdout, "site.json is valid.\n");
-    let applied = run(&home, "apply site.json --name site --var-file prod.tfvars --yes").ok().stderr;
+    let applied = run(&home, "apply site.json --stack site --var-file prod.tfvars --yes").ok().stderr;
     assert!(
         applied.contains("`titel` in `prod.tfvars` is ignored") && !applied.contains("canary"),
         "{applied}"
@@ -287,7 +284,7 @@ fn a_json_template_takes_its_parameters_from_a_file() {
 fn what_users_wrote_stays_text_in_a_comment() {
     let home = site();
     home.write("values.yaml", "Title: \"x\\n```\\n<img src=x> @everyone\\n~~~\\n````\\n# [a](b)\"\n");
-    let line = "plan site.yaml --name <b>@all` --var-file values.yaml -p @unknown`=1 --format markdown --color always";
+    let line = "plan site.yaml --stack <b>@all` --var-file values.yaml -p @unknown`=1 --format markdown --color always";
     // The plan foresees that the platform refuses such a name.
     golden!("plan as markdown", run(&home, line).exits(1).stdout);
 }
@@ -300,12 +297,12 @@ fn mistakes_say_what_to_type() {
     let shown = [
         "plan",
         "plan site.yaml",
-        "plan site.yaml --name site",
-        "plan site.yaml --name site --mode patch",
-        "plan site.yaml --name site --var-file values.txt",
-        "plan site.yaml --name site --var-file list.yaml",
+        "plan site.yaml --stack site",
+        "plan site.yaml --stack site --mode patch",
+        "plan site.yaml --stack site --var-file values.txt",
+        "plan site.yaml --stack site --var-file list.yaml",
         "validate typo.yaml",
-        "destroy --name site",
+        "destroy --stack site",
     ]
     .map(|line| format!("$ formwork {line}\n{}", run(&home, line).shown()));
     golden!("mistakes with the everyday commands", shown.join("\n"));

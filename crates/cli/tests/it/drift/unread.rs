@@ -80,14 +80,14 @@ fn a_template_changes_an_unread_object_only_by_force() {
         world.home.write("site.json", json!({ "resources": resources }).to_string());
     };
     declare("old");
-    run("apply site.json --name site --yes").ok();
+    run("apply site.json --stack site --yes").ok();
     reject_reads(&world, "a");
     run("drift site").exits(1);
-    run("apply site.json --name site --yes --force").exits(1);
+    run("apply site.json --stack site --yes --force").exits(1);
     declare("new");
-    run("plan site.json --name site").exits(1);
-    run("apply site.json --name site --yes").exits(1);
+    run("plan site.json --stack site").exits(1);
+    run("apply site.json --stack site --yes").exits(1);
     assert_eq!(world.value("a", "one", "value"), "old");
-    run("apply site.json --name site --yes --force").ok();
+    run("apply site.json --stack site --yes --force").ok();
     assert_eq!(world.value("a", "one", "value"), "new");
 }

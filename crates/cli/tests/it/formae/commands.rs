@@ -247,7 +247,11 @@ fn what_was_canceled_is_over_and_holds_nobody_up() {
     let running = commands(&home, "status:InProgress");
     assert_eq!(running, [of("apply", "InProgress", "site")]);
     let other = home.run(&["apply", "main.pkl", "--mode", "reconcile", "--yes", "-p", "size=2"]).exits(4);
-    assert!(other.stderr.contains("command status") && other.stderr.contains("--watch"), "{}", other.stderr);
+    assert!(
+        other.stderr.contains("formwork history") && other.stderr.contains("--watch"),
+        "{}",
+        other.stderr
+    );
 
     let canceled = home.json(&["cancel", "--output-consumer", "machine"]);
     let id = canceled["CommandIds"][0].as_str().expect("an id").to_owned();

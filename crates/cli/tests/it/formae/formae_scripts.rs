@@ -55,12 +55,12 @@ fn a_forma_keeps_the_flags_of_its_properties() {
     let named = bucket("one", "")
         .replace("name = \"one\"", r#"name = "\(properties.watch)-\(properties.mode)-\(properties.demo)""#);
     home.write("main.pkl", forma(&named).replace("size: Int = 1", properties));
-    let evaluated = run(&home, "eval --mode fast --demo main.pkl --output-consumer machine").ok().json();
+    let evaluated = run(&home, "eval -p mode=fast --demo main.pkl --output-consumer machine").ok().json();
     assert_eq!(evaluated["Resources"][0]["Properties"]["name"], "no-fast-true");
-    apply(&home, &["--watch", "dog", "--formwork-watch"]).ok();
+    apply(&home, &["-p", "watch=dog", "--formwork-watch"]).ok();
     assert_eq!(names(&cloud), ["dog-slow-false"]);
     let help = run(&home, "apply main.pkl --help").ok().stdout;
-    assert!(help.contains("--watch <STRING>") && help.contains("--formwork-watch"), "{help}");
+    assert!(help.contains("--demo <BOOLEAN>") && !help.contains("--watch"), "{help}");
 }
 
 #[test]

@@ -67,16 +67,12 @@ fn a_var_file_has_any_of_five_formats_and_flags_win_over_it() {
 }
 
 #[test]
-fn a_property_called_name_wins_but_never_turns_a_formation_into_the_forma() {
+fn a_property_called_name_is_a_flag_like_any_other() {
     let (home, cloud) = project();
     let named = bucket("one", "").replace("name = \"one\"", "name = properties.name");
     home.write("main.pkl", forma(&named).replace("size: Int = 1", "name: String = \"one\""));
-    home.write("a.yaml", "resources:\n  M: { type: memory, properties: { name: m } }\n");
     run(&home, "apply --name site --yes").ok();
-    run(&home, "apply --name site a.yaml --yes").ok();
-    run(&home, "destroy --name site --yes").ok();
-    assert!(home.objects().is_empty());
     assert_eq!(names(&cloud), ["site"]);
-    run(&home, "destroy main.pkl --name site --yes").ok();
+    run(&home, "destroy --name site --yes").ok();
     assert!(names(&cloud).is_empty());
 }

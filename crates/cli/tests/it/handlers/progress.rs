@@ -28,7 +28,7 @@ impl SlowPlan {
         let (mut screen, program) = terminal();
         let size = Winsize { ws_row: 24, ws_col: COLUMNS, ws_xpixel: 0, ws_ypixel: 0 };
         tcsetwinsize(&program, size).expect("sized");
-        let mut command = world.home.command(&["plan", "template.json", "--name", "s", "--timings"]);
+        let mut command = world.home.command(&["plan", "template.json", "--stack", "s", "--timings"]);
         command.envs([("TERM", "xterm"), ("NO_COLOR", "1")]);
         let child = command.stdout(program.try_clone().expect("a copy")).stderr(program).spawn();
         // A read ends only when every copy of the program's end is closed.

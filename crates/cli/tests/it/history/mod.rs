@@ -132,11 +132,26 @@ fn the_history_has_people_commits_variables_and_values() {
 }
 
 #[test]
-fn properties_win_over_the_flags_for_messages_and_reviews() {
+fn watching_an_operation_exits_with_its_result() {
+    let home = project();
+    declare(&home, "", &file("a", "one"));
+    let applied = apply(&home, "");
+    assert_eq!(machine(&home, &format!("history {applied} --watch"))["Commands"][0]["State"], "Success");
+    fs::write(home.path().join("out/b"), "in the way").expect("written");
+    declare(&home, "", &(file("a", "one") + &file("b", "two")));
+    run(&home, "apply --yes").exits(1);
+    let show = format!("history {}", ids(&home, "")[0]);
+    run(&home, &show).ok();
+    run(&home, &format!("{show} --watch")).exits(1);
+    fails(&home, "history site --watch", 2, "follows one operation");
+}
+
+#[test]
+fn properties_named_like_the_flags_for_messages_and_reviews_are_set_with_p() {
     let home = project();
     let top = "class Settings { message: String; submit: String }; properties: Settings";
     declare(&home, top, &file("a", "\\(properties.message) \\(properties.submit)"));
-    apply(&home, "--message one --submit two --formwork-message Own");
+    apply(&home, "-p message=one -p submit=two --formwork-message Own");
     assert_eq!(content(&home, "a").as_deref(), Some("one two"));
     assert_eq!(machine(&home, "history")["Commands"][0]["Provenance"]["message"], "Own");
 }
@@ -176,7 +191,7 @@ fn a_rollback_has_the_guards_of_an_apply_and_guesses_nothing() {
     declare(&home, "", &(renamed + &adopted + &secret("second")));
     apply(&home, "");
 
-    let rollback = format!("rollback site --to {first} --yes");
+    let rollback = format!("rollback --stack site --to {first} --yes");
     for reason in ["was adopted since", "removed from the state since"] {
         fails(&home, &rollback, 1, reason);
     }
@@ -188,7 +203,7 @@ fn a_rollback_has_the_guards_of_an_apply_and_guesses_nothing() {
     let contents = ["a", "k", "old", "kept"].map(|name| content(&home, name).expect(name));
     assert_eq!(contents, ["one", "second", "older than the stack", "x"]);
     assert_eq!(blamed(&home, "site/a", "content")["before"], "by hand");
-    fails(&home, &format!("rollback other --to {first} --yes"), 1, "has no operation");
+    fails(&home, &format!("rollback --stack other --to {first} --yes"), 1, "has no operation");
 }
 
 #[test]
@@ -197,7 +212,7 @@ fn a_destroy_is_rolled_back_and_pruning_leaves_no_wrong_answer() {
     declare(&home, "", &file("a", "one"));
     let first = apply(&home, "");
     run(&home, "destroy --yes").ok();
-    run(&home, &format!("rollback site --to {first} --yes")).ok();
+    run(&home, &format!("rollback --stack site --to {first} --yes")).ok();
     run(&home, "plan --detailed-exitcode").ok();
     declare(&home, "", &file("a", "two"));
     apply(&home, "");
@@ -213,7 +228,7 @@ fn a_destroy_is_rolled_back_and_pruning_leaves_no_wrong_answer() {
             .map(|property| property["operation_id"].clone()),
         [json!(null), json!(last)]
     );
-    fails(&home, &format!("rollback site --to {first} --yes"), 1, "were pruned");
+    fails(&home, &format!("rollback --stack site --to {first} --yes"), 1, "were pruned");
 }
 
 #[test]
@@ -250,7 +265,7 @@ fn a_rollback_neither_confuses_a_reused_label_nor_lifts_protection() {
     declare(&home, "", &(previous + &reused + &protected));
     apply(&home, "");
 
-    let rollback = format!("rollback site --to {first} --yes");
+    let rollback = format!("rollback --stack site --to {first} --yes");
     fails(&home, &rollback, 1, "its earlier label `a` now belongs to another resource");
     run(&home, &format!("{rollback} --exclude previous")).ok();
     let contents = ["a", "b", "new"].map(|name| content(&home, name));
@@ -272,7 +287,7 @@ fn a_rollback_keeps_or_overwrites_the_drift_of_single_resources() {
     home.write("out/kept", "by hand");
     home.write("out/lost", "by hand");
 
-    let rollback = format!("rollback site --to {first} --yes --exclude kept");
+    let rollback = format!("rollback --stack site --to {first} --yes --exclude kept");
     fails(&home, &rollback, 3, "`--exclude lost` keeps the change, `--force=lost` overwrites it");
     run(&home, &format!("{rollback} --force=lost")).ok();
     assert_eq!(["a", "kept", "lost"].map(|name| content(&home, name).expect(name)), ["one", "by hand", "x"]);

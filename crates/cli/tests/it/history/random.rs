@@ -77,7 +77,7 @@ fn blame_names_the_right_operations_and_a_rollback_gives_their_objects() {
     let rollbacks = if given.is_some() { past.len() } else { 4 };
     for _ in 0..rollbacks {
         let (id, files) = past.swap_remove(dice.random_range(0..past.len()));
-        run(&home, &format!("rollback site --to {id} --yes")).ok();
+        run(&home, &format!("rollback --stack site --to {id} --yes")).ok();
         assert_eq!(objects(&home), files, "after the rollback to {id}");
     }
 }

@@ -37,7 +37,7 @@ impl Team {
         let ids = format!("[{}]", policy["id"]);
         let key = ["create-api-key", "--name", "ci", "--project-id", &project, "--policy-ids", &ids];
         let plan_key = text(&home.run_with(&key, &[("FORMWORK_TOKEN", &ada)]).ok().json(), "key").to_owned();
-        run(&home, "review require site").ok();
+        run(&home, "review require --stack site").ok();
         Self { home, _agent: agent, project, ada, bob, plan_key }
     }
 
@@ -105,11 +105,11 @@ forma {{
     };
     apply_stack("prod", "Directory", "www").ok();
     apply_stack("blog", "File", "www/blog").ok();
-    golden("require_objects", &run(&home, "review require prod --covers objects").ok());
+    golden("require_objects", &run(&home, "review require --stack prod --covers objects").ok());
     apply_stack("dev", "File", "www-dev").ok();
     let refused = apply_stack("dev", "File", "www/dev").exits(5).stderr;
     assert!(refused.contains("`it` is inside one of its objects"), "{refused}");
-    golden("require_place", &run(&home, "review require prod --covers place").ok());
+    golden("require_place", &run(&home, "review require --stack prod --covers place").ok());
     apply_stack("dev", "File", "other").exits(5);
 }
 
@@ -223,22 +223,22 @@ fn every_way_to_change_a_stack_needs_a_review() {
 
     // A refusal says to add `--submit`, so that works beside `--yes`.
     team.pass("state mv site/a c --yes --submit");
-    team.refuses(ada, &format!("rollback site --to {first} --yes"), 5, "Approval is required");
-    team.pass(&format!("rollback site --to {first} --submit"));
+    team.refuses(ada, &format!("rollback --stack site --to {first} --yes"), 5, "Approval is required");
+    team.pass(&format!("rollback --stack site --to {first} --submit"));
     team.pass("apply renamed.pkl --yes --submit");
     team.refuses(ada, "destroy --query stack:web --yes", 5, "`web`");
     team.pass("destroy renamed.pkl --yes --submit");
     assert_eq!(content(home, "a"), None);
 
     emergency_is_marked(team);
-    assert!(run(home, "review require site --allow-self").exits(5).stderr.contains("review lift"));
+    assert!(run(home, "review require --stack site --allow-self").exits(5).stderr.contains("review lift"));
     team.refuses(bob, "apply --yes", 5, "Approval is required");
-    team.pass("review lift site");
+    team.pass("review lift --stack site");
     team.refuses(bob, "apply --yes", 5, "Approval is required to change `web`");
-    team.pass("review lift web");
+    team.pass("review lift --stack web");
     team.by(bob, "apply --yes").ok();
 
-    let stderr = run(home, "review require site --approvers 2 --allow-self").ok().stderr;
+    let stderr = run(home, "review require --stack site --approvers 2 --allow-self").ok().stderr;
     assert!(!stderr.contains("Fewer than"), "{stderr}");
     home.write("shop.pkl", original.replace("label = \"site\"", "label = \"shop\"; alias = \"site\""));
     let rename = team.submit(ada, "plan shop.pkl --submit");
@@ -246,7 +246,9 @@ fn every_way_to_change_a_stack_needs_a_review() {
     team.refuses(ada, &format!("review apply {rename}"), 5, "it has 1 of 2 approvals");
     team.by(bob, &format!("review approve {rename}")).ok();
     team.by(bob, &format!("review apply {rename}")).ok();
-    assert!(run(home, "review require shop").ok().stdout.contains("2 people other than the submitter"));
+    assert!(
+        run(home, "review require --stack shop").ok().stdout.contains("2 people other than the submitter")
+    );
     roots_are_guarded(team);
 }
 
@@ -271,7 +273,7 @@ fn roots_are_guarded(team: &Team) {
         format!("new fs.File {{ label = \"f\"; path = \"{path}\"; content = \"x\"; {more} }}\n")
     };
     team.by(ada, &write("prod", &["prod"], &page("www/index", ""))).ok();
-    run(home, "review require prod").ok();
+    run(home, "review require --stack prod").ok();
 
     for (root, path) in [("", "prod/new"), ("link", "new")] {
         team.refuses(
@@ -297,9 +299,9 @@ fn roots_are_guarded(team: &Team) {
     let side = std::fs::read_to_string(home.path().join("side.pkl")).expect("read");
     home.write("twin.pkl", side.replace("\"side\"", "\"twin\"").replace("\"production\"", "\"twin\""));
     team.by(ada, "apply twin.pkl --yes").ok();
-    let stderr = run(home, "review require side").ok().stderr;
+    let stderr = run(home, "review require --stack side").ok().stderr;
     assert!(stderr.contains("warning: The target `side0` is shared with `twin`"), "{stderr}");
-    let stderr = run(home, "review require side --approvers 3").ok().stderr;
+    let stderr = run(home, "review require --stack side --approvers 3").ok().stderr;
     assert!(stderr.contains("Fewer than 3 users") && stderr.contains("is shared with"), "{stderr}");
 }
 
@@ -330,28 +332,28 @@ fn a_formation_can_require_approval() {
         );
     };
     template("one");
-    team.pass("plan bot.yaml --name bot --submit");
-    run(home, "review require bot").ok();
-    let stderr = team.by(ada, "apply bot.yaml --name bot --yes").ok().stderr;
+    team.pass("plan bot.yaml --stack bot --submit");
+    run(home, "review require --stack bot").ok();
+    let stderr = team.by(ada, "apply bot.yaml --stack bot --yes").ok().stderr;
     assert!(stderr.contains("nothing was deployed") && !stderr.contains("--submit"), "{stderr}");
     template("two");
-    team.refuses(ada, "apply bot.yaml --name bot --yes", 5, "Approval is required");
-    team.refuses(ada, "destroy --name bot --yes", 5, "Approval is required");
-    team.by(ada, "plan bot.yaml --name bot --plan-out bot.plan").ok();
+    team.refuses(ada, "apply bot.yaml --stack bot --yes", 5, "Approval is required");
+    team.refuses(ada, "destroy --stack bot --yes", 5, "Approval is required");
+    team.by(ada, "plan bot.yaml --stack bot --plan-out bot.plan").ok();
     team.refuses(ada, "apply --plan bot.plan --dry-run --emergency outage", 5, "stacks:EmergencyApply");
     let id = text(&home.json(&["list-memories"])["data"][0], "id").to_owned();
     assert!(run(home, &format!("delete-memory {id}")).exits(5).stderr.contains("Approval is required"));
-    team.pass("plan bot.yaml --name bot --submit");
+    team.pass("plan bot.yaml --stack bot --submit");
     let name = super::blamed(home, "bot/Notes", "name");
     assert_eq!(
         serde_json::json!([name["before"], name["value"], name["file"], name["line"]]),
         serde_json::json!(["one", "two", "bot.yaml", 5])
     );
-    team.pass("destroy --name bot --submit");
+    team.pass("destroy --stack bot --submit");
     assert_eq!(home.json(&["list-memories"])["total"], 0);
 
     // The requirement outlives the formation, so its creation needs an approval or an emergency.
-    team.by(ada, "plan bot.yaml --name bot --plan-out new.plan").ok();
+    team.by(ada, "plan bot.yaml --stack bot --plan-out new.plan").ok();
     team.refuses(ada, "apply --plan new.plan --dry-run --emergency outage", 5, "stacks:EmergencyApply");
 }
 
@@ -368,7 +370,7 @@ fn routes_do_not_reconfigure_a_formation_that_requires_approval() {
         },
     });
     home.write("bot.json", template.to_string());
-    team.pass(&format!("plan bot.json --name bot --parameter token={PASSWORD} --submit"));
+    team.pass(&format!("plan bot.json --stack bot -p token={PASSWORD} --submit"));
     // The parameter is not marked, but it reaches a write-only property.
     let variables = &machine(home, "history")["Commands"][0]["Provenance"]["variables"];
     assert_eq!(variables["token"], formwork_core_model::mask());
@@ -376,7 +378,7 @@ fn routes_do_not_reconfigure_a_formation_that_requires_approval() {
     let approvers = r#"{"statement":[{"effect":"Allow","action":["stacks:ApprovePlan"]}]}"#;
     home.json(&["create-policy", "--name", "approvers", "--document", approvers]);
 
-    run(home, "review require bot").ok();
+    run(home, "review require --stack bot").ok();
     let first = |command: &str| text(&home.json(&[command])["data"][0], "id").to_owned();
     let hook = first("list-webhooks");
     let bot = first("list-agents");
@@ -402,7 +404,7 @@ fn an_incomplete_rollback_fails_also_through_a_review() {
     declare_version("two");
     apply(&home, "");
     let team = Team::in_home(home);
-    let id = team.submit(&team.ada, &format!("rollback site --to {first} --submit"));
+    let id = team.submit(&team.ada, &format!("rollback --stack site --to {first} --submit"));
     team.by(&team.bob, &format!("review approve {id}")).ok();
 
     let stderr = team.by(&team.bob, &format!("review apply {id}")).exits(1).stderr;

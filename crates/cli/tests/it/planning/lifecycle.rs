@@ -140,7 +140,7 @@ fn an_update_is_reviewed_with_the_live_values_of_ignored_properties() {
         .execute("postgres", "ALTER TABLE ignoring ADD added text; INSERT INTO ignoring VALUES (1, 'kept')");
 
     write("two", &["columns"]);
-    let plan = home.run(&["plan", "table.json", "--name", "tables"]).ok().shown();
+    let plan = home.run(&["plan", "table.json", "--stack", "tables"]).ok().shown();
     assert!(plan.contains("two") && !plan.contains("drop"), "{plan}");
     home.redeploy(&id, "table.json", &[]);
     let found =
@@ -148,6 +148,6 @@ fn an_update_is_reviewed_with_the_live_values_of_ignored_properties() {
     assert_eq!(found, "kept two");
 
     write("three", &[]);
-    let refused = home.run(&["plan", "table.json", "--name", "tables"]).exits(1).shown();
+    let refused = home.run(&["plan", "table.json", "--stack", "tables"]).exits(1).shown();
     assert!(refused.contains("`added` would be dropped"), "{refused}");
 }

@@ -69,16 +69,16 @@ fn a_template_and_its_saved_plan_take_over_a_place_only_with_the_flag() {
     });
     home.write("t.json", json!({ "resources": resources }).to_string());
     switch_to(&home, "one");
-    run(&home, "apply t.json --name site --yes").ok();
+    run(&home, "apply t.json --stack site --yes").ok();
 
     switch_to(&home, "two");
-    assert_refused(&home, "apply t.json --name site --yes --force");
-    run(&home, "apply t.json --name site --force --take-over --plan-out saved").ok();
+    assert_refused(&home, "apply t.json --stack site --yes --force");
+    run(&home, "apply t.json --stack site --force --take-over --plan-out saved").ok();
     run(&home, "apply --plan saved --yes").ok();
     assert!(home.path().join("two/data").exists());
 
     switch_to(&home, "one");
-    assert_refused(&home, "destroy --name site --yes");
-    run(&home, "destroy --name site --yes --take-over").ok();
+    assert_refused(&home, "destroy --stack site --yes");
+    run(&home, "destroy --stack site --yes --take-over").ok();
     assert!(!home.path().join("one/data").exists());
 }

@@ -103,7 +103,8 @@ impl World {
         self.cloud.script(&Script { rules: vec![rule], ..Script::default() }).expect("written");
         self.home.write("t.json", self.template().to_string());
         let began = Instant::now();
-        let create = ["create-formation", "--name", "s", "--template-file", "t.json", "--on-failure", "keep"];
+        let create =
+            ["create-formation", "--name", "s", "--template-file", "t.json", "--on-failure", "continue"];
         let ran = self.home.run(&create).exits(1);
         assert!(began.elapsed() < BOUND, "it took {:?}", began.elapsed());
         let formation = ran.json();

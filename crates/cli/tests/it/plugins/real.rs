@@ -187,7 +187,7 @@ fn a_secret_that_one_plugin_holds_reaches_another_and_nothing_else() {
 
     let shown = home.run(&["get-formation", &id]).ok();
     let events = home.run(&["list-formation-events", &id]).ok();
-    let drift = home.run(&["drift", "--formation-id", &id]);
+    let drift = home.run(&["drift", &id]);
     let said: Vec<String> = [&created, &again, &updated, &replaced, &shown, &events, &drift]
         .iter()
         .flat_map(|ran| [ran.stdout.clone(), ran.stderr.clone()])

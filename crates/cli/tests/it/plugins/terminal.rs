@@ -27,7 +27,7 @@ fn a_credential_program_finds_no_terminal() {
     } });
     home.write("shop.json", template.to_string());
 
-    let plan = home.command(&["plan", "shop.json", "--name", "shop"]);
+    let plan = home.command(&["plan", "shop.json", "--stack", "shop"]);
     let (_keyboard, screen) = terminal();
     let mut in_terminal = Command::new("setsid");
     in_terminal.args(["--ctty", "--wait"]).arg(plan.get_program()).args(plan.get_args());

@@ -103,17 +103,17 @@ fn absorb_names_the_other_formations_of_a_template() {
         home.path().display()
     );
     home.write("site.yaml", &template);
-    run(&home, "apply site.yaml --name prod -p env=prod --yes").ok();
+    run(&home, "apply site.yaml --stack prod -p env=prod --yes").ok();
     // Prod is one revision behind.
     for text in [template.clone(), template.replace("content: a", "content: b")] {
         home.write("site.yaml", text);
-        run(&home, "apply site.yaml --name dev -p env=dev --yes").ok();
+        run(&home, "apply site.yaml --stack dev -p env=dev --yes").ok();
     }
     loosen(&home, "dev");
-    let absorb = "drift --name dev --file site.yaml --absorb --yes -p env=dev";
+    let absorb = "drift --stack dev --file site.yaml --absorb --yes -p env=dev";
     let left = run(&home, absorb).exits(3).stderr;
     assert!(left.contains("may also change `prod`") && edits(&home, "site.yaml") == 0, "{left}");
-    run(&home, "destroy --name prod --yes").ok();
+    run(&home, "destroy --stack prod --yes").ok();
     let written = run(&home, absorb).ok().stderr;
     assert!(written.contains("`formwork apply site.yaml --stack dev -p env=… --project-id "), "{written}");
 }
@@ -149,7 +149,7 @@ fn a_templates_resource_keeps_its_object_through_a_rename_and_its_rollback() {
             "a.yaml",
             format!("resources:\n  {resource}, type: memory, properties: {{ name: m }} }}\n"),
         );
-        run(&home, "apply a.yaml --name s --yes").ok();
+        run(&home, "apply a.yaml --stack s --yes").ok();
     };
     let resources = || {
         let formation = home.json(&["get-formation", "s"]);

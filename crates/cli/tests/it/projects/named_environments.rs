@@ -244,20 +244,20 @@ fn a_formation_belongs_to_its_environment() {
         run(&home, "create-formation --name n --template-file notes.yaml --environment dev").ok().json();
     assert_eq!(created["resolved_parameters"]["text"], "small");
     for line in [
-        "apply notes.yaml --name n --yes",
+        "apply notes.yaml --stack n --yes",
         "update-formation n --template-file notes.yaml",
-        "destroy --name n --yes",
+        "destroy --stack n --yes",
         "delete-formation n",
     ] {
         says(&home, &format!("{line} --environment prod"), 1, "belongs to the environment `dev`");
     }
     says(&home, "update-formation n --environment dev", 2, "need the template");
     let plan = run(&home, "plan-formation --template-file notes.yaml --save --environment prod").ok().json();
-    let apply = format!("apply-plan {} --name m --environment", crate::common::text(&plan, "plan_hash"));
+    let apply = format!("apply-plan {} --stack m --environment", crate::common::text(&plan, "plan_hash"));
     says(&home, &format!("{apply} dev"), 1, "made for the environment `prod`");
     run(&home, &format!("{apply} prod")).ok();
-    says(&home, "plan notes.yaml --name m --environment dev", 1, "belongs to the environment `prod`");
-    run(&home, "plan notes.yaml --name m --environment prod --detailed-exitcode").ok();
+    says(&home, "plan notes.yaml --stack m --environment dev", 1, "belongs to the environment `prod`");
+    run(&home, "plan notes.yaml --stack m --environment prod --detailed-exitcode").ok();
 }
 
 #[test]
@@ -289,7 +289,7 @@ fn a_clone_without_state_is_told_how_to_import() {
         },
     });
     home.write("site/file.json", template.to_string());
-    golden!("already exists", forma + &advice(run(&home, "apply file.json --name f --yes")));
+    golden!("already exists", forma + &advice(run(&home, "apply file.json --stack f --yes")));
     home.write(
         "site/main.pkl",
         FORMA.replace(r#"label = "a";"#, r#"label = "a"; formwork { importId = "main.txt" };"#),

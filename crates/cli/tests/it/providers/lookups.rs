@@ -109,7 +109,7 @@ fn loops_use_looked_up_values_from_the_first_apply_to_the_destroy() {
     let template =
         "parameters: {pw: {type: string, no_echo: true}}\noutputs: {pw: {param: pw}}\nresources: {}\n";
     life.write("template.yaml", template);
-    life.run(0, "apply template.yaml --name f -p pw=canary --yes");
+    life.run(0, "apply template.yaml --stack f -p pw=canary --yes");
     let output = r#"stack("s").outputsAs(Files).files.join(",")"#;
     life.write("masked.pkl", &READER.replace(output, r#"formation("f").outputs.pw.toString()"#));
     let refusal = life.run(1, "plan masked.pkl");

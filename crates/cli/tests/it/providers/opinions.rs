@@ -88,14 +88,14 @@ fn a_template_uses_outputs_secrets_and_data_sources_of_providers() {
     let Some(project) = project(&["random", "local"]) else { return };
     let apply = |template: &str| {
         fs::write(project.directory().join("t.yaml"), template).expect("written");
-        run(&project, 0, "apply t.yaml --name t --yes")
+        run(&project, 0, "apply t.yaml --stack t --yes")
     };
     let said = apply(TEMPLATE);
     let password = read(&project, "key.txt");
     assert_eq!(password.len(), 20);
     assert!(!said.contains(&password), "{said}");
     assert_eq!(run(&project, 0, "output --stack t Name").trim_end(), read(&project, "name.txt"));
-    run(&project, 0, "plan t.yaml --name t --detailed-exitcode");
+    run(&project, 0, "plan t.yaml --stack t --detailed-exitcode");
 
     let said = apply(&TEMPLATE.replace("length: 2 ", "length: 3 "));
     assert!(said.contains("2 to replace"), "{said}");

@@ -30,7 +30,7 @@ forma {{
 
     fn guard(&self, config: &str, resources: &str) {
         self.apply("prod", config, resources).expect("prod is applied");
-        self.project.run("review require prod --covers objects").expect("prod is guarded");
+        self.project.run("review require --stack prod --covers objects").expect("prod is guarded");
     }
 
     #[track_caller]

@@ -68,7 +68,7 @@ fn a_templates_targets_and_property_types_are_checked_at_their_lines() {
         "site.yaml",
         "resources:\n  Here: { type: target, properties: { namespace: LOCAL, config: { root: /srv } } }\n",
     );
-    for line in ["plan site.yaml --name site", "apply site.yaml --name site --yes"] {
+    for line in ["plan site.yaml --stack site", "apply site.yaml --stack site --yes"] {
         let stderr = run(&home, line).exits(1).stderr;
         assert!(stderr.contains("did you mean `Root`?") && stderr.contains("site.yaml:2:"), "{stderr}");
     }
@@ -87,20 +87,20 @@ fn the_plan_of_a_formation_fails_if_its_deploy_or_deletion_would() {
         "t.yaml",
         format!("resources: {{ Provider: {provider} }}\noutputs: {{ id: {{ ref: Provider }} }}"),
     );
-    run(&home, "apply t.yaml --name t --yes").ok();
+    run(&home, "apply t.yaml --stack t --yes").ok();
     run(
         &home,
-        &format!("create-agent --ai-provider-id {}", run(&home, "output id --name t").ok().stdout.trim()),
+        &format!("create-agent --ai-provider-id {}", run(&home, "output id --stack t").ok().stdout.trim()),
     )
     .ok();
     for flag in ["--simulate", "--yes"] {
-        let stderr = run(&home, &format!("destroy --name t {flag}")).exits(1).stderr;
+        let stderr = run(&home, &format!("destroy --stack t {flag}")).exits(1).stderr;
         assert!(stderr.contains("FORMATION_DELETE_FAILED"), "{stderr}");
     }
 
     // The formation stays active, but a command whose planned delete fails is no success.
     home.write("t.yaml", "resources: { Notes: { type: memory, properties: { name: notes } } }");
-    for line in ["plan t.yaml --name t", "apply t.yaml --name t --yes"] {
+    for line in ["plan t.yaml --stack t", "apply t.yaml --stack t --yes"] {
         let stderr = run(&home, line).exits(1).stderr;
         assert!(stderr.contains("Cannot delete `Provider`"), "{stderr}");
     }

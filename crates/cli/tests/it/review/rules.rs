@@ -104,12 +104,12 @@ fn a_formation_is_judged_with_its_name_and_an_unknown_value_does_not_pass() {
         "t.yaml",
         "resources:\n  A: { type: memory, properties: { name: a } }\n  B: { type: memory, properties: { name: { ref: A } } }\n",
     );
-    let stderr = run(&home, "apply t.yaml --name prod --yes").exits(1).stderr;
+    let stderr = run(&home, "apply t.yaml --stack prod --yes").exits(1).stderr;
     assert!(
         stderr.contains("`after.name` is not known until the apply") && stderr.contains("t.yaml:3:"),
         "{stderr}"
     );
-    run(&home, "plan t.yaml --name dev --plan-out dev.plan").ok();
+    run(&home, "plan t.yaml --stack dev --plan-out dev.plan").ok();
     home.write("newer.pkl", rule("check = (it) -> \"not yet\""));
     run(&home, "rules add newer.pkl").ok();
     let stderr = run(&home, "apply --plan dev.plan --dry-run").exits(1).stderr;
@@ -119,9 +119,9 @@ fn a_formation_is_judged_with_its_name_and_an_unknown_value_does_not_pass() {
     let stderr = run(&home, "apply --plan dev.plan --dry-run").exits(1).stderr;
     assert!(stderr.contains("`names` rejects `A`: not in dev"), "{stderr}");
     home.write("rules/names.pkl", rule(check));
-    run(&home, "apply t.yaml --name dev --yes").ok();
+    run(&home, "apply t.yaml --stack dev --yes").ok();
 
     home.write("rules/names.pkl", rule("actions { \"delete\" }\ncheck = (it) -> \"it stays\""));
-    let stderr = run(&home, "destroy --name dev --yes").exits(1).stderr;
+    let stderr = run(&home, "destroy --stack dev --yes").exits(1).stderr;
     assert!(stderr.contains("`names` rejects `A`: it stays"), "{stderr}");
 }

@@ -154,7 +154,7 @@ resources:
 fn a_template_shows_the_text_of_a_sub_unless_its_property_is_secret() {
     let home = Home::new();
     home.write("site.yaml", TEMPLATE.replace("ROOT", &home.path().display().to_string()));
-    let planned = run(&home, "plan site.yaml --name s").ok().shown();
+    let planned = run(&home, "plan site.yaml --stack s").ok().shown();
     assert!(
         planned.contains(r#""app:‹secret›@(known after apply: A)""#) && !planned.contains("canary"),
         "{planned}"
@@ -173,7 +173,7 @@ fn a_templates_errors_mask_only_secrets() {
     assert!(validated.contains("{ path: a, mdoe: 644, content: Hello }"), "{validated}");
     golden!("errors of a template with secrets", validated);
     for line in [
-        "plan site.yaml --name s",
+        "plan site.yaml --stack s",
         "create-formation --name s --template-file site.yaml",
         "validate-formation --template-file site.yaml",
     ] {

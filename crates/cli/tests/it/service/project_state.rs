@@ -53,7 +53,7 @@ fn a_state_that_is_out_of_reach_fails_only_the_commands_that_need_it() {
     let port = ClosedPort::reserve();
     let home = project(&naming("server", &port.url()));
     home.run(&["configure", "--profile", "team", "--base-url", &port.url()]).ok();
-    for line in ["plan", "plan notes.yaml --name n -p env=x", "inventory stacks", "list-formations"] {
+    for line in ["plan", "plan notes.yaml --stack n -p env=x", "inventory stacks", "list-formations"] {
         says(&home, line, 1, "keeps the project's state in the server");
     }
     for line in ["validate", "validate notes.yaml -p env=x", "eval main.pkl", "graph notes.yaml", "init"] {
@@ -75,17 +75,17 @@ fn a_project_that_moves_to_a_server_does_not_leave_its_stacks_behind() {
     let home = project(r#"{"id": "site-1"}"#);
     let server = Server::start(&machine, &[], &[]);
     run(&home, "apply --yes").ok();
-    run(&home, "apply notes.yaml --name n -p env=x --yes").ok();
+    run(&home, "apply notes.yaml --stack n -p env=x --yes").ok();
     home.write("site/formwork.json", naming("server", &server.url));
     home.run(&["configure", "--profile", "team", "--base-url", &server.url, "--token", &server.token]).ok();
     says(&home, "apply --yes", 1, "this machine's own state has the stack `site-main`");
-    says(&home, "plan notes.yaml --name n -p env=x", 1, "this machine's own state has the formation `n`");
+    says(&home, "plan notes.yaml --stack n -p env=x", 1, "this machine's own state has the formation `n`");
     run(&home, "plan --env new --out new.plan").ok();
     let own = format!("FORMWORK_DATABASE_URL={}", home.data().join("formwork.db").display());
     says(&home, &format!("{own} plan --detailed-exitcode"), 0, "overrides it with a file of this machine");
     says(&home, &format!("{own} apply --plan new.plan --yes"), 2, "made for the state at `http://127.0.0.1");
     run(&home, "init --ignore-local-state").ok();
-    run(&home, "apply notes.yaml --name n -p env=x --yes").ok();
+    run(&home, "apply notes.yaml --stack n -p env=x --yes").ok();
     assert_eq!(machine.json(&["list-formations"])["total"], 1);
 }
 

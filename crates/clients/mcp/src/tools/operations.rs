@@ -71,8 +71,7 @@ pub(super) async fn wait(call: &Call<'_>, id: &str, seconds: u64, offset: usize)
 
 /// The next step for an operation that has not ended.
 fn advice(command: &CommandStatus) -> String {
-    let finish =
-        format!("the person can finish it with `formwork command status {} --watch`", command.command_id);
+    let finish = format!("the person can finish it with `formwork history {} --watch`", command.command_id);
     if command.state == INTERRUPTED {
         format!("Its process has died, so waiting does not help; {finish}.")
     } else {

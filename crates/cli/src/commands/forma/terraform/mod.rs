@@ -26,7 +26,7 @@ use super::options::{RequestOptions, RequestSource};
 use super::refresh::RefreshOption;
 use super::work::{PlanWorkflow, Route};
 use super::{extract, load_forma, lookups, project_flag, quoted_path, unfinished_import};
-use crate::args::{self, FormaDecisions, FormaOutput, Global, ImportTerraform, Layout, VarFiles};
+use crate::args::{FormaDecisions, FormaOutput, Global, ImportTerraform, Layout, VarFiles};
 use crate::commands::answer::send_request;
 use crate::commands::project;
 use crate::error::{CommandError, ModuleError};
@@ -347,12 +347,7 @@ fn workflow(
     simulate: bool,
 ) -> Result<PlanWorkflow<'static>, CommandError> {
     static DECISIONS: FormaDecisions = FormaDecisions { adopt: Vec::new(), discard: Vec::new() };
-    static OUTPUT: FormaOutput = FormaOutput {
-        output_consumer: args::Consumer::Human,
-        output_schema: args::Machine::Json,
-        plan_format: None,
-        terraform_json: None,
-    };
+    static OUTPUT: FormaOutput = FormaOutput::TEXT;
     Ok(PlanWorkflow {
         submits: false,
         verb: VERB,
@@ -373,6 +368,5 @@ fn workflow(
         layout: Layout::Summary,
         confirm: None,
         again: None,
-        error_if_empty: None,
     })
 }
