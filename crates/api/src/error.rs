@@ -51,7 +51,7 @@ impl ErrorDetail {
 
     /// Returns the code to show to people: the precise one if this version knows it, or else `code`.
     pub fn shown_code(&self) -> &str {
-        match self.registered_code() {
+        match self.precise_code() {
             Some(code) => code.as_str(),
             None => &self.code,
         }
@@ -71,11 +71,11 @@ mod tests {
 
     #[test]
     fn a_precise_code_is_added_to_meta() {
-        let error = ErrorDetail::registered(ErrorCode::StateUnavailable, "m", Some(json!({ "a": 1 })));
+        let error = ErrorDetail::new(ErrorCode::StateUnavailable, "m", Some(json!({ "a": 1 })));
         let meta = json!({ "a": 1, "precise_code": "STATE_UNAVAILABLE" });
         assert_eq!(json!(error), json!({ "code": "REQUEST_TIMEOUT", "message": "m", "meta": meta }));
         assert_eq!(error.shown_code(), "STATE_UNAVAILABLE");
-        assert_eq!(ErrorDetail::registered(ErrorCode::HandlersBusy, "m", None).shown_code(), "HANDLERS_BUSY");
+        assert_eq!(ErrorDetail::new(ErrorCode::HandlersBusy, "m", None).shown_code(), "HANDLERS_BUSY");
     }
 
     #[test]
@@ -85,7 +85,7 @@ mod tests {
             let sent =
                 json!({ "error": { "code": code, "message": "m", "meta": { "precise_code": precise } } });
             let ErrorBody { error } = serde_json::from_value(sent).expect("it parses");
-            assert_eq!((error.registered_code(), error.shown_code()), (None, code));
+            assert_eq!((error.precise_code(), error.shown_code()), (None, code));
         }
     }
 }

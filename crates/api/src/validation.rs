@@ -154,12 +154,12 @@ impl From<&Diagnostic> for Detail {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{DiagnosticCode, ErrorCode, Path};
+    use formwork_model::{ErrorCode, Path};
     use serde_json::json;
 
     #[test]
     fn a_precise_code_is_a_member_beside_the_broader_code() {
-        let diagnostic = Diagnostic::error(DiagnosticCode::AmbiguousName, Path::of(["a"]), "elsewhere");
+        let diagnostic = Diagnostic::error(ErrorCode::AmbiguousName, Path::of(["a"]), "elsewhere");
         let mut expected = json!({ "path": "a", "message": "elsewhere", "code": "ambiguous-name" });
         assert_eq!(json!(Detail::from(&diagnostic)), expected);
         expected["precise_code"] = json!("wrong-cluster");

@@ -1,7 +1,7 @@
 //! Exit codes, and the output of usage errors.
 
 use formwork_api::ErrorDetail;
-use formwork_core_model::{ErrorCode, WireCode};
+use formwork_core_model::ErrorCode;
 use std::process::ExitCode;
 
 /// How a command ends (cli reference, "Exit codes").
@@ -73,7 +73,7 @@ impl From<Exit> for ExitCode {
 /// Whether the error of a successful operation says that it could not delete a removed resource. Its command then fails.
 /// The old object of a replacement does not count: the API specifies that its disposal fails no deploy.
 pub(crate) fn has_failed_removal(error: &ErrorDetail) -> bool {
-    error.code == WireCode::FormationDeleteFailed.as_str()
+    error.code == ErrorCode::FormationDeleteFailed.as_str()
         || error.meta.as_ref().is_some_and(|meta| meta.get("failed_removals").is_some())
 }
 

@@ -1,6 +1,6 @@
 //! Operations: one run of one plan each.
 
-use crate::{ActorId, Json, OperationId, PlanHash, ProjectId, StackId, Timestamp, WireCode};
+use crate::{ActorId, ErrorCode, Json, OperationId, PlanHash, ProjectId, StackId, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -51,7 +51,7 @@ pub struct Failure {
 
 impl Failure {
     /// A failure without metadata.
-    pub fn new(code: WireCode, message: impl Into<String>) -> Self {
+    pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         Self { code: code.as_str().to_owned(), message: message.into(), meta: None }
     }
 

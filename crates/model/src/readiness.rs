@@ -33,7 +33,7 @@ impl Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::WireCode;
+    use crate::ErrorCode;
     use serde_json::json;
 
     #[test]
@@ -41,7 +41,7 @@ mod tests {
         let late = Failure { code: Failure::NOT_READY.to_owned(), message: String::new(), meta: None };
         assert_eq!(late.clone().waiting_again(), late);
         assert!(!late.meta(json!({ "wait_again": false })).waits_again());
-        let canceled = Failure::new(WireCode::Canceled, "").meta(json!({ "by": "me" }));
+        let canceled = Failure::new(ErrorCode::Canceled, "").meta(json!({ "by": "me" }));
         assert!(!canceled.waits_again());
         assert_eq!(canceled.waiting_again().meta, Some(json!({ "by": "me", "wait_again": true })));
     }

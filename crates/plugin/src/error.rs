@@ -1,6 +1,6 @@
 //! The error of a plugin call that fails in a way for which the protocol has no result code.
 
-use formwork_model::{Json, WireCode};
+use formwork_model::{ErrorCode, Json};
 
 /// An unexpected failure of a call. Unless a variant says otherwise, the call may have had an effect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -41,7 +41,7 @@ pub enum PluginError {
     #[error("{message}")]
     Failed {
         /// The code to show a person.
-        code: WireCode,
+        code: ErrorCode,
         /// The error message.
         message: String,
         /// Facts to show with it.

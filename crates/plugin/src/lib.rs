@@ -216,7 +216,7 @@ pub trait ResourcePlugin: Send + Sync + 'static {
     ) -> Result<Vec<ObjectIdentity>, PluginError> {
         let _ = (context, request);
         Err(PluginError::Failed {
-            code: formwork_model::WireCode::PluginUnavailable,
+            code: formwork_model::ErrorCode::PluginUnavailable,
             message: format!("the plugin of `{}` cannot identify objects", self.namespace()),
             meta: Json::Null,
         })
@@ -444,7 +444,7 @@ pub trait ResourcePlugin: Send + Sync + 'static {
 /// The error of an optional call that a plugin does not have.
 fn unsupported(action: &str, resource_type: &TypeName) -> PluginError {
     PluginError::Failed {
-        code: formwork_model::WireCode::PluginUnavailable,
+        code: formwork_model::ErrorCode::PluginUnavailable,
         message: format!("the plugin of `{resource_type}` cannot {action}"),
         meta: Json::Null,
     }

@@ -16,7 +16,7 @@ use crate::object::{
     DeclaredObject, Identity, Secrets, Type, adopted_from_helm, observed, shows_helms_fields,
 };
 use async_trait::async_trait;
-use formwork_core_model::{Json, LookupRule, Path, Secret, TypeName, WireCode};
+use formwork_core_model::{ErrorCode, Json, LookupRule, Path, Secret, TypeName};
 use formwork_plugin::{
     CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DataRequest, DataResult,
     DeleteReplacedRequest, DeleteRequest, LabelConfig, ListRequest, ListResult, Operation,
@@ -112,7 +112,7 @@ fn error(failure: Failure) -> PluginError {
     if failure.code().may_pass() {
         PluginError::Unavailable { namespace: NAMESPACE.to_owned(), reason: failure.message }
     } else {
-        PluginError::Failed { code: WireCode::RequestRejected, message: failure.message, meta: Json::Null }
+        PluginError::Failed { code: ErrorCode::RequestRejected, message: failure.message, meta: Json::Null }
     }
 }
 
@@ -167,7 +167,7 @@ impl ResourcePlugin for KubernetesPlugin {
         };
         scope.await.map(Scope::new).map_err(|failure| match failure.code() {
             OperationErrorCode::AccessDenied => PluginError::Failed {
-                code: WireCode::Forbidden,
+                code: ErrorCode::Forbidden,
                 message: plain(failure).message,
                 meta: Json::Null,
             },

@@ -9,7 +9,7 @@ use crate::random::{IdGenerator, PasswordGenerator};
 use crate::target::{refusal_to_delete, root_of, scope_of};
 use crate::tls::{CertificateGenerator, PrivateKeyGenerator};
 use async_trait::async_trait;
-use formwork_model::{Json, NativeId, Secret, TypeAbilities, TypeName, WireCode};
+use formwork_model::{ErrorCode, Json, NativeId, Secret, TypeAbilities, TypeName};
 use formwork_plugin::{
     CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DeleteRequest, EXISTED, Fate,
     FilterCondition, HostPaths, LabelConfig, ListRequest, ListResult, MatchFilter, Operation, PluginError,
@@ -198,7 +198,7 @@ impl ResourcePlugin for LocalPlugin {
     /// Identifies the target by a hash of its root's real path.
     async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
         let failed =
-            |message| PluginError::Failed { code: WireCode::RequestRejected, message, meta: Json::Null };
+            |message| PluginError::Failed { code: ErrorCode::RequestRejected, message, meta: Json::Null };
         let resolving = tokio::task::spawn_blocking(move || scope_of(request.target_config.expose()));
         let scope = resolving.await.map_err(|error| failed(error.to_string()))?;
         scope.map_err(|fault| failed(fault.message))
@@ -295,7 +295,7 @@ impl ResourcePlugin for LocalPlugin {
         let act = move |_: &dyn LocalType, local: &LocalContext| Ok(contents(local, &objects));
         let found = self.run_at_target(&DIRECTORY.into(), target_config, act).await?;
         found.map_err(|Fault { message, .. }| PluginError::Failed {
-            code: WireCode::RequestRejected,
+            code: ErrorCode::RequestRejected,
             message,
             meta: Json::Null,
         })

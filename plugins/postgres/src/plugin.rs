@@ -16,7 +16,7 @@ use crate::undeclarable;
 use crate::unsupported;
 use crate::validate::wrong_value;
 use async_trait::async_trait;
-use formwork_model::{Json, Secret, TypeCapabilities, WireCode};
+use formwork_model::{ErrorCode, Json, Secret, TypeCapabilities};
 use formwork_plugin::{
     CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DeleteRequest, FilterCondition,
     LabelConfig, ListRequest, ListResult, MatchFilter, Operation, OperationErrorCode, PluginError,
@@ -82,7 +82,7 @@ impl CallError {
                 PluginError::Unavailable { namespace: NAMESPACE.to_owned(), reason: message }
             }
             Self::Failed { message, .. } => {
-                PluginError::Failed { code: WireCode::RequestRejected, message, meta: Json::Null }
+                PluginError::Failed { code: ErrorCode::RequestRejected, message, meta: Json::Null }
             }
             Self::Unknown(error) => error,
         }
@@ -216,7 +216,7 @@ impl ResourcePlugin for PostgresPlugin {
             self.within(context, &request.target_config, |call| async move { Ok(call.scope().await?) });
         found.await.map(Scope::new).map_err(|error| match error {
             CallError::Failed { code: OperationErrorCode::AccessDenied, message } => {
-                PluginError::Failed { code: WireCode::Forbidden, message, meta: Json::Null }
+                PluginError::Failed { code: ErrorCode::Forbidden, message, meta: Json::Null }
             }
             error => error.into_error(),
         })

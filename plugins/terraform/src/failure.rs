@@ -1,6 +1,6 @@
 //! The error of a call to the bridge. Every text in a [`Failure`] is redacted already.
 
-use formwork_model::{Json, OperationErrorCode, WireCode};
+use formwork_model::{ErrorCode, Json, OperationErrorCode};
 use formwork_plugin::{PluginError, PropertyProblem};
 
 /// The most problems that one message lists.
@@ -38,8 +38,8 @@ impl Failure {
 impl From<Failure> for PluginError {
     fn from(failure: Failure) -> Self {
         let code = match failure {
-            Failure::Rejected(_) => WireCode::ValidationFailed,
-            Failure::Unavailable(_) | Failure::Broken(_) => WireCode::PluginUnavailable,
+            Failure::Rejected(_) => ErrorCode::ValidationFailed,
+            Failure::Unavailable(_) | Failure::Broken(_) => ErrorCode::PluginUnavailable,
         };
         Self::Failed { code, message: failure.to_string(), meta: Json::Null }
     }

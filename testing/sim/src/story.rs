@@ -7,7 +7,7 @@ use crate::grow::Grower;
 use crate::judge::{Invariant, Violation};
 use crate::weather::{Rates, Rough, Weather};
 use crate::world::{Deployed, Protections, World, WorldOptions, limits};
-use formwork_core_model::{DiagnosticCode, NativeId, OperationId, OperationStatus};
+use formwork_core_model::{ErrorCode, NativeId, OperationId, OperationStatus};
 use std::fmt;
 
 /// How many deploys in calm weather may be needed until a stack is as declared: one to settle what
@@ -203,7 +203,7 @@ impl Story {
 fn is_barred(world: &mut World, stack: &Declaration) -> bool {
     world
         .plan(stack)
-        .is_err_and(|refusal| refusal.errors().all(|error| error.code == DiagnosticCode::ProtectedResource))
+        .is_err_and(|refusal| refusal.errors().all(|error| error.code == ErrorCode::ProtectedResource))
 }
 
 /// Deploys a declaration that protects nothing, with the changes ignored that would replace protected objects.

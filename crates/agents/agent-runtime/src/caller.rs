@@ -6,7 +6,7 @@
 use crate::{Error, Record, Result, Runtime};
 use formwork_control::Principal;
 use formwork_iam::{Context, Layer, Policy, PolicyDocument, Srn, decide};
-use formwork_model::{ActorId, Json, ProjectId, WireCode};
+use formwork_model::{ActorId, ErrorCode, Json, ProjectId};
 use formwork_platform::{Platform, policy_document, shown_properties};
 use formwork_store_core::AuditRecord;
 use serde::{Deserialize, Serialize};
@@ -106,7 +106,7 @@ impl Caller {
         let Principal { scope, default_project, .. } = &self.principal;
         match (named.or(default_project.as_ref().map(ProjectId::as_str)), scope) {
             (Some(named), Some(scope)) if named != scope.as_str() => Err(Error::wire(
-                WireCode::ApiKeyProjectScope,
+                ErrorCode::ApiKeyProjectScope,
                 "The credential is confined to another project.",
             )
             .with("scoped_project", scope.as_str())
@@ -189,7 +189,7 @@ impl Runtime {
         let gone = || {
             let message =
                 format!("'{}', who started this work, no longer exists or has no access", stored.actor);
-            Error::wire(WireCode::Unauthorized, message)
+            Error::wire(ErrorCode::Unauthorized, message)
         };
         let mut principal = match self.authenticator.resume(&stored.actor, self.now()).await {
             Err(formwork_identity::IdentityError::InvalidToken) => return Err(gone()),

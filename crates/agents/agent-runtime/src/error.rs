@@ -3,7 +3,7 @@
 use crate::Code;
 use formwork_control::ControlError;
 use formwork_iam::Srn;
-use formwork_model::{Json, WireCode};
+use formwork_model::{ErrorCode, Json};
 use formwork_platform::PlatformError;
 use formwork_secret::Redactor;
 use formwork_server::{Refusal, status_of};
@@ -47,13 +47,13 @@ impl Error {
     }
 
     /// An error with one of the server's codes.
-    pub fn wire(code: WireCode, message: impl Into<String>) -> Self {
+    pub fn wire(code: ErrorCode, message: impl Into<String>) -> Self {
         Self::of(status_of(code).as_u16(), code.as_str(), message)
     }
 
     /// 400 `VALIDATION_FAILED`.
     pub fn invalid(message: impl Into<String>) -> Self {
-        Self::wire(WireCode::ValidationFailed, message)
+        Self::wire(ErrorCode::ValidationFailed, message)
     }
 
     /// 404 `RESOURCE_NOT_FOUND`, for an object of this type.
@@ -62,14 +62,14 @@ impl Error {
         if let Some(first) = noun.get_mut(..1) {
             first.make_ascii_uppercase();
         }
-        Self::wire(WireCode::ResourceNotFound, format!("{noun} '{id}' not found."))
+        Self::wire(ErrorCode::ResourceNotFound, format!("{noun} '{id}' not found."))
     }
 
     /// 403 `FORBIDDEN`, for a caller who lacks an action on a resource.
     pub fn forbidden(action: &str, resource: &Srn) -> Self {
         let message = format!("Forbidden: this request needs `{action}` on `{resource}`.");
         let denied = json!({ "denied_actions": [{ "action": action, "resource": resource.to_string() }] });
-        Self { meta: denied, ..Self::wire(WireCode::Forbidden, message) }
+        Self { meta: denied, ..Self::wire(ErrorCode::Forbidden, message) }
     }
 
     /// 501 `NOT_SUPPORTED`: a setting that can be deployed and does not run.
@@ -79,7 +79,7 @@ impl Error {
 
     /// A fault of ours. The server logs the message and does not show it.
     pub fn internal(message: impl Into<String>) -> Self {
-        Self::wire(WireCode::InternalError, message)
+        Self::wire(ErrorCode::InternalError, message)
     }
 
     /// Sets one member of `meta`.
@@ -109,7 +109,7 @@ impl Error {
 
     /// The form that is stored in records and sent to a model: `{code, message, meta}`. Internal faults keep no detail.
     pub fn to_json(&self) -> Json {
-        if self.code == WireCode::InternalError.as_str() {
+        if self.code == ErrorCode::InternalError.as_str() {
             tracing::error!(message = self.message, "internal error");
             return json!({ "code": self.code, "message": "Internal error. The server's log has the details." });
         }
@@ -123,12 +123,12 @@ impl Error {
 
 impl From<ControlError> for Error {
     fn from(error: ControlError) -> Self {
-        if error.code == WireCode::InternalError {
+        if error.code == ErrorCode::InternalError {
             return Self::internal(formwork_http::with_causes(&error)).transient(true);
         }
         let mut meta = error.meta.unwrap_or_default();
         // A code can cover several errors, so the more specific code is passed on in `meta`.
-        if let Some(precise) = error.registered
+        if let Some(precise) = error.precise_code
             && (meta.is_null() || meta.is_object())
         {
             meta["precise_code"] = precise.as_str().into();

@@ -2,7 +2,7 @@
 //! part.
 
 use crate::{Error, Permit, Result, Runtime};
-use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Sealed, Secret, Timestamp, WireCode};
+use formwork_model::{ActorId, ErrorCode, InstanceKey, Json, ProjectId, Sealed, Secret, Timestamp};
 use formwork_platform::{ProjectSettings, records};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject, UniqueKey};
 use serde::de::DeserializeOwned;
@@ -199,7 +199,7 @@ impl Runtime {
                 // Any error rolls the transaction back.
                 let verdict = match &outcome {
                     Ok(_) => Ok(Json::Null),
-                    Err(error) if error.code == WireCode::InternalError.as_str() => {
+                    Err(error) if error.code == ErrorCode::InternalError.as_str() => {
                         Err(DomainError::Fault(Box::new(error.clone())))
                     }
                     Err(Error { code, message, .. }) => {
@@ -283,7 +283,7 @@ impl Runtime {
     /// The value of a secret in a project.
     pub async fn secret(&self, project: &ProjectId, id: &str) -> Result<Secret<String>> {
         let Some(record) = self.find(project, "secret", id).await? else {
-            return Err(Error::wire(WireCode::SecretNotFound, format!("Secret '{id}' not found.")));
+            return Err(Error::wire(ErrorCode::SecretNotFound, format!("Secret '{id}' not found.")));
         };
         Ok(Secret::new(self.open(&record)?.expose()["value"].as_str().unwrap_or_default().to_owned()))
     }
@@ -304,7 +304,7 @@ impl Runtime {
         let opened = Sealed::parse(sealed).and_then(|sealed| self.key.open(&sealed_for(id), &sealed));
         opened.ok().and_then(|bytes| serde_json::from_slice(bytes.expose()).ok()).ok_or_else(|| {
             let message = format!("The stored state of '{id}' cannot be opened with this instance's key");
-            Error::wire(WireCode::SecretNotDecryptable, message)
+            Error::wire(ErrorCode::SecretNotDecryptable, message)
         })
     }
 }

@@ -5,7 +5,7 @@ use crate::runtime::Api;
 use crate::{Error, Result, Runtime, RuntimeParts};
 use crate::{approvals, conversations, generation, guardrails, jobs, knowledge, tools, usage};
 use formwork_control::Principal;
-use formwork_model::{Json, WireCode};
+use formwork_model::{ErrorCode, Json};
 use formwork_server::{Extension, Extensions, Refusal, ServerOptions};
 use futures_util::future::BoxFuture;
 use std::sync::{Arc, LazyLock, Weak};
@@ -95,7 +95,7 @@ struct Served(Weak<Runtime>);
 impl Served {
     /// The runtime, or an error if it has been dropped.
     fn runtime(&self) -> Result<Arc<Runtime>> {
-        self.0.upgrade().ok_or_else(|| Error::wire(WireCode::ShuttingDown, "The server is shutting down."))
+        self.0.upgrade().ok_or_else(|| Error::wire(ErrorCode::ShuttingDown, "The server is shutting down."))
     }
 }
 

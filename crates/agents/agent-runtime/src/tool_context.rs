@@ -1,7 +1,7 @@
 //! The tool context: values of the caller that tools are sent as headers.
 
 use crate::{Code, Error, Result};
-use formwork_model::{Json, WireCode};
+use formwork_model::{ErrorCode, Json};
 use std::collections::{BTreeMap, BTreeSet};
 
 const RESERVED: [&str; 3] = ["sessionId", "actorId", "actorExternalId"];
@@ -27,7 +27,7 @@ pub fn parse(given: &Json) -> Result<BTreeMap<String, String>> {
             let message = format!(
                 "The `tool_context` key {key:?} cannot be a header name, or differs from another only in case"
             );
-            return Err(Error::wire(WireCode::InvalidToolContextKey, message));
+            return Err(Error::wire(ErrorCode::InvalidToolContextKey, message));
         }
         let fits = |text: &&str| text.len() <= LONGEST_VALUE && !text.contains(char::is_control);
         let value = value.as_str().filter(fits).ok_or_else(|| {
@@ -45,7 +45,7 @@ pub(crate) fn refuse_reserved(given: &Json) -> Result<()> {
     let is_reserved = |key: &&String| RESERVED.iter().any(|reserved| reserved.eq_ignore_ascii_case(key));
     match given.as_object().and_then(|members| members.keys().find(is_reserved)) {
         Some(key) => Err(Error::wire(
-            WireCode::InvalidToolContextKey,
+            ErrorCode::InvalidToolContextKey,
             format!("The `tool_context` key `{key}` is set by sessions only. Use another name."),
         )),
         None => Ok(()),

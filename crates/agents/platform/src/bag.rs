@@ -6,7 +6,7 @@
 use crate::definition::{LABEL, TypeEntry};
 use crate::findings::Findings;
 use crate::node::Node;
-use formwork_core_model::{DiagnosticCode, Json, Kind, Path, PropertySchema, TypeRules, name_problem, same};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema, TypeRules, name_problem, same};
 
 /// Whether a write gives all properties, so that the required ones must be present.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub(crate) fn check_bag(
     let schema = entry.stored_schema();
     if !properties.is_object() {
         let message = format!("{} `properties` must be an object", entry.title());
-        findings.error(DiagnosticCode::WrongType, Path::root(), message);
+        findings.error(ErrorCode::WrongType, Path::root(), message);
         return;
     }
     for (name, value) in properties.members() {
@@ -37,7 +37,7 @@ pub(crate) fn check_bag(
                 check_name(entry, name, value, findings);
             }
             None => findings.error(
-                DiagnosticCode::UnknownProperty,
+                ErrorCode::UnknownProperty,
                 Path::of([name]),
                 format!("Unknown {} field '{name}'. Allowed: {}", entry.title(), names(entry)),
             ),
@@ -77,14 +77,14 @@ fn check_property(
         let or_null = if property.nullable { " or null" } else { "" };
         let message = format!("`{name}` must be {}{or_null}", property.kind.in_words());
         let wire = entry.kind().wire_code(name);
-        findings.coded(wire, DiagnosticCode::WrongType, Path::of([name]), message);
+        findings.coded(wire, ErrorCode::WrongType, Path::of([name]), message);
         return;
     }
     let Some(json) = value.json() else { return };
     if !property.allowed.is_empty() && !property.allowed.iter().any(|allowed| same(allowed, json)) {
         let allowed: Vec<_> = property.allowed.iter().map(formwork_core_model::as_text).collect();
         let message = format!("`{name}` must be one of: {}", allowed.join(", "));
-        findings.error(DiagnosticCode::InvalidValue, Path::of([name]), message);
+        findings.error(ErrorCode::InvalidValue, Path::of([name]), message);
     }
 }
 
@@ -95,7 +95,7 @@ fn check_name(entry: &TypeEntry, property: &str, value: Node<'_>, findings: &mut
     }
     let Some(problem) = value.known_text().and_then(|name| name_problem(&name)) else { return };
     let message = format!("`{property}` {problem}");
-    findings.error(DiagnosticCode::InvalidValue, Path::of([property]), message);
+    findings.error(ErrorCode::InvalidValue, Path::of([property]), message);
 }
 
 /// Whether a value is of a kind.

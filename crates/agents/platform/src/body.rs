@@ -6,7 +6,7 @@ use crate::fields::{members, refuse_fields};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::redaction::without_secrets;
-use formwork_core_model::{Json, ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId};
 use serde_json::{Map, json};
 
 const PROJECT: &str = "project_id";
@@ -23,7 +23,7 @@ pub(crate) fn of_create(entry: &TypeEntry, home: Option<&ProjectId>, body: Json)
         && named.as_str() != Some(home.as_str())
     {
         let message = "`project_id` must be the id of the project of the request";
-        return Err(Refusal::new(WireCode::ValidationFailed, message));
+        return Err(Refusal::new(ErrorCode::ValidationFailed, message));
     }
     entry.kind().rewrite_body(&mut members)?;
     let body = Json::Object(members);

@@ -3,7 +3,7 @@
 
 use crate::findings::Refusal;
 use formwork_core_model::{
-    Digest, InstanceKey, Json, Path, Sealed, Segment, WireCode, canonical_bytes, digest_of,
+    Digest, ErrorCode, InstanceKey, Json, Path, Sealed, Segment, canonical_bytes, digest_of,
 };
 use formwork_secret::Secret;
 use formwork_store_core::{StoredObject, UnreadableRecord};
@@ -166,7 +166,7 @@ impl Document {
 /// The refusal for a call that needs a stored secret which cannot be decrypted.
 pub(crate) fn cannot_be_opened(path: &Path) -> Refusal {
     let message = format!("The stored secret at `{path}` cannot be opened with this instance's key");
-    Refusal::new(WireCode::SecretNotDecryptable, message)
+    Refusal::new(ErrorCode::SecretNotDecryptable, message)
 }
 
 fn segment_json(segment: &Segment) -> Json {

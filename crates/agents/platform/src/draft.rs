@@ -13,8 +13,8 @@ use crate::references;
 use crate::signing;
 use crate::versions::{self, VersionedWrite};
 use formwork_core_model::{
-    ActorId, DiagnosticCode, ImmutableRule, InstanceKey, Json, Path, ProjectId, Segment, TypeRules, WireCode,
-    as_text, mask, same,
+    ActorId, ErrorCode, ImmutableRule, InstanceKey, Json, Path, ProjectId, Segment, TypeRules, as_text, mask,
+    same,
 };
 use formwork_secret::Secret;
 use formwork_store_core::{
@@ -212,7 +212,7 @@ fn refuse_masks(stored: &Document, given: &WriteInput) -> Result<(), Refusal> {
     let Some(path) = stored.sealed.iter().find(masked) else { return Ok(()) };
     let message = format!("`{path}` holds the mask of a secret: send its value, or leave the property out");
     let mut findings = Findings::default();
-    findings.error(DiagnosticCode::InvalidValue, path.clone(), message);
+    findings.error(ErrorCode::InvalidValue, path.clone(), message);
     findings.refuse()
 }
 
@@ -247,7 +247,7 @@ fn merged(
         let placed = value.is_some_and(|value| place(&mut properties, path, value.clone()));
         if !placed {
             let message = format!("`{path}` has no stored value to keep: its value must be supplied");
-            return Err(Refusal::new(WireCode::SecretUnavailable, message).into());
+            return Err(Refusal::new(ErrorCode::SecretUnavailable, message).into());
         }
         secrets.insert(path.clone());
     }
@@ -401,7 +401,7 @@ impl<'a> Draft<'a> {
         let exposed = secrets.iter().find(|path| top_level(path).is_some_and(|name| public.contains(&name)));
         if let Some(path) = exposed {
             let message = format!("`{path}` cannot be secret: it is a key that others see");
-            return Err(Refusal::new(WireCode::ValidationFailed, message));
+            return Err(Refusal::new(ErrorCode::ValidationFailed, message));
         }
         secrets.extend(entry.secret_places(Node::Plain(properties.expose())));
         let secrets = effective(properties.expose(), secrets);
@@ -450,7 +450,7 @@ impl<'a> Draft<'a> {
             if !same(was, becomes) {
                 let message = self.immutable(name, was, becomes);
                 let code = self.entry.kind().immutable_code(name);
-                findings.coded(code, DiagnosticCode::ImmutableProperty, Path::of([name]), message);
+                findings.coded(code, ErrorCode::ImmutableProperty, Path::of([name]), message);
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::definition::TypeEntry;
 use crate::findings::Refusal;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_store_core::{DomainError, DomainFailure, StoreError};
 use serde_json::json;
 
@@ -39,7 +39,7 @@ impl JobFailure {
             }),
             DomainError::VersionConflict { id, expected, found } => Self::Refused(
                 Refusal::new(
-                    WireCode::VersionConflict,
+                    ErrorCode::VersionConflict,
                     format!(
                         "{noun} '{id}' changed since it was read: it is at version {found}, not {expected}"
                     ),
@@ -48,14 +48,14 @@ impl JobFailure {
             ),
             DomainError::KeyTaken { key, value, .. } => Self::Refused(
                 Refusal::new(
-                    WireCode::NameConflict,
+                    ErrorCode::NameConflict,
                     format!("The {key} '{value}' is already taken in this project"),
                 )
                 .meta(json!({ "field": key })),
             ),
             DomainError::Refused { code, message, meta } => {
                 // The store carries a refusal's code as text.
-                let code = WireCode::parse(&code).unwrap_or(WireCode::Unknown);
+                let code = ErrorCode::parse_error(&code).unwrap_or(ErrorCode::Unknown);
                 Self::Refused(Refusal { code, message, meta })
             }
             fault @ (DomainError::Unreadable(_) | DomainError::Fault(_)) => {
@@ -67,5 +67,5 @@ impl JobFailure {
 
 /// The refusal for a missing id whose type is not known.
 pub(crate) fn not_found(noun: &str, id: &str) -> Refusal {
-    Refusal::new(WireCode::ResourceNotFound, format!("{noun} not found: {id}"))
+    Refusal::new(ErrorCode::ResourceNotFound, format!("{noun} not found: {id}"))
 }

@@ -1,19 +1,19 @@
 //! The errors and warnings of a check. Each has a diagnostic code, for templates, and a wire code, for the API.
 
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Severity, WireCode};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Json, Path, Severity};
 use formwork_store_core::DomainError;
 use serde_json::{Map, json};
 
 /// A refusal: nothing was changed.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Refusal {
-    pub(crate) code: WireCode,
+    pub(crate) code: ErrorCode,
     pub(crate) message: String,
     pub(crate) meta: Option<Json>,
 }
 
 impl Refusal {
-    pub(crate) fn new(code: WireCode, message: impl Into<String>) -> Self {
+    pub(crate) fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         Self { code, message: message.into(), meta: None }
     }
 
@@ -32,33 +32,27 @@ impl From<Refusal> for DomainError {
 /// The diagnostics of a check, in order. Paths are relative to the properties.
 #[derive(Default)]
 pub(crate) struct Findings {
-    list: Vec<(WireCode, Diagnostic)>,
+    list: Vec<(ErrorCode, Diagnostic)>,
 }
 
 impl Findings {
     /// An error that the wire calls `VALIDATION_FAILED`.
-    pub(crate) fn error(&mut self, code: DiagnosticCode, path: Path, message: impl Into<String>) {
-        self.coded(WireCode::ValidationFailed, code, path, message);
+    pub(crate) fn error(&mut self, code: ErrorCode, path: Path, message: impl Into<String>) {
+        self.coded(ErrorCode::ValidationFailed, code, path, message);
     }
 
     /// An error with a wire code of its own.
-    pub(crate) fn coded(
-        &mut self,
-        wire: WireCode,
-        code: DiagnosticCode,
-        path: Path,
-        message: impl Into<String>,
-    ) {
+    pub(crate) fn coded(&mut self, wire: ErrorCode, code: ErrorCode, path: Path, message: impl Into<String>) {
         self.add(wire, Diagnostic::error(code, path, message));
     }
 
     /// Reports a required property that is absent.
     pub(crate) fn missing(&mut self, name: &str) {
-        self.error(DiagnosticCode::MissingProperty, Path::of([name]), format!("`{name}` is required"));
+        self.error(ErrorCode::MissingProperty, Path::of([name]), format!("`{name}` is required"));
     }
 
     /// Adds a complete diagnostic.
-    pub(crate) fn add(&mut self, wire: WireCode, diagnostic: Diagnostic) {
+    pub(crate) fn add(&mut self, wire: ErrorCode, diagnostic: Diagnostic) {
         self.list.push((wire, diagnostic));
     }
 
@@ -71,8 +65,8 @@ impl Findings {
         }
     }
 
-    pub(crate) fn warning(&mut self, code: DiagnosticCode, path: Path, message: impl Into<String>) {
-        self.list.push((WireCode::ValidationFailed, Diagnostic::warning(code, path, message)));
+    pub(crate) fn warning(&mut self, code: ErrorCode, path: Path, message: impl Into<String>) {
+        self.list.push((ErrorCode::ValidationFailed, Diagnostic::warning(code, path, message)));
     }
 
     pub(crate) fn into_diagnostics(self) -> impl Iterator<Item = Diagnostic> {

@@ -4,7 +4,7 @@
 use crate::definition::DependentRule;
 use crate::registry;
 use crate::types::file::content_id;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_store_core::{DomainError, DomainTx, KeptByHistory, Link, ListQuery, StoredObject};
 use std::collections::BTreeSet;
 
@@ -27,11 +27,11 @@ pub(crate) fn refusal(
 ) -> Result<Option<KeptByHistory>, DomainError> {
     let (code, remedy) = match object.type_name.as_str() {
         "agent" => {
-            (WireCode::AgentHasDependents, format!("run `formwork delete-agent {} --force`", object.id))
+            (ErrorCode::AgentHasDependents, format!("run `formwork delete-agent {} --force`", object.id))
         }
-        "actor" => (WireCode::ActorHasMessages, "first delete its conversations and sessions".to_owned()),
+        "actor" => (ErrorCode::ActorHasMessages, "first delete its conversations and sessions".to_owned()),
         "workflow" => (
-            WireCode::WorkflowHasOpenTasks,
+            ErrorCode::WorkflowHasOpenTasks,
             "first close its tasks with `formwork transition-task`".to_owned(),
         ),
         _ => return Ok(None),

@@ -3,7 +3,7 @@
 
 use crate::findings::Findings;
 use crate::node::Node;
-use formwork_core_model::{DiagnosticCode, Path};
+use formwork_core_model::{ErrorCode, Path};
 
 /// Operations of SOAT that no tool can call here. They are accepted, so that a template written for SOAT
 /// deploys.
@@ -21,7 +21,7 @@ pub(crate) fn is_absent_action(name: &str) -> bool {
 pub(crate) fn warn(type_name: &str, properties: Node<'_>, findings: &mut Findings) {
     let mut warn = |path: Path, what: &str, then: &str| {
         let message = format!("Formwork does not run {what}: {then}");
-        findings.warning(DiagnosticCode::InvalidValue, path, message);
+        findings.warning(ErrorCode::InvalidValue, path, message);
     };
     let items = |name: &'static str| {
         let all = properties.member(name).map(Node::items).unwrap_or_default();

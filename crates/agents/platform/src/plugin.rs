@@ -13,7 +13,7 @@ use crate::platform::Platform;
 use crate::registry;
 use crate::view::View;
 use async_trait::async_trait;
-use formwork_core_model::{Json, NativeId, OperationErrorCode, TypeName, WireCode};
+use formwork_core_model::{ErrorCode, Json, NativeId, OperationErrorCode, TypeName};
 use formwork_plugin::{
     CallContext, CallLimits, CreateRequest, DeleteBlocker, DeleteRequest, ListRequest, ListResult, Operation,
     OperationStatus, PluginError, ProgressResult, ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,
@@ -247,7 +247,7 @@ impl Platform {
 fn failure(operation: Operation, failed: JobFailure) -> Result<ProgressResult, PluginError> {
     let (code, refusal) = match failed {
         JobFailure::NotFound(refusal) => (OperationErrorCode::NotFound, refusal),
-        JobFailure::Refused(refusal) if refusal.code == WireCode::SecretNotDecryptable => {
+        JobFailure::Refused(refusal) if refusal.code == ErrorCode::SecretNotDecryptable => {
             (OperationErrorCode::InternalFailure, refusal)
         }
         // A taken key is an invalid request too: the protocol's ALREADY_EXISTS would say that an
@@ -270,7 +270,7 @@ fn refused(operation: Operation, code: OperationErrorCode, refusal: Refusal) -> 
 
 fn unknown_type(operation: Operation, type_name: &TypeName) -> ProgressResult {
     let message = format!("The platform has no type `{type_name}`");
-    let refusal = Refusal::new(WireCode::ValidationFailed, message);
+    let refusal = Refusal::new(ErrorCode::ValidationFailed, message);
     refused(operation, OperationErrorCode::InvalidRequest, refusal)
 }
 

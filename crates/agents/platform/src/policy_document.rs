@@ -3,7 +3,7 @@
 
 use crate::findings::Findings;
 use crate::node::Node;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, WireCode};
+use formwork_core_model::{Diagnostic, ErrorCode, Path};
 use formwork_iam::{Look, ViolationKind, check_document};
 
 /// Checks the policy document at a path. Messages about an invalid structure begin with `prefix`.
@@ -14,9 +14,8 @@ pub(crate) fn check(document: Node<'_>, at: &Path, prefix: &str, findings: &mut 
     for violation in found {
         let prefix = if violation.kind == ViolationKind::Invalid { prefix } else { "" };
         let path = at.join(&violation.path);
-        let diagnostic =
-            Diagnostic::error(DiagnosticCode::InvalidValue, path, format!("{prefix}{violation}"));
-        findings.add(WireCode::ValidationFailed, Diagnostic { hint: violation.hint, ..diagnostic });
+        let diagnostic = Diagnostic::error(ErrorCode::InvalidValue, path, format!("{prefix}{violation}"));
+        findings.add(ErrorCode::ValidationFailed, Diagnostic { hint: violation.hint, ..diagnostic });
     }
 }
 

@@ -5,7 +5,7 @@ use crate::fields::{members, refuse_unknown};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::references::{self, RefKind, Reference};
-use formwork_core_model::{DiagnosticCode, Json, Path, ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, Json, Path, ProjectId};
 use formwork_store_core::{
     DomainError, DomainTx, Link, ListQuery, ObjectChange, StoredObject, UniqueKey, UnreadableRecord,
 };
@@ -110,7 +110,7 @@ impl ProjectChange {
         for (name, value) in &members {
             if let Some(expected) = problem(name, value) {
                 let message = format!("`{name}` must be {expected}");
-                findings.error(DiagnosticCode::InvalidValue, Path::of([name.as_str()]), message);
+                findings.error(ErrorCode::InvalidValue, Path::of([name.as_str()]), message);
             }
         }
         findings.refuse()?;
@@ -252,7 +252,7 @@ fn refuse_inherited(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<(), Do
         "Project '{project}' has {agents} agent(s) and {chats} chat(s) that inherit its default model route, so \
          it cannot be cleared."
     );
-    let refusal = Refusal::new(WireCode::ProjectDefaultRouteInherited, message);
+    let refusal = Refusal::new(ErrorCode::ProjectDefaultRouteInherited, message);
     Err(refusal.meta(json!({ "agentCount": agents, "chatCount": chats })).into())
 }
 

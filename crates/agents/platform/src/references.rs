@@ -1,7 +1,7 @@
 //! Finds the ids in an object's properties, and resolves them only within the object's own project.
 
 use crate::findings::Refusal;
-use formwork_core_model::{Json, ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 
 /// The type of object that an id refers to.
@@ -99,30 +99,30 @@ impl RefKind {
     /// exist and of one that is elsewhere.
     fn missing(self, id: &str) -> Refusal {
         let (code, noun) = match self {
-            Self::Secret => (WireCode::SecretNotFound, "Secret"),
-            Self::AiProvider => (WireCode::AiProviderNotFound, "AI provider"),
-            Self::Tool => (WireCode::ToolNotFound, "Tool"),
-            Self::Memory => (WireCode::ValidationFailed, "Memory"),
-            Self::Document => (WireCode::ValidationFailed, "Document"),
-            Self::Agent => (WireCode::AgentNotFound, "Agent"),
-            Self::Chat => (WireCode::ChatNotFound, "Chat"),
-            Self::Actor => (WireCode::ActorNotFound, "Actor"),
-            Self::Session => (WireCode::ValidationFailed, "Session"),
-            Self::Conversation => (WireCode::ValidationFailed, "Conversation"),
-            Self::Dataset => (WireCode::ValidationFailed, "Dataset"),
-            Self::EvalRun => (WireCode::ValidationFailed, "Eval run"),
-            Self::Webhook => (WireCode::ValidationFailed, "Webhook"),
-            Self::Trace => (WireCode::ValidationFailed, "Trace"),
-            Self::Generation => (WireCode::ValidationFailed, "Generation"),
-            Self::Guardrail => (WireCode::GuardrailNotFound, "Guardrail"),
-            Self::ModelRoute => (WireCode::ModelRouteNotFound, "Model route"),
-            Self::Policy => (WireCode::PolicyNotFound, "Policy"),
-            Self::Orchestration => (WireCode::ValidationFailed, "Orchestration"),
-            Self::ApiKey => (WireCode::ValidationFailed, "API key"),
-            Self::Eval => (WireCode::ValidationFailed, "Eval"),
-            Self::Trigger => (WireCode::ValidationFailed, "Trigger"),
-            Self::Workflow => (WireCode::ValidationFailed, "Workflow"),
-            Self::Task => (WireCode::ValidationFailed, "Task"),
+            Self::Secret => (ErrorCode::SecretNotFound, "Secret"),
+            Self::AiProvider => (ErrorCode::AiProviderNotFound, "AI provider"),
+            Self::Tool => (ErrorCode::ToolNotFound, "Tool"),
+            Self::Memory => (ErrorCode::ValidationFailed, "Memory"),
+            Self::Document => (ErrorCode::ValidationFailed, "Document"),
+            Self::Agent => (ErrorCode::AgentNotFound, "Agent"),
+            Self::Chat => (ErrorCode::ChatNotFound, "Chat"),
+            Self::Actor => (ErrorCode::ActorNotFound, "Actor"),
+            Self::Session => (ErrorCode::ValidationFailed, "Session"),
+            Self::Conversation => (ErrorCode::ValidationFailed, "Conversation"),
+            Self::Dataset => (ErrorCode::ValidationFailed, "Dataset"),
+            Self::EvalRun => (ErrorCode::ValidationFailed, "Eval run"),
+            Self::Webhook => (ErrorCode::ValidationFailed, "Webhook"),
+            Self::Trace => (ErrorCode::ValidationFailed, "Trace"),
+            Self::Generation => (ErrorCode::ValidationFailed, "Generation"),
+            Self::Guardrail => (ErrorCode::GuardrailNotFound, "Guardrail"),
+            Self::ModelRoute => (ErrorCode::ModelRouteNotFound, "Model route"),
+            Self::Policy => (ErrorCode::PolicyNotFound, "Policy"),
+            Self::Orchestration => (ErrorCode::ValidationFailed, "Orchestration"),
+            Self::ApiKey => (ErrorCode::ValidationFailed, "API key"),
+            Self::Eval => (ErrorCode::ValidationFailed, "Eval"),
+            Self::Trigger => (ErrorCode::ValidationFailed, "Trigger"),
+            Self::Workflow => (ErrorCode::ValidationFailed, "Workflow"),
+            Self::Task => (ErrorCode::ValidationFailed, "Task"),
         };
         Refusal::new(code, format!("{noun} not found: {id}"))
     }

@@ -11,7 +11,7 @@ use crate::ids::new_id;
 use crate::platform::Platform;
 use crate::registry;
 use crate::view::View;
-use formwork_core_model::{ActorId, InstanceKey, Json, Path, ProjectId, Timestamp, TypeName, WireCode};
+use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, Path, ProjectId, Timestamp, TypeName};
 use formwork_secret::Secret;
 use formwork_store_core::{
     AuditRecord, DomainError, DomainFailure, DomainTx, ListQuery, NewObject, ObjectChange, Page,
@@ -65,7 +65,7 @@ pub enum RehearsalError {
 #[derive(Debug)]
 pub struct Objection {
     /// The code of the refusal.
-    pub code: WireCode,
+    pub code: ErrorCode,
     /// Its message, without secrets.
     pub message: String,
     /// The object that has the unique key which a write needs, and those that own it.
@@ -105,7 +105,7 @@ impl Platform {
             // The receiver is gone only if the caller has stopped waiting.
             let _ = sender.send(script(&mut rehearsal));
             // The store keeps nothing of a job that fails.
-            let code = WireCode::Unknown.as_str().to_owned();
+            let code = ErrorCode::Unknown.as_str().to_owned();
             Err::<Json, _>(DomainError::Refused { code, message: "a rehearsal".to_owned(), meta: None })
         };
         let ended = self.store.domain(None, None, Box::new(job)).await;
@@ -257,7 +257,7 @@ impl From<DomainError> for RehearsalError {
 fn entry_of(type_name: &TypeName) -> Result<Arc<TypeEntry>, RehearsalError> {
     Platform::declarable(type_name).ok_or_else(|| {
         RehearsalError::Refused(Objection {
-            code: WireCode::ValidationFailed,
+            code: ErrorCode::ValidationFailed,
             message: format!("The platform has no type `{type_name}`"),
             key_holders: Vec::new(),
             referrers: Vec::new(),
@@ -272,7 +272,9 @@ fn objection(entry: &TypeEntry, error: DomainError) -> Result<Objection, Rehears
     }
     let (code, message) = match JobFailure::of(DomainFailure::Job(error), Some(entry)) {
         JobFailure::Refused(refusal) | JobFailure::NotFound(refusal) => (refusal.code, refusal.message),
-        JobFailure::Fenced | JobFailure::Store(_) => (WireCode::InternalError, "The store failed".to_owned()),
+        JobFailure::Fenced | JobFailure::Store(_) => {
+            (ErrorCode::InternalError, "The store failed".to_owned())
+        }
     };
     Ok(Objection { code, message, key_holders: Vec::new(), referrers: Vec::new() })
 }

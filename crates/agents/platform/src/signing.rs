@@ -6,7 +6,7 @@ use crate::document::Document;
 use crate::findings::Refusal;
 use crate::rewrite::rewrite;
 use crate::view::representation;
-use formwork_core_model::{Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_secret::{Secret, hex, random_bytes};
 use formwork_store_core::{DomainError, DomainTx};
 use serde_json::json;
@@ -52,14 +52,14 @@ pub(crate) fn rotate(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, Domai
 /// The refusal for an object that has no signing secret.
 fn none(act: &Act<'_>) -> Refusal {
     let noun = act.entry.definition().noun;
-    Refusal::new(WireCode::ResourceNotFound, format!("{noun} '{}' has no signing secret", act.object.id))
+    Refusal::new(ErrorCode::ResourceNotFound, format!("{noun} '{}' has no signing secret", act.object.id))
 }
 
 /// The refusal for a signing secret that this instance's key cannot decrypt.
 fn shut(act: &Act<'_>) -> Refusal {
     let message =
         format!("The signing secret of '{}' cannot be opened with this instance's key", act.object.id);
-    Refusal::new(WireCode::SecretNotDecryptable, message)
+    Refusal::new(ErrorCode::SecretNotDecryptable, message)
 }
 
 /// Whether an object with these properties is to have a secret that it does not have yet.

@@ -8,7 +8,7 @@ use crate::draft::{self, WriteInput};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{ActionBody, ActionMethod, RestAction};
-use formwork_core_model::{DiagnosticCode, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx};
 use serde_json::{Map, json};
@@ -55,17 +55,17 @@ pub(crate) fn check(properties: Node<'_>, findings: &mut Findings) {
     let members = tags.members();
     if members.len() > MOST {
         let message = format!("`{TAGS}` can have {MOST} members at most");
-        findings.error(DiagnosticCode::InvalidValue, at.clone(), message);
+        findings.error(ErrorCode::InvalidValue, at.clone(), message);
     }
     for (name, text) in members {
         let path = at.key(name);
         if !is_name(name) {
-            findings.error(DiagnosticCode::InvalidValue, at.clone(), name_rule());
+            findings.error(ErrorCode::InvalidValue, at.clone(), name_rule());
         } else if text.text().is_none() && !text.is_expression() {
-            findings.error(DiagnosticCode::WrongType, path.clone(), format!("`{path}` must be a string"));
+            findings.error(ErrorCode::WrongType, path.clone(), format!("`{path}` must be a string"));
         } else if text.known_text().is_some_and(|text| text.chars().count() > LONGEST_TEXT) {
             let message = format!("`{path}` can have {LONGEST_TEXT} characters at most");
-            findings.error(DiagnosticCode::InvalidValue, path, message);
+            findings.error(ErrorCode::InvalidValue, path, message);
         }
     }
 }
@@ -87,7 +87,7 @@ pub(crate) const fn actions([show, replace, merge]: [&'static str; 3]) -> [RestA
 pub(crate) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let stored = of(&Document::of(&act.object)?);
     if act.body.keys().any(|name| !is_name(name)) {
-        return Err(Refusal::new(WireCode::ValidationFailed, name_rule()).into());
+        return Err(Refusal::new(ErrorCode::ValidationFailed, name_rule()).into());
     }
     let tags = match method(act) {
         Some(ActionMethod::Put) => act.body.clone(),

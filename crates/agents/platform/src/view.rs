@@ -3,7 +3,7 @@
 use crate::definition::{PlatformCatalog, TypeEntry};
 use crate::document::{Document, VERSION};
 use crate::findings::Refusal;
-use formwork_core_model::{Digest, InstanceKey, Json, NativeId, Path, Timestamp, TypeRules, WireCode};
+use formwork_core_model::{Digest, ErrorCode, InstanceKey, Json, NativeId, Path, Timestamp, TypeRules};
 use formwork_store_core::{DomainError, StoredObject};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
@@ -35,7 +35,7 @@ impl View {
         let document = Document::of(object)?;
         let digests = document.digests(key, &object.id).ok_or_else(|| {
             let message = format!("A secret of '{}' cannot be opened with this instance's key", object.id);
-            Refusal::new(WireCode::SecretNotDecryptable, message)
+            Refusal::new(ErrorCode::SecretNotDecryptable, message)
         })?;
         let shown = document.without_secrets();
         let mut properties = Map::new();

@@ -4,7 +4,7 @@ use super::call::collect;
 use super::{AnswerBody, BoxError, Client, Transport, TransportError};
 use crate::ErrorBody;
 use bytes::Bytes;
-use formwork_model::WireCode;
+use formwork_model::ErrorCode;
 use formwork_rules::Backoff;
 use http_body_util::{BodyExt, Full};
 use hyper::{Request, Response, StatusCode};
@@ -91,7 +91,7 @@ async fn read_refusal(
     let (head, body) = response.into_parts();
     let bytes = collect(body, MAX_REFUSAL, authority).await?;
     let parsed = serde_json::from_slice::<ErrorBody>(&bytes);
-    let stops = parsed.is_ok_and(|parsed| parsed.error.code == WireCode::ShuttingDown.as_str());
+    let stops = parsed.is_ok_and(|parsed| parsed.error.code == ErrorCode::ShuttingDown.as_str());
     let body = Full::new(bytes).map_err(BoxError::from).boxed_unsync();
     Ok((stops, Response::from_parts(head, body)))
 }

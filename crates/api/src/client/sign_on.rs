@@ -8,7 +8,7 @@ use crate::{
     IssuedLogin, OAuthError, Page, SignOnRule, TokenRequest, UpdateIdentityProvider, UpdateSignOnRule,
 };
 use HttpMethod::{Delete, Get, Patch, Post};
-use formwork_model::WireCode;
+use formwork_model::ErrorCode;
 use formwork_secret::Secret;
 
 const PROVIDERS: &str = "/identity-providers";
@@ -146,6 +146,6 @@ impl Client {
 /// Converts an OAuth error to a 401, with the OAuth code in `meta`.
 fn unauthorized(OAuthError { error, error_description }: OAuthError) -> ApiError {
     let meta = Some(serde_json::json!({ OAUTH_ERROR: error }));
-    let code = WireCode::Unauthorized.as_str().to_owned();
+    let code = ErrorCode::Unauthorized.as_str().to_owned();
     ApiError { status: 401, body: ErrorDetail { code, message: error_description, meta } }
 }

@@ -9,7 +9,7 @@ use crate::ui::style::Styles;
 use crate::ui::{self, machine, say};
 use formwork_api::view::Plan;
 use formwork_api::{CommandUpdate, Operation};
-use formwork_core_model::{EventStatus, ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, EventStatus, ProjectId};
 use owo_colors::OwoColorize as _;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -204,7 +204,8 @@ impl ApplyReport {
             return self.succeed();
         }
         let error = ended.operation.error.as_ref();
-        self.is_stopped = self.undoes || error.is_some_and(|error| error.code == WireCode::Canceled.as_str());
+        self.is_stopped =
+            self.undoes || error.is_some_and(|error| error.code == ErrorCode::Canceled.as_str());
         let Ok(StepResults { updates, failed }) = StepResults::read(session, &ended.operation.id).await
         else {
             self.is_stopped = true;

@@ -19,7 +19,7 @@ use crate::ui::{json, say};
 use formwork_api::view::{Outcome, decode};
 use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem};
 use formwork_client::session::{Involvement, Planned};
-use formwork_core_model::{OperationStatus, ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, OperationStatus, ProjectId};
 use formwork_diagnostics::clean;
 use serde_json::{Value, json};
 
@@ -92,7 +92,7 @@ async fn start(
     path: &str,
     query: &[(&str, &str)],
     body: Option<&Value>,
-    replans: &[WireCode],
+    replans: &[ErrorCode],
 ) -> Result<Value, CommandError> {
     let client = session.client().clone().with_timeout(None);
     let query = session.in_environment(query);

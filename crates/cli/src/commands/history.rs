@@ -12,7 +12,7 @@ use crate::session::Session;
 use crate::ui::{command as shown, history as ui, json, notice, plan};
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{Client, CommandDetails, HttpMethod, Provenance};
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use serde_json::Value;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -97,7 +97,7 @@ async fn show(session: &Session, arguments: &History, id: &str) -> Result<Exit, 
     let mut found = fetch(session, id).await?;
     let path = format!("/commands/{}/plan", Client::segment(id));
     let answer = match send_request(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await {
-        Err(CommandError::Refused { error, .. }) if error.body.code == WireCode::Forbidden.as_str() => {
+        Err(CommandError::Refused { error, .. }) if error.body.code == ErrorCode::Forbidden.as_str() => {
             notice::warn("the plan is not shown: that needs the permission to plan its stacks");
             None
         }

@@ -6,7 +6,7 @@ use crate::ui::say;
 use crate::ui::style::Styles;
 use formwork_api::view::{DriftReport, SyncReport};
 use formwork_api::{ApiError, Detail, ErrorDetail};
-use formwork_core_model::{DiagnosticCode, WireCode};
+use formwork_core_model::ErrorCode;
 use formwork_rules::Law;
 use owo_colors::OwoColorize as _;
 use std::sync::Arc;
@@ -60,7 +60,7 @@ impl Gaps {
 pub(super) fn reject_blind_plan(warnings: &[Detail]) -> Result<(), CommandError> {
     // A precise code marks a failed dry run, which is expected at a target that does not exist yet.
     let is_unread = |warning: &Detail| {
-        warning.code.as_deref() == Some(DiagnosticCode::UnreadableResource.as_str())
+        warning.code.as_deref() == Some(ErrorCode::UnreadableResource.as_str())
             && warning.precise_code().is_none()
     };
     if !warnings.iter().any(is_unread) || !Law::Unread.is_enforced() {
@@ -68,7 +68,7 @@ pub(super) fn reject_blind_plan(warnings: &[Detail]) -> Result<(), CommandError>
     }
     let message =
         "Some resources could not be read, so the plan may miss changes. Restore access and try again.";
-    let code = WireCode::ValidationFailed.as_str().to_owned();
+    let code = ErrorCode::ValidationFailed.as_str().to_owned();
     let body = ErrorDetail { code, message: message.to_owned(), meta: None };
     Err(CommandError::Refused { error: Box::new(ApiError { status: 400, body }), map: Arc::default() })
 }

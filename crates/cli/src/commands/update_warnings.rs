@@ -9,7 +9,7 @@ use crate::session::Session;
 use crate::ui::error;
 use formwork_api::HttpMethod;
 use formwork_api::view::{Plan, decode};
-use formwork_core_model::{DiagnosticCode, Severity};
+use formwork_core_model::{ErrorCode, Severity};
 use serde_json::{Map, Value};
 
 /// For a return to a revision, warns of the secrets and properties that keep their current values. Otherwise warns of the
@@ -20,8 +20,8 @@ pub(super) async fn print(
     template: Option<&SourceText>,
     update: &Value,
 ) {
-    let codes: &[DiagnosticCode] = if arguments.revision.is_some() {
-        &[DiagnosticCode::SecretUnavailable, DiagnosticCode::MissingProperty]
+    let codes: &[ErrorCode] = if arguments.revision.is_some() {
+        &[ErrorCode::SecretUnavailableDiagnostic, ErrorCode::MissingProperty]
     } else if let Some(codes) = parameter_codes(session, arguments, template, &update["parameters"]).await {
         codes
     } else {
@@ -51,7 +51,7 @@ async fn parameter_codes(
     arguments: &UpdateFormation,
     template: Option<&SourceText>,
     passed: &Value,
-) -> Option<&'static [DiagnosticCode]> {
+) -> Option<&'static [ErrorCode]> {
     let omitted = |mut declared: Map<String, Value>, text: &str| {
         declared.retain(|name, parameter| {
             let keeps_text =
@@ -74,9 +74,9 @@ async fn parameter_codes(
         parameter.get("default").is_some_and(|default| *default != formation["resolved_parameters"][name])
     });
     if resets {
-        Some(&[DiagnosticCode::MissingParameter, DiagnosticCode::InvalidValue])
+        Some(&[ErrorCode::MissingParameter, ErrorCode::InvalidValue])
     } else if parameters.values().any(|parameter| parameter.get("default").is_none()) {
-        Some(&[DiagnosticCode::MissingParameter])
+        Some(&[ErrorCode::MissingParameter])
     } else {
         None
     }

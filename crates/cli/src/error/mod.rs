@@ -136,7 +136,7 @@ pub(crate) enum CommandError {
     #[error("{message}")]
     ForPerson {
         /// The code of the tool's error.
-        code: formwork_core_model::WireCode,
+        code: formwork_core_model::ErrorCode,
         /// The message.
         message: String,
     },
@@ -233,7 +233,7 @@ impl CommandError {
     /// Marks an outdated plan as one of several formae, so that the hint plans those again.
     pub(crate) fn of_all_formae(mut self) -> Self {
         if let Self::Refused { error, .. } = &mut self
-            && error.body.code == formwork_core_model::WireCode::PlanOutdated.as_str()
+            && error.body.code == formwork_core_model::ErrorCode::PlanOutdated.as_str()
             && let Some(meta) = error.body.meta.get_or_insert_with(|| serde_json::json!({})).as_object_mut()
         {
             meta.insert(OF_ALL_FORMAE.to_owned(), true.into());

@@ -8,16 +8,16 @@ use crate::session::Session;
 use crate::ui::activity::{self, Phase};
 use crate::ui::say;
 use formwork_api::{Client, ErrorDetail, StreamItem};
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_diagnostics::clean;
 use formwork_rules::Backoff;
 use std::cell::{Cell, OnceCell, RefCell};
 use std::time::{Duration, Instant};
 
 /// The `replans` of [`retry`] for a command that never plans again, because its plan was approved.
-pub(crate) const NEVER: &[WireCode] = &[];
+pub(crate) const NEVER: &[ErrorCode] = &[];
 /// The `replans` of [`retry`] for a command that plans again if another operation got there first.
-pub(crate) const OUTDATED: &[WireCode] = &[WireCode::PlanOutdated];
+pub(crate) const OUTDATED: &[ErrorCode] = &[ErrorCode::PlanOutdated];
 
 /// How many races in a row a request may lose without having to wait in between.
 const MAX_REPLANS: u32 = 10;
@@ -55,7 +55,7 @@ impl LockWait {
 /// That of the last attempt.
 pub(crate) async fn retry<T>(
     session: &Session,
-    replans: &[WireCode],
+    replans: &[ErrorCode],
     attempt: impl AsyncFn() -> Result<T, CommandError>,
 ) -> Result<T, CommandError> {
     // The number of races lost in a row: errors in `replans`, caused by another operation that got there first.
@@ -87,7 +87,7 @@ pub(crate) async fn retry<T>(
 /// This process is the server, and cannot use its store.
 pub(crate) async fn wait_for_holder(session: &Session, refusal: &ErrorDetail) -> Result<bool, CommandError> {
     let wait = session.lock_wait();
-    if refusal.code != WireCode::OperationInProgress.as_str() {
+    if refusal.code != ErrorCode::OperationInProgress.as_str() {
         return Ok(false);
     }
     let Some(left) = wait.left() else { return Ok(false) };

@@ -5,7 +5,7 @@
 
 use crate::error::CommandError;
 use formwork_api::Detail;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use serde_json::Value;
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -70,7 +70,7 @@ impl Supervision {
 /// The error for something that an assistant may not do.
 pub(crate) fn forbidden(reason: &str) -> CommandError {
     CommandError::ForPerson {
-        code: WireCode::Forbidden,
+        code: ErrorCode::Forbidden,
         message: format!("Refused for an assistant: {reason}."),
     }
 }

@@ -6,7 +6,7 @@ use crate::ui::{json, say, text};
 use formwork_api::{ApiError, Detail, ErrorDetail, RelatedPlace, SourcePlace};
 use formwork_client::error::EvalError;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Path, Segment, Severity, SourceFile, SourceMap, SourceRange,
+    Diagnostic, Diagnostics, ErrorCode, Path, Segment, Severity, SourceFile, SourceMap, SourceRange,
 };
 use formwork_diagnostics::{Color, render_human};
 use formwork_forma::without_encoding;
@@ -251,7 +251,7 @@ fn print_diagnostic(diagnostic: &Diagnostic, source: &SourceMap) {
 /// Drops a path that names a flag and no place in the code, and moves a hint that does not fit beside its underline to a
 /// line of its own.
 fn for_people(mut diagnostic: Diagnostic, source: &SourceMap, width: Option<usize>) -> Diagnostic {
-    if diagnostic.code == DiagnosticCode::Drifted && diagnostic.path.to_string() == "Force" {
+    if diagnostic.code == ErrorCode::DriftedDiagnostic && diagnostic.path.to_string() == "Force" {
         diagnostic.path = Path::root();
     }
     // The renderer shortens notes only while there is a hint.
@@ -269,7 +269,7 @@ fn for_people(mut diagnostic: Diagnostic, source: &SourceMap, width: Option<usiz
 /// Converts a detail of a server's response to a diagnostic that can be rendered with its source line.
 pub(crate) fn diagnostic(detail: &Detail, severity: Severity, source: Option<&SourceText>) -> Diagnostic {
     let code =
-        detail.code.as_deref().and_then(DiagnosticCode::parse).unwrap_or(DiagnosticCode::InvalidTemplate);
+        detail.code.as_deref().and_then(ErrorCode::parse_diagnostic).unwrap_or(ErrorCode::InvalidTemplate);
     let path: Path = std::iter::once(detail.path.clone())
         .filter(|path| !path.is_empty())
         .map(|path| Segment::Key(path.into()))
@@ -315,7 +315,7 @@ mod tests {
             render_human(&for_people(diagnostic.clone(), &source, width), &source, Color::Never)
         };
         let mut warning =
-            Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["Force"]), "drift".to_owned());
+            Diagnostic::warning(ErrorCode::DriftedDiagnostic, Path::of(["Force"]), "drift".to_owned());
         assert!(!shown(&warning, None).contains("Force"));
 
         warning.hint = Some("an edit keeps it".to_owned());

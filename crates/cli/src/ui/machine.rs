@@ -7,7 +7,7 @@ use crate::args::{
 use crate::error::{CommandError, PklError};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
 use formwork_client::error::{EvalError, FileError, SessionError};
-use formwork_core_model::{Diagnostics, WireCode};
+use formwork_core_model::{Diagnostics, ErrorCode};
 use std::error::Error;
 use std::io::{self, IsTerminal as _};
 use std::sync::OnceLock;
@@ -96,7 +96,7 @@ pub(crate) fn print_error(error: &CommandError) {
 
 /// An error in the form of a server's.
 pub(crate) fn detail(error: &CommandError) -> ErrorDetail {
-    let of = |code: WireCode| ErrorDetail {
+    let of = |code: ErrorCode| ErrorDetail {
         code: code.as_str().to_owned(),
         message: with_causes(error),
         meta: None,
@@ -104,7 +104,7 @@ pub(crate) fn detail(error: &CommandError) -> ErrorDetail {
     match error {
         CommandError::Api { error, .. } | CommandError::Refused { error, .. } => error.body.clone(),
         CommandError::Forma { diagnostics, .. } | CommandError::Encoding { diagnostics, .. } => {
-            ErrorDetail { meta: Some(details(diagnostics)), ..of(WireCode::ValidationFailed) }
+            ErrorDetail { meta: Some(details(diagnostics)), ..of(ErrorCode::ValidationFailed) }
         }
         CommandError::ListedForma { error, .. } => detail(error),
         CommandError::Argument(_)
@@ -113,17 +113,17 @@ pub(crate) fn detail(error: &CommandError) -> ErrorDetail {
         | CommandError::Session(SessionError::Project(_))
         | CommandError::Parameter(_)
         | CommandError::Pkl(PklError::Eval(EvalError::Evaluation(_) | EvalError::Project(_)))
-        | CommandError::Overrun(_) => of(WireCode::ValidationFailed),
-        CommandError::Session(error) if error.is_operation_left() => of(WireCode::OperationInProgress),
+        | CommandError::Overrun(_) => of(ErrorCode::ValidationFailed),
+        CommandError::Session(error) if error.is_operation_left() => of(ErrorCode::OperationInProgress),
         CommandError::ForPerson { code, .. } => of(*code),
-        CommandError::Unavailable(_) => of(WireCode::ResourceNotFound),
+        CommandError::Unavailable(_) => of(ErrorCode::ResourceNotFound),
         CommandError::Read { source, .. }
         | CommandError::Pkl(PklError::Read { source, .. } | PklError::Eval(EvalError::Read { source, .. }))
             if source.kind() == io::ErrorKind::NotFound =>
         {
-            of(WireCode::ResourceNotFound)
+            of(ErrorCode::ResourceNotFound)
         }
-        _ => of(WireCode::Unknown),
+        _ => of(ErrorCode::Unknown),
     }
 }
 

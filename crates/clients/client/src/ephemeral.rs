@@ -3,9 +3,7 @@
 use crate::roots::RootDescription;
 use formwork_api::{ApiError, ClientError, ErrorDetail};
 use formwork_core_model::group::{CallView, EPHEMERAL_INPUTS, EphemeralValues, is_module_call};
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path, Secret, Tree, WireCode,
-};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Expr, ExprLeaf, Json, Path, Secret, Tree};
 use formwork_forma::Forma;
 use indexmap::IndexMap;
 use std::collections::BTreeSet;
@@ -81,7 +79,7 @@ fn too_large(all: &[EphemeralValues], bytes: usize) -> ClientError {
         bytes.div_ceil(1 << 10),
         MAX_HEADER_BYTES >> 10
     );
-    let body = ErrorDetail { code: WireCode::ValidationFailed.as_str().to_owned(), message, meta: None };
+    let body = ErrorDetail { code: ErrorCode::ValidationFailed.as_str().to_owned(), message, meta: None };
     ApiError { status: 431, body }.into()
 }
 
@@ -126,7 +124,7 @@ pub(crate) fn take_from(
                 "`{}` shares its directory, workspace and target with another root module, but has different ephemeral values",
                 root.label
             );
-            let error = Diagnostic::error(DiagnosticCode::InvalidValue, root.path.clone(), message);
+            let error = Diagnostic::error(ErrorCode::InvalidValue, root.path.clone(), message);
             found.push(error.hint("give it a target of its own"));
         }
         all.push(values);

@@ -7,7 +7,7 @@ use crate::lookups::Lookups;
 use crate::roots::RootCode;
 use crate::state_addresses::address_of;
 use formwork_api::ClientError;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Path};
 use formwork_forma::{ImportedRoot, StateQuestion};
 use formwork_hcl::{Inputs, LOCAL_BACKEND, StateConfig, StateRead, state_reads};
 use serde::Serialize;
@@ -184,7 +184,7 @@ impl Doubt {
             ),
         };
         let message = format!("`{}` may get outdated values. It reads {problem}", self.address);
-        Some(Diagnostic::warning(DiagnosticCode::UnknownReference, path.clone(), message).hint(hint))
+        Some(Diagnostic::warning(ErrorCode::UnknownReference, path.clone(), message).hint(hint))
     }
 }
 

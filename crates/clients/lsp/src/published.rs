@@ -5,7 +5,7 @@ use crate::check::{Finding, span_of, text_of};
 use crate::documents::{Document, Documents, range};
 use crate::wire::Output;
 use crate::workspace::copies_directory;
-use formwork_core_model::DiagnosticCode;
+use formwork_core_model::ErrorCode;
 use gen_lsp_types::{
     Code, Diagnostic, DiagnosticRelatedInformation, DiagnosticSeverity, Location, Message,
     PublishDiagnosticsParams,
@@ -143,7 +143,7 @@ fn own_errors(document: &Document) -> Vec<Diagnostic> {
         .map(|(span, found)| Diagnostic {
             range: range(text, span),
             severity: Some(DiagnosticSeverity::Error),
-            code: Some(Code::String(DiagnosticCode::SyntaxError.as_str().to_owned())),
+            code: Some(Code::String(ErrorCode::SyntaxError.as_str().to_owned())),
             source: Some("formwork".to_owned()),
             message: Message::String(text_of(&found, found.hint.as_deref())),
             code_description: None,

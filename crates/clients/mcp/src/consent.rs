@@ -8,7 +8,7 @@ use crate::limit::cut;
 use crate::plans::{self, KeptPlan, Stage};
 use formwork_api::view::Change;
 use formwork_api::{SettingChange, ShownAction};
-use formwork_model::{TARGET_STACK, WireCode};
+use formwork_model::{ErrorCode, TARGET_STACK};
 use rmcp::RoleServer;
 use rmcp::model::{
     CallToolRequestParams, ElicitRequest, ElicitRequestParams, ElicitResult, ElicitationAction, InputRequest,
@@ -64,7 +64,7 @@ impl Consent {
         let opened = self.0.open_with(state, binding(plan).as_bytes());
         if !matches!((&*stage, opened), (Stage::Asked(id), Ok(opened)) if id.as_bytes() == opened) {
             let message = "The answer is not to the open question about this plan, so nothing was applied.";
-            return Err(Failure::new(WireCode::Forbidden, message).hint("call `apply` again"));
+            return Err(Failure::new(ErrorCode::Forbidden, message).hint("call `apply` again"));
         }
         // A question can be answered only once.
         *stage = Stage::Planned;

@@ -3,7 +3,7 @@
 use crate::limit;
 use formwork_api::Detail;
 use formwork_api::view::Refusal;
-use formwork_model::WireCode;
+use formwork_model::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -44,7 +44,7 @@ pub struct Failure {
 
 impl Failure {
     /// A failure with only a code and a message.
-    pub fn new(code: WireCode, message: impl Into<String>) -> Self {
+    pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         Self { code: code.as_str().to_owned(), message: message.into(), ..Self::default() }
     }
 
@@ -60,16 +60,16 @@ impl Failure {
     }
 
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
-        Self::new(WireCode::ValidationFailed, message)
+        Self::new(ErrorCode::ValidationFailed, message)
     }
 
     pub(crate) fn not_found(message: impl Into<String>) -> Self {
-        Self::new(WireCode::ResourceNotFound, message)
+        Self::new(ErrorCode::ResourceNotFound, message)
     }
 
     /// The failure for a response of the Formwork server that cannot be decoded.
     pub(crate) fn unexpected() -> Self {
-        Self::new(WireCode::InternalError, "The server's response has an unexpected form.")
+        Self::new(ErrorCode::InternalError, "The server's response has an unexpected form.")
     }
 
     /// The document of a tool error.

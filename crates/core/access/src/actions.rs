@@ -4,8 +4,8 @@
 
 use crate::authorise::{AccessRequest, forbidden};
 use formwork_core_model::{
-    Catalog as _, IamActions, Json, NativeId, Path, Planned, PlannedLeaf, ProjectId, Ref, RefPath, RefTarget,
-    Tree, TypeName, WireCode,
+    Catalog as _, ErrorCode, IamActions, Json, NativeId, Path, Planned, PlannedLeaf, ProjectId, Ref, RefPath,
+    RefTarget, Tree, TypeName,
 };
 use formwork_iam::{Context, Srn, Tag};
 use formwork_identity::Principal;
@@ -71,7 +71,7 @@ impl Access {
     /// # Errors
     /// `RESOURCE_NOT_FOUND` for a type without routes.
     pub fn of(catalog: &TypeCatalog, type_name: &TypeName) -> Result<Self, ControlError> {
-        let missing = || ControlError::new(WireCode::ResourceNotFound, format!("No such type: {type_name}"));
+        let missing = || ControlError::new(ErrorCode::ResourceNotFound, format!("No such type: {type_name}"));
         let route = rest_routes().iter().find(|route| route.type_name == type_name.as_str());
         let route = route.ok_or_else(missing)?;
         let srn_type = Platform::srn_type(type_name).ok_or_else(missing)?;
@@ -158,7 +158,7 @@ impl Access {
             Some(iam) => required(iam, verb).map(ToString::to_string),
             None => self.operation(verb).map(|operation| self.route.permission(operation)),
         };
-        action.ok_or_else(|| ControlError::new(WireCode::ResourceNotFound, "There is no such route."))
+        action.ok_or_else(|| ControlError::new(ErrorCode::ResourceNotFound, "There is no such route."))
     }
 
     /// The name of the REST operation that performs a write; `None` if the type has none.

@@ -2,7 +2,7 @@
 //! transaction of the write, a denied one on its own.
 
 use crate::Authoriser;
-use formwork_core_model::{Json, ProjectId, Timestamp, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId, Timestamp};
 use formwork_iam::{Context, Decision, Srn, decide};
 use formwork_identity::Principal;
 use formwork_services::error::{ControlError, Refusal};
@@ -152,7 +152,7 @@ pub fn forbidden_all(missing: &[(AccessRequest<'_>, &str)]) -> ControlError {
     let needed: Vec<String> = missing.iter().map(in_words).collect();
     let denied: Vec<Json> = missing.iter().map(to_json).collect();
     ControlError::new(
-        WireCode::Forbidden,
+        ErrorCode::Forbidden,
         format!("Forbidden: this request needs {}.", needed.join(", and ")),
     )
     .with_meta(serde_json::json!({ "denied_actions": denied }))
@@ -193,7 +193,7 @@ impl Authoriser {
         Box::pin(async move {
             let project = project_of(principal, named);
             if let Err(error) = &project
-                && error.code == WireCode::ApiKeyProjectScope
+                && error.code == ErrorCode::ApiKeyProjectScope
             {
                 let record = AuditRecord {
                     at: self.clock.now(),
@@ -277,7 +277,7 @@ pub fn check_project_exists(tx: &mut dyn DomainTx, project: &ProjectId) -> Resul
         return Ok(());
     }
     Err(DomainError::Refused {
-        code: WireCode::ResourceNotFound.as_str().to_owned(),
+        code: ErrorCode::ResourceNotFound.as_str().to_owned(),
         message: format!("Project '{project}' not found."),
         meta: None,
     })
@@ -289,7 +289,7 @@ pub fn project_of(principal: &Principal, named: Option<&ProjectId>) -> Result<Pr
     // never falls back to another project.
     match (named.or(principal.default_project.as_ref()), &principal.scope) {
         (Some(named), Some(scope)) if named != scope => Err(ControlError::new(
-            WireCode::ApiKeyProjectScope,
+            ErrorCode::ApiKeyProjectScope,
             "The credential is confined to another project.",
         )
         .with_meta(serde_json::json!({ "scoped_project": scope, "requested_project": named }))),

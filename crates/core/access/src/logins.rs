@@ -4,7 +4,7 @@
 
 use crate::Authoriser;
 use crate::authorise::{AccessRequest, may};
-use formwork_core_model::{ActorId, Json, Timestamp, WireCode};
+use formwork_core_model::{ActorId, ErrorCode, Json, Timestamp};
 use formwork_engine::Clock;
 use formwork_iam::Srn;
 use formwork_identity::logins::{self, BATCH, TYPE};
@@ -270,5 +270,5 @@ pub(crate) fn forbidden_to_jobs(action: &str) -> ControlError {
     let message = format!(
         "A CI job's login cannot create credentials or triggers, which would outlive it ({action}). Ask an admin, or use a service account's key."
     );
-    ControlError::new(WireCode::Forbidden, message)
+    ControlError::new(ErrorCode::Forbidden, message)
 }

@@ -1,6 +1,6 @@
 //! Finds users and policies by their names. An id always wins, and a name that several have is refused.
 
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_iam::{Policy, ROLES};
 use formwork_identity::users::{self, UserRecord};
 use formwork_services::error::ControlError;
@@ -46,7 +46,7 @@ async fn policy_id(reader: &dyn Reader, name: &str) -> Result<String, ControlErr
     }
     at_most_one("policies", name, ids)?.ok_or_else(|| {
         let hint = format!("name a role ({}), or a policy of `formwork list-policies`", ROLES.join(", "));
-        ControlError::new(WireCode::PolicyNotFound, format!("Policy not found: {name}"))
+        ControlError::new(ErrorCode::PolicyNotFound, format!("Policy not found: {name}"))
             .with_meta(serde_json::json!({ "hint": hint }))
     })
 }

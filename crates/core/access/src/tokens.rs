@@ -2,7 +2,7 @@
 
 use crate::Authoriser;
 use crate::authorise::{AccessRequest, Permit, check_project_exists};
-use formwork_core_model::{Json, ProjectId, Secret, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId, Secret};
 use formwork_engine::Clock;
 use formwork_iam::Srn;
 use formwork_identity::admin_token::{Home, Registration, revoke};
@@ -50,7 +50,7 @@ impl Tokens {
             let home = Home { id: name.to_owned(), place: name.to_owned(), ..Home::default() };
             match self.register(token, &home).await? {
                 Some(Registration::Revoked) => {
-                    Err(ControlError::new(WireCode::Unauthorized, "The token was revoked."))
+                    Err(ControlError::new(ErrorCode::Unauthorized, "The token was revoked."))
                 }
                 _ => Ok(()),
             }

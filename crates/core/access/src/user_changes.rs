@@ -3,7 +3,7 @@
 
 use crate::logins::own_decision;
 use crate::users::{Users, all, refused, stored_user};
-use formwork_core_model::{ActorId, Json, Secret, WireCode};
+use formwork_core_model::{ActorId, ErrorCode, Json, Secret};
 use formwork_identity::sign_on::{CiAccount, Provider, ProviderDoc};
 use formwork_identity::users::{PasswordHash, TYPE, UserRecord};
 use formwork_identity::{IdentityError, Principal, Role, UserKind, UserView, logins};
@@ -118,7 +118,7 @@ impl Users {
             };
             record.allowed = false;
             self.store.audit(record).await?;
-            Err(ControlError::new(WireCode::Forbidden, refusal))
+            Err(ControlError::new(ErrorCode::Forbidden, refusal))
         })
     }
 
@@ -229,7 +229,7 @@ impl Users {
             // Whoever knew the old password must not overwrite the reset that shuts them out.
             if sets_password && !before.has_password_of(&seen) {
                 let message = "Another request has just changed the password. Nothing was changed.";
-                return Err(refused(WireCode::VersionConflict, message.to_owned()));
+                return Err(refused(ErrorCode::VersionConflict, message.to_owned()));
             }
             let role = role.filter(|role| *role != before.role());
             if role.is_some() || sets_password {
@@ -309,6 +309,6 @@ impl Caller {
             "'{}' is the last admin. Make another user an admin first, or use the data directory's `admin.token`.",
             before.username()
         );
-        Err(refused(WireCode::ValidationFailed, message))
+        Err(refused(ErrorCode::ValidationFailed, message))
     }
 }

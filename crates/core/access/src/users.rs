@@ -3,7 +3,7 @@
 use crate::authorise::{self, AccessRequest, Permit};
 use crate::user_changes::check_is_local;
 use crate::{Authoriser, names};
-use formwork_core_model::{Json, Secret, WireCode};
+use formwork_core_model::{ErrorCode, Json, Secret};
 use formwork_engine::Clock;
 use formwork_iam::{Policy, Srn};
 use formwork_identity::users::{Login, NewUser, TYPE, UserRecord, UserView};
@@ -214,7 +214,7 @@ impl Users {
                 // The password may have changed during the check, and this login would outlive that change.
                 let user = UserRecord::decode_found(tx.get(seen.id().as_str())?)?;
                 if !user.is_some_and(|user| user.has_password_of(&seen)) {
-                    return Err(refused(WireCode::Unauthorized, IdentityError::InvalidLogin.to_string()));
+                    return Err(refused(ErrorCode::Unauthorized, IdentityError::InvalidLogin.to_string()));
                 }
                 pending.store(tx, seen.id().clone(), Proof::Password).map(|_| Json::Null)
             });
@@ -294,11 +294,11 @@ pub(crate) fn all(limit: usize, offset: usize) -> ListQuery {
 /// A user as a transaction sees it.
 pub(crate) fn stored_user(tx: &mut dyn DomainTx, id: &str) -> Result<UserRecord, DomainError> {
     let found = UserRecord::decode_found(tx.get(id)?)?;
-    found.ok_or_else(|| refused(WireCode::ResourceNotFound, format!("User '{id}' not found.")))
+    found.ok_or_else(|| refused(ErrorCode::ResourceNotFound, format!("User '{id}' not found.")))
 }
 
 fn already_completed() -> DomainError {
-    refused(WireCode::BootstrapAlreadyCompleted, "Users already exist: log in as one of them.".to_owned())
+    refused(ErrorCode::BootstrapAlreadyCompleted, "Users already exist: log in as one of them.".to_owned())
 }
 
 pub(crate) fn check_policy_exists(tx: &mut dyn DomainTx, id: &str) -> Result<(), DomainError> {
@@ -307,11 +307,11 @@ pub(crate) fn check_policy_exists(tx: &mut dyn DomainTx, id: &str) -> Result<(),
     }
     match tx.get(id)?.as_ref().map_or(Ok(None), formwork_platform::policy_document)? {
         Some(_) => Ok(()),
-        None => Err(refused(WireCode::PolicyNotFound, format!("Policy not found: {id}"))),
+        None => Err(refused(ErrorCode::PolicyNotFound, format!("Policy not found: {id}"))),
     }
 }
 
 /// The error with which a store transaction refuses a request.
-pub(crate) fn refused(code: WireCode, message: String) -> DomainError {
+pub(crate) fn refused(code: ErrorCode, message: String) -> DomainError {
     DomainError::Refused { code: code.as_str().to_owned(), message, meta: None }
 }

@@ -3,7 +3,7 @@
 
 use crate::actions::{Access, deleting, retagging};
 use crate::authorise::{self, check_project_exists, forbidden_all};
-use formwork_core_model::{Json, ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId};
 use formwork_iam::Context;
 use formwork_identity::Principal;
 use formwork_platform::{Companion, shown_properties};
@@ -103,7 +103,7 @@ impl CheckedObject {
             })
             .collect();
         Err(DomainError::Refused {
-            code: WireCode::Forbidden.as_str().to_owned(),
+            code: ErrorCode::Forbidden.as_str().to_owned(),
             message: format!(
                 "Not permitted to delete the resources that deleting '{}' cascades to: {}.",
                 self.object.id,
@@ -120,7 +120,7 @@ impl CheckedObject {
             return Ok(());
         }
         let refused = |ControlError { message, meta, .. }| DomainError::Refused {
-            code: WireCode::Forbidden.as_str().to_owned(),
+            code: ErrorCode::Forbidden.as_str().to_owned(),
             message,
             meta,
         };

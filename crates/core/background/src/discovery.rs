@@ -13,8 +13,8 @@ use formwork_commands::forma::state::reaped::ReapedTargets;
 use formwork_commands::forma::state::unmanaged::{UnmanagedDoc, records, withhold_content};
 use formwork_core_model::provider_work::DISCOVERY_ACTOR;
 use formwork_core_model::{
-    Failure, Generation, Json, NativeId, ProjectId, Row, RowId, Sameness, TargetName, Timestamp, TypeName,
-    WireCode, target_stack,
+    ErrorCode, Failure, Generation, Json, NativeId, ProjectId, Row, RowId, Sameness, TargetName, Timestamp,
+    TypeName, target_stack,
 };
 use formwork_deploy::authorise::{Effect, Effects, Purpose};
 use formwork_deploy::locate::scopes::{Location, Scopes};
@@ -172,9 +172,9 @@ impl Discovery {
             let mut secrets = ManagedSecrets::default();
             for target in targets {
                 if target.is_reaped() {
-                    all.leave_out(target, Failure::new(WireCode::TargetReaped, ReapedTargets::REASON));
+                    all.leave_out(target, Failure::new(ErrorCode::TargetReaped, ReapedTargets::REASON));
                 } else if self.catalog.lacks_plugin_for(target) {
-                    all.leave_out(target, Failure::new(WireCode::PluginUnavailable, "no plugin serves it"));
+                    all.leave_out(target, Failure::new(ErrorCode::PluginUnavailable, "no plugin serves it"));
                 } else {
                     self.discover_at(principal, &project, target, patterns, &mut secrets, &mut all).await?;
                 }
@@ -260,7 +260,7 @@ impl Discovery {
         let now = self.reader.row(&target.id).await?;
         if now.is_none_or(|now| now.generation != target.generation) {
             let message = "the target was changed during the scan: try again";
-            all.leave_out(target, Failure::new(WireCode::OperationInProgress, message));
+            all.leave_out(target, Failure::new(ErrorCode::OperationInProgress, message));
             return Ok(());
         }
         self.health.sample(project, target, discoveries.reachability).await?;

@@ -5,7 +5,7 @@
 
 use formwork_commands::forma::restore::{RestoreDeletes, Restorer};
 use formwork_core_model::restore::restore_id;
-use formwork_core_model::{InstanceKey, Json, OperationId, OwnerId, WireCode};
+use formwork_core_model::{ErrorCode, InstanceKey, Json, OperationId, OwnerId};
 use formwork_deploy::shared::history::interrupted::{InterruptedOperation, PendingRollback};
 use formwork_deploy::shared::restore::{RestoreNote, RestoreReport};
 use formwork_engine::{OperationHandle, Resumption};
@@ -164,7 +164,7 @@ impl Instance {
     pub fn has_failed_step<'a>(&'a self, id: &'a OperationId) -> BoxFuture<'a, Result<bool, ControlError>> {
         Box::pin(async move {
             let failure = self.reader.operation(id).await?.and_then(|record| record.failure);
-            Ok(failure.is_some_and(|failure| failure.code != WireCode::Canceled.as_str()))
+            Ok(failure.is_some_and(|failure| failure.code != ErrorCode::Canceled.as_str()))
         })
     }
 
@@ -221,7 +221,7 @@ pub fn with_inheritance(
         let Some(inheritance) = record.and_then(|record| record.doc.inheritance) else { return Ok(key) };
         key.inherit(&inheritance).map_err(|_| {
             let message = "The store's record of its instance key cannot be decrypted. Restore a backup.";
-            ControlError::new(WireCode::SecretNotDecryptable, message)
+            ControlError::new(ErrorCode::SecretNotDecryptable, message)
         })
     })
 }
@@ -241,7 +241,7 @@ pub async fn claim(store: &dyn Store, key: &InstanceKey) -> Result<(), ControlEr
         return Ok(());
     }
     let message = format!("The store belongs to the instance key {known}; this process has {id}.");
-    Err(ControlError::new(WireCode::SecretNotDecryptable, message))
+    Err(ControlError::new(ErrorCode::SecretNotDecryptable, message))
 }
 
 /// Stores `id` unless another process has stored its own first. Returns the id that won.

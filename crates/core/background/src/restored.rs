@@ -7,7 +7,7 @@ use crate::health::forget_outages;
 use formwork_access::Authoriser;
 use formwork_access::authorise::AccessRequest;
 use formwork_commands::forma::stacks::{StackDoc, paused as stacks};
-use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp, WireCode};
+use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, ProjectId, Timestamp};
 use formwork_engine::Clock;
 use formwork_iam::Srn;
 use formwork_identity::Principal;
@@ -230,7 +230,7 @@ fn chosen(mut all: Vec<PausedWork>, ids: Option<&BTreeSet<String>>) -> Result<Ve
     let found: BTreeSet<&String> = all.iter().map(|work| &work.id).collect();
     let Some(unknown) = ids.iter().find(|id| !found.contains(id)) else { return Ok(all) };
     Err(DomainError::Refused {
-        code: WireCode::ResourceNotFound.as_str().to_owned(),
+        code: ErrorCode::ResourceNotFound.as_str().to_owned(),
         message: format!(
             "'{unknown:.128}' is not paused since a restore, so nothing was changed. Run `formwork \
              list-paused-automation` for the ids."

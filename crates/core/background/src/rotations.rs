@@ -7,7 +7,7 @@ use formwork_access::projects::ProjectRecords;
 use formwork_commands::forma::stacks::StackRecord;
 use formwork_commands::forma::{FormaStacks, Formae, Rotate};
 use formwork_core_model::generator::{KEY_PAIR, PASSWORD, generation, is_generator};
-use formwork_core_model::{ErrorCode, OperationId, ProjectId, Row, RowId, StackId, Timestamp, WireCode};
+use formwork_core_model::{ErrorCode, OperationId, ProjectId, Row, RowId, StackId, Timestamp};
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_engine::Clock;
 use formwork_engine::versions::VersionChoice;
@@ -216,7 +216,7 @@ impl RotationSchedules {
                 generator.attempts = 0;
             }
             // Another operation is no failure, so the next check tries again.
-            Err(error) if matches!(error.code, WireCode::OperationInProgress | WireCode::PlanOutdated) => {
+            Err(error) if matches!(error.code, ErrorCode::OperationInProgress | ErrorCode::PlanOutdated) => {
                 return Ok(None);
             }
             Err(error) if needs_approval(error) => generator.not_before = now.plus(REMINDER_MILLIS),
@@ -267,7 +267,7 @@ impl RotationSchedules {
 }
 
 fn needs_approval(error: &ControlError) -> bool {
-    error.registered == Some(ErrorCode::ApprovalRequired)
+    error.precise_code == Some(ErrorCode::ApprovalRequired)
 }
 
 /// The number of a generator's draws.

@@ -16,7 +16,7 @@ use formwork_commands::forma::start::show_or_start;
 use formwork_commands::forma::{DestroyForma, DestroySelector, FormaPlanner, FormaStacks, Formae};
 use formwork_core_model::{
     Desired, ErrorCode, GainedSafeguard, Json, Matching, Mode, OnFailure, OperationId, OperationKind,
-    Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
+    Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp,
 };
 use formwork_deploy::assess::AssessRequest;
 use formwork_deploy::authorise::{Clearance, Effect, Purpose};
@@ -176,7 +176,7 @@ impl StackPolicies {
                     "Cannot reconcile stack '{label}' without its forma: it has no auto-reconcile policy. \
                      Declare one, or apply the forma."
                 );
-                return Err(ControlError::of(ErrorCode::NoReconcilePolicy, message));
+                return Err(ControlError::new(ErrorCode::NoReconcilePolicy, message));
             }
             // The same work as the policy's, but with the caller as the actor.
             self.revert(principal, &project, &stack).await
@@ -211,7 +211,7 @@ impl StackPolicies {
         match &outcome {
             Ok(_) => timers.acted(&stack.id),
             // A conflict with another operation is not a failure: retry without back-off.
-            Err(error) if matches!(error.code, WireCode::OperationInProgress | WireCode::PlanOutdated) => {
+            Err(error) if matches!(error.code, ErrorCode::OperationInProgress | ErrorCode::PlanOutdated) => {
                 return None;
             }
             Err(_) => timers.failed(&stack.id, now),

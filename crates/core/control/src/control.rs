@@ -518,7 +518,7 @@ fn registry(
     options: &EngineOptions,
 ) -> Result<Registry, ControlError> {
     let clash = |clash: formwork_engine::Clash| {
-        ControlError::new(formwork_core_model::WireCode::InternalError, clash.to_string())
+        ControlError::new(formwork_core_model::ErrorCode::InternalError, clash.to_string())
     };
     let registry = Registry::monitored(options.monitor.clone());
     registry.register(platform.clone(), Platform::catalog().names()).map_err(clash)?;

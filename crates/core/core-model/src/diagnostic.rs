@@ -1,8 +1,6 @@
 //! Errors and warnings with their source location and a suggested fix.
 
-use crate::{
-    DiagnosticCode, DiagnosticDetail, ErrorCode, Path, Related, Severity, SourceRange, Step, Subject,
-};
+use crate::{DiagnosticDetail, ErrorCode, Path, Related, Severity, SourceRange, Step, Subject};
 use serde::{Deserialize, Serialize};
 
 /// One error or warning.
@@ -12,7 +10,7 @@ pub struct Diagnostic {
     /// Error or warning.
     pub severity: Severity,
     /// The code that scripts match on.
-    pub code: DiagnosticCode,
+    pub code: ErrorCode,
     /// The code that [refines](Self::refined) `code`.
     pub precise_code: Option<ErrorCode>,
     /// One sentence, with names in backticks or quotes.
@@ -35,12 +33,12 @@ pub struct Diagnostic {
 
 impl Diagnostic {
     /// An error.
-    pub fn error(code: DiagnosticCode, path: Path, message: impl Into<String>) -> Self {
+    pub fn error(code: ErrorCode, path: Path, message: impl Into<String>) -> Self {
         Self::new(Severity::Error, code, path, message.into())
     }
 
     /// A warning.
-    pub fn warning(code: DiagnosticCode, path: Path, message: impl Into<String>) -> Self {
+    pub fn warning(code: ErrorCode, path: Path, message: impl Into<String>) -> Self {
         Self::new(Severity::Warning, code, path, message.into())
     }
 
@@ -54,7 +52,7 @@ impl Diagnostic {
         Self { severity: Severity::Warning, ..Self::step_error(step, code, message) }
     }
 
-    fn new(severity: Severity, code: DiagnosticCode, path: Path, message: String) -> Self {
+    fn new(severity: Severity, code: ErrorCode, path: Path, message: String) -> Self {
         let (code, precise_code) = code.sent_members();
         Self {
             severity,
@@ -146,7 +144,7 @@ const PRECISE_CODE_NOTE: &str = "precise code: ";
 #[derive(Serialize, Deserialize)]
 struct StoredDiagnostic {
     severity: Severity,
-    code: DiagnosticCode,
+    code: ErrorCode,
     message: String,
     path: Path,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -297,8 +295,8 @@ mod tests {
     #[test]
     fn the_first_of_each_kind_are_kept_and_the_others_counted() {
         let mut found = Diagnostics::default();
-        let one = |make: fn(DiagnosticCode, Path, String) -> Diagnostic, number: usize| {
-            make(DiagnosticCode::InvalidValue, Path::root(), number.to_string())
+        let one = |make: fn(ErrorCode, Path, String) -> Diagnostic, number: usize| {
+            make(ErrorCode::InvalidValue, Path::root(), number.to_string())
         };
         found.extend((0..150).map(|number| one(Diagnostic::warning, number)));
         found.extend((0..120).map(|number| one(Diagnostic::error, number)));
@@ -309,10 +307,9 @@ mod tests {
 
     #[test]
     fn a_precise_code_is_shown_and_the_broader_one_stays() {
-        let plain =
-            Diagnostic::error(DiagnosticCode::AmbiguousName, Path::root(), "elsewhere").note("a fact");
+        let plain = Diagnostic::error(ErrorCode::AmbiguousName, Path::root(), "elsewhere").note("a fact");
         let refined = plain.refined(ErrorCode::WrongCluster);
-        assert_eq!((refined.code, refined.shown_code()), (DiagnosticCode::AmbiguousName, "wrong-cluster"));
+        assert_eq!((refined.code, refined.shown_code()), (ErrorCode::AmbiguousName, "wrong-cluster"));
         assert_eq!(
             refined,
             Diagnostic::error(ErrorCode::WrongCluster, Path::root(), "elsewhere").note("a fact")
@@ -322,7 +319,7 @@ mod tests {
     #[test]
     fn a_message_that_repeats_a_long_value_is_cut() {
         let message = format!("unknown node '{}'", "é".repeat(5000));
-        let found = Diagnostic::error(DiagnosticCode::UnknownReference, Path::root(), message);
+        let found = Diagnostic::error(ErrorCode::UnknownReference, Path::root(), message);
         assert_eq!(found.message.chars().count(), MAX_MESSAGE_CHARS + 1);
         assert!(found.message.ends_with("é…"));
     }

@@ -1,6 +1,6 @@
 //! The error for a type that does not exist.
 
-use crate::{Diagnostic, DiagnosticCode, Path, Suggest, TypeName};
+use crate::{Diagnostic, ErrorCode, Path, Suggest, TypeName};
 
 /// Why there is no type of a name. Types of plugins have the plugin's namespace before `::`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,14 +30,14 @@ impl<'a> UnknownType<'a> {
         let (message, known) = match self {
             Self::NoPlugin(namespace) => {
                 let message = format!("No plugin for `{namespace}` is installed, so there is no `{name}`");
-                let error = Diagnostic::error(DiagnosticCode::UnknownType, path, message);
+                let error = Diagnostic::error(ErrorCode::UnknownType, path, message);
                 return error
                     .hint("`formwork plugin list` shows what is installed, and what is wrong with it");
             }
             Self::NotServed(known) => (format!("The plugin has no type `{name}`"), known),
             Self::Unsupported(known) => (format!("Unsupported resource type: {name}"), known),
         };
-        let mut error = Diagnostic::error(DiagnosticCode::UnknownType, path, message)
+        let mut error = Diagnostic::error(ErrorCode::UnknownType, path, message)
             .note(format!("supported: {}", known.join(", ")));
         error.hint = suggest.hint(name.as_str(), known.iter().copied());
         error

@@ -4,8 +4,8 @@ use crate::durable_state::TrackKey;
 use crate::progress::Progress;
 use crate::{Answer, Class, classify};
 use formwork_core_model::{
-    Certainty, Condition, Failure, IntentKind, Lookup, NativeId, Object, OpenIntent,
-    OperationErrorCode as Code, Step, Stored, WireCode,
+    Certainty, Condition, ErrorCode, Failure, IntentKind, Lookup, NativeId, Object, OpenIntent,
+    OperationErrorCode as Code, Step, Stored,
 };
 
 /// The failure code with which a poll reports that its call took effect, but the object did not become ready.
@@ -144,12 +144,12 @@ pub(crate) fn code_of(answer: &Answer) -> Option<Code> {
 pub(crate) fn failure_of(answer: Answer) -> Failure {
     match answer {
         Answer::Failure { failure, .. } | Answer::Lost { failure, .. } => failure,
-        Answer::Deadline => Failure::new(WireCode::RequestTimeout, "The provider did not respond in time."),
+        Answer::Deadline => Failure::new(ErrorCode::RequestTimeout, "The provider did not respond in time."),
         Answer::Success { .. } => {
-            Failure::new(WireCode::InternalError, "The provider reported success without a native id.")
+            Failure::new(ErrorCode::InternalError, "The provider reported success without a native id.")
         }
         Answer::InProgress { .. } => Failure::new(
-            WireCode::InternalError,
+            ErrorCode::InternalError,
             "The provider reported the call as in progress without a request id to poll.",
         ),
     }

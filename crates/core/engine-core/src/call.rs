@@ -8,9 +8,9 @@ use crate::step_properties::{ResolvedProperties, comparable_part, digest_part};
 use crate::values::Values;
 use crate::{AskCall, Call, CallId, CallKind, object_for_step};
 use formwork_core_model::{
-    Certainty, ClientToken, Failure, IntentKind, Json, Lookup, LookupRule, NativeId, Object, OpenIntent,
-    Ownership, PinnedType, Replacement, Row, Schema, Segment, Step, Stored, Timestamp, TypeCapabilities,
-    TypeName, UniqueValue, WireCode, canonical_bytes, sha256_hex,
+    Certainty, ClientToken, ErrorCode, Failure, IntentKind, Json, Lookup, LookupRule, NativeId, Object,
+    OpenIntent, Ownership, PinnedType, Replacement, Row, Schema, Segment, Step, Stored, Timestamp,
+    TypeCapabilities, TypeName, UniqueValue, canonical_bytes, sha256_hex,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -276,5 +276,5 @@ pub(crate) fn lookup(kind: IntentKind, capabilities: &TypeCapabilities, sent: &S
 /// The internal error for a step whose row or object is missing from the state.
 pub(crate) fn missing_object(step: &Step) -> Failure {
     let message = format!("The ledger no longer has a native id for `{}`.", step.label);
-    Failure::new(WireCode::InternalError, message)
+    Failure::new(ErrorCode::InternalError, message)
 }

@@ -2,8 +2,8 @@
 
 use crate::{Answer, Class, classify};
 use formwork_core_model::{
-    Concurrency, Failure, ImmutableRule, IntentKind, LookupRule, OperationErrorCode as Code, Replacement,
-    RetryRule, SecretKeeping, TypeCapabilities, WireCode, WriteOnlyRule,
+    Concurrency, ErrorCode, Failure, ImmutableRule, IntentKind, LookupRule, OperationErrorCode as Code,
+    Replacement, RetryRule, SecretKeeping, TypeCapabilities, WriteOnlyRule,
 };
 
 fn capabilities(retry: RetryRule, replacement: Replacement) -> TypeCapabilities {
@@ -28,7 +28,7 @@ fn capabilities(retry: RetryRule, replacement: Replacement) -> TypeCapabilities 
 }
 
 fn why() -> Failure {
-    Failure::new(WireCode::Unknown, "why")
+    Failure::new(ErrorCode::Unknown, "why")
 }
 
 fn failed(code: Code, left: Option<&str>) -> Answer {

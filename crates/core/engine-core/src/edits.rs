@@ -3,7 +3,7 @@
 //! A *state edit* changes rows without touching their objects.
 
 use crate::progress::Progress;
-use formwork_core_model::{EditRole, Failure, Object, Outcome, Step, StepId, WireCode};
+use formwork_core_model::{EditRole, ErrorCode, Failure, Object, Outcome, Step, StepId};
 use rustc_hash::FxHashMap;
 
 /// The objects that the steps of a state edit give their rows.
@@ -33,7 +33,7 @@ impl Edits {
         };
         if progress.plan.steps.iter().any(lacks_object) {
             let message = "The edited state was not stored with the operation. Repeat the command.";
-            Outcome::Failed { failure: Failure::new(WireCode::InternalError, message) }
+            Outcome::Failed { failure: Failure::new(ErrorCode::InternalError, message) }
         } else if *role == EditRole::Leaves {
             refusal.map_or(Outcome::Forgotten, |failure| Outcome::Failed { failure })
         } else {

@@ -6,7 +6,7 @@ use crate::recovery::Recovery;
 use crate::restored;
 use crate::step_outcome::canceled;
 use formwork_core_model::{
-    Action, Condition, Failure, Json, NativeId, OperationKind, OperationStatus, StepId, WireCode,
+    Action, Condition, ErrorCode, Failure, Json, NativeId, OperationKind, OperationStatus, StepId,
 };
 use serde_json::json;
 
@@ -68,7 +68,7 @@ fn destroy_failure(progress: &Progress) -> Failure {
         failures.len(),
         describe_steps(progress, failures)
     );
-    let bag = Failure::new(WireCode::FormationDeleteFailed, message);
+    let bag = Failure::new(ErrorCode::FormationDeleteFailed, message);
     bag.meta(json!({ "failures": failures_json(progress, failures, false) }))
 }
 
@@ -106,8 +106,8 @@ fn leaks(progress: &Progress) -> Option<Failure> {
     }
     let code = match (cleanups.is_empty(), removals.is_empty()) {
         (true, true) => return None,
-        (false, _) => WireCode::FormationReplaceCleanupFailed,
-        (true, false) => WireCode::FormationDeleteFailed,
+        (false, _) => ErrorCode::FormationReplaceCleanupFailed,
+        (true, false) => ErrorCode::FormationDeleteFailed,
     };
     let all: Vec<_> = cleanups.iter().chain(&removals).copied().collect();
     let mut meta = json!({ "failures": failures_json(progress, &all, true) });

@@ -2,10 +2,10 @@
 
 use crate::fold;
 use formwork_core_model::{
-    Action, Attempt, Cause, Certainty, ClientToken, Condition, DeletionPolicy, Entry, Failure, Generation,
-    Guard, IntentKind, JOURNAL_VERSION, JournalEntry, Lookup, Object, OpenIntent, OperationKind, Outcome,
-    PLAN_FORMAT, Patch, Plan, Row, RowId, RowRef, RowStatus, Step, StepId, Stored, TargetRev, Timestamp,
-    Undo, WireCode,
+    Action, Attempt, Cause, Certainty, ClientToken, Condition, DeletionPolicy, Entry, ErrorCode, Failure,
+    Generation, Guard, IntentKind, JOURNAL_VERSION, JournalEntry, Lookup, Object, OpenIntent, OperationKind,
+    Outcome, PLAN_FORMAT, Patch, Plan, Row, RowId, RowRef, RowStatus, Step, StepId, Stored, TargetRev,
+    Timestamp, Undo,
 };
 use std::collections::BTreeMap;
 
@@ -97,7 +97,7 @@ fn intent(operation: &str, kind: IntentKind) -> OpenIntent {
 }
 
 fn why() -> Failure {
-    Failure::new(WireCode::Unknown, "why")
+    Failure::new(ErrorCode::Unknown, "why")
 }
 
 fn entry(entry: Entry) -> JournalEntry {

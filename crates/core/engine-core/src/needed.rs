@@ -9,7 +9,7 @@
 use crate::durable_state::OutcomeKind;
 use crate::mentions::{Mention, MentionScope, mentions, ways_to_name};
 use crate::progress::Progress;
-use formwork_core_model::{Action, Failure, Json, Label, RowRef, Step, StepId, TypeName, Undo, WireCode};
+use formwork_core_model::{Action, ErrorCode, Failure, Json, Label, RowRef, Step, StepId, TypeName, Undo};
 use formwork_rules::Law;
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -29,7 +29,7 @@ impl KeepReason {
             Self::NamedBy(label) => format!("kept, because `{label}` stays and needs it."),
             Self::HooksActOn(label) => format!("kept, because its hooks must not run while `{label}` stays."),
         };
-        Failure::new(WireCode::Unknown, message)
+        Failure::new(ErrorCode::Unknown, message)
     }
 }
 

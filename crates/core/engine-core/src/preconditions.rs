@@ -10,8 +10,8 @@ use crate::values::Values;
 use crate::values::ignoring::ignored_by;
 use crate::{one_owner, reread, step_object};
 use formwork_core_model::{
-    Action, Certainty, Condition, Failure, Guard, Object, OpenIntent, OperationKind, Outcome, Row, Step,
-    StepId, TypeCapabilities, WireCode,
+    Action, Certainty, Condition, ErrorCode, Failure, Guard, Object, OpenIntent, OperationKind, Outcome, Row,
+    Step, StepId, TypeCapabilities,
 };
 
 /// A read-only view that decides whether a step may go on to its call.
@@ -174,5 +174,5 @@ fn unsettled(step: &Step, intent: &OpenIntent) -> Failure {
         "`{}` was not touched: the outcome of an earlier call in operation `{}` is unknown.",
         step.label, intent.operation
     );
-    Failure::new(WireCode::OutcomeUnknown, message)
+    Failure::new(ErrorCode::OutcomeUnknown, message)
 }

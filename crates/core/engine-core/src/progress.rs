@@ -8,9 +8,9 @@ use crate::schedule::{Consequence, Layout};
 use crate::step_outcome::canceled;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
-    Action, Entry, Failure, IntentKind, JOURNAL_VERSION, JournalEntry, NativeId, Object, OpenIntent,
-    OperationId, OperationKind, Ownership, PinnedType, Plan, Row, RowId, RowRef, StackId, Step, StepId,
-    Timestamp, TypeAbilities, TypeCapabilities, TypeName, WireCode,
+    Action, Entry, ErrorCode, Failure, IntentKind, JOURNAL_VERSION, JournalEntry, NativeId, Object,
+    OpenIntent, OperationId, OperationKind, Ownership, PinnedType, Plan, Row, RowId, RowRef, StackId, Step,
+    StepId, Timestamp, TypeAbilities, TypeCapabilities, TypeName,
 };
 use formwork_planner::can_rename;
 use indexmap::{IndexMap, IndexSet};
@@ -307,7 +307,7 @@ impl Progress {
     /// The last journaled failure of a step or its undo, or a generic one if it has none.
     pub(crate) fn last_failure(&self, key: TrackKey) -> Failure {
         let failure = self.facts.track(key).and_then(|track| track.failure.as_deref().cloned());
-        failure.unwrap_or_else(|| Failure::new(WireCode::OutcomeUnknown, "The outcome is not known."))
+        failure.unwrap_or_else(|| Failure::new(ErrorCode::OutcomeUnknown, "The outcome is not known."))
     }
 
     /// The reason to skip the dependents of a step. It names the root failure.
@@ -329,7 +329,7 @@ impl Progress {
         }
         let rolled = self.facts.rollbacks.last().map(|(_, failure)| failure.clone());
         rolled.unwrap_or_else(|| {
-            Failure::new(WireCode::Unknown, "not started, because its stack is rolling back")
+            Failure::new(ErrorCode::Unknown, "not started, because its stack is rolling back")
         })
     }
 }

@@ -9,7 +9,7 @@ use crate::needed;
 use crate::needed::KeepReason;
 use crate::progress::Progress;
 use crate::schedule::Schedule;
-use formwork_core_model::{Action, Failure, InputLeaf, Inputs, Path, Segment, Step, StepId, Undo, WireCode};
+use formwork_core_model::{Action, ErrorCode, Failure, InputLeaf, Inputs, Path, Segment, Step, StepId, Undo};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -181,7 +181,7 @@ impl Rollback {
             } else {
                 format!("kept, because `{label}` was updated and now refers to it.")
             };
-            return Some(Failure::new(WireCode::Unknown, message));
+            return Some(Failure::new(ErrorCode::Unknown, message));
         }
         if let Some(retained) = progress.step(holder).filter(|holder| holder.undo == Undo::KeepRetained) {
             let label = &retained.label;
@@ -190,7 +190,7 @@ impl Rollback {
             } else {
                 format!("kept, because `{label}` stays, and may be in it or need it.")
             };
-            return Some(Failure::new(WireCode::Unknown, message));
+            return Some(Failure::new(ErrorCode::Unknown, message));
         }
         let failure = progress.last_failure(TrackKey { step: holder, undo: true });
         if progress.undo_ending(holder).is_some_and(|ending| ending.how == OutcomeKind::Skipped) {
@@ -220,11 +220,11 @@ impl Rollback {
         });
         if let Some(user) = user.and_then(|user| progress.step(user)) {
             let message = format!("`{}` in another stack depends on it.", user.label);
-            return Some(Failure::new(WireCode::Unknown, message));
+            return Some(Failure::new(ErrorCode::Unknown, message));
         }
         let intent = progress.row_of(step)?.intent.as_ref()?;
         let message = format!("The outcome of a call in operation `{}` is unknown.", intent.operation);
-        Some(Failure::new(WireCode::OutcomeUnknown, message))
+        Some(Failure::new(ErrorCode::OutcomeUnknown, message))
     }
 
     /// The reason to keep an object that a remaining one needs.

@@ -1,7 +1,7 @@
 //! The objects and failures that steps end with when no answer to a call provides one.
 
 use crate::step_properties::ResolvedProperties;
-use formwork_core_model::{Action, Certainty, Failure, NativeId, Object, Row, Step, Stored, WireCode};
+use formwork_core_model::{Action, Certainty, ErrorCode, Failure, NativeId, Object, Row, Step, Stored};
 use formwork_planner::IgnoredChanges;
 
 /// The object as it is after a `Record`, or after a step that found nothing left to do.
@@ -56,16 +56,16 @@ pub(crate) fn adopted(step: &Step, native_id: &NativeId, properties: Stored) -> 
 
 /// The failure of a step whose object or row is not as the plan expected.
 pub(crate) fn drifted(step: &Step, why: &str) -> Failure {
-    Failure::new(WireCode::Drifted, format!("`{}` was not touched: {why}. Plan again.", step.label))
+    Failure::new(ErrorCode::Drifted, format!("`{}` was not touched: {why}. Plan again.", step.label))
 }
 
 /// The internal error for a step whose type is missing from the plan.
 pub(crate) fn not_pinned(step: &Step) -> Failure {
     let message = format!("The plan does not describe the type `{}`.", step.type_name);
-    Failure::new(WireCode::InternalError, message)
+    Failure::new(ErrorCode::InternalError, message)
 }
 
 /// The failure of a canceled operation and of its unfinished steps.
 pub(crate) fn canceled() -> Failure {
-    Failure::new(WireCode::Canceled, "The operation was canceled.")
+    Failure::new(ErrorCode::Canceled, "The operation was canceled.")
 }

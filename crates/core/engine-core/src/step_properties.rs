@@ -9,9 +9,9 @@ mod marked;
 
 use crate::{SecretFill, SecretOutput, SecretPiece};
 use formwork_core_model::{
-    BoundRef, Digest, Failure, INPUT_DEPTH, InputLeaf, InputPart, Inputs, InstanceKey, Json, Object, Path,
-    Planned, PlannedLeaf, Ref, RefPath, Row, RowRef, Schema, SecretKeeping, Segment, Stored, StoredLeaf,
-    TargetRev, TextPiece, Visibility, WireCode, as_text, depth, digest_of, digest_of_part, digest_of_text,
+    BoundRef, Digest, ErrorCode, Failure, INPUT_DEPTH, InputLeaf, InputPart, Inputs, InstanceKey, Json,
+    Object, Path, Planned, PlannedLeaf, Ref, RefPath, Row, RowRef, Schema, SecretKeeping, Segment, Stored,
+    StoredLeaf, TargetRev, TextPiece, Visibility, as_text, depth, digest_of, digest_of_part, digest_of_text,
     group, omits_secret, same, secret_digest_at,
 };
 use std::convert::Infallible;
@@ -57,9 +57,9 @@ pub(crate) enum Unresolved {
 impl Unresolved {
     pub(crate) fn failure(&self) -> Failure {
         let code = match self {
-            Self::Missing(_) => WireCode::Unknown,
-            Self::Unavailable(_) => WireCode::SecretUnavailable,
-            Self::NotOpaque(_) | Self::TooDeep(..) | Self::NotComputed(_) => WireCode::ValidationFailed,
+            Self::Missing(_) => ErrorCode::Unknown,
+            Self::Unavailable(_) => ErrorCode::SecretUnavailable,
+            Self::NotOpaque(_) | Self::TooDeep(..) | Self::NotComputed(_) => ErrorCode::ValidationFailed,
         };
         Failure::new(code, self.to_string())
     }

@@ -8,8 +8,8 @@ use crate::progress::Progress;
 use crate::step_properties::{comparable_part, digest_part};
 use crate::{ListParameters, LookupCall, SecretFill, SecretPiece, call, decision};
 use formwork_core_model::{
-    Action, Failure, InputLeaf, IntentKind, Lookup, LookupRule, OpenIntent, OperationErrorCode, Path, Schema,
-    Segment, Step, StepId, Stored, Timestamp, WireCode, same,
+    Action, ErrorCode, Failure, InputLeaf, IntentKind, Lookup, LookupRule, OpenIntent, OperationErrorCode,
+    Path, Schema, Segment, Step, StepId, Stored, Timestamp, same,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -92,7 +92,7 @@ pub(crate) fn unknown_create(progress: &Progress, key: TrackKey, step: &Step, fa
     let message = format!("Whether `{}`{NOT_KNOWN}{}", step.label, failure.message);
     // A provider's own code is more informative than `OUTCOME_UNKNOWN`.
     let code =
-        if is_generic(&failure.code) { WireCode::OutcomeUnknown.as_str().to_owned() } else { failure.code };
+        if is_generic(&failure.code) { ErrorCode::OutcomeUnknown.as_str().to_owned() } else { failure.code };
     let meta = if progress.intent(key).is_none_or(|intent| decision::is_decidable(&progress.plan, intent)) {
         Some(decision::with_name(failure.meta, &progress.plan, step))
     } else {
@@ -164,12 +164,12 @@ pub(crate) fn is_create_or_update(intent: &OpenIntent) -> bool {
 /// Whether a failure's code is the protocol's or our own, not one that the provider chose.
 fn is_generic(code: &str) -> bool {
     let own = [
-        WireCode::OutcomeUnknown,
-        WireCode::RequestTimeout,
-        WireCode::InternalError,
-        WireCode::PluginUnavailable,
-        WireCode::Canceled,
-        WireCode::Unknown,
+        ErrorCode::OutcomeUnknown,
+        ErrorCode::RequestTimeout,
+        ErrorCode::InternalError,
+        ErrorCode::PluginUnavailable,
+        ErrorCode::Canceled,
+        ErrorCode::Unknown,
     ];
     own.iter().any(|own| own.as_str() == code)
         || OperationErrorCode::ALL.iter().any(|own| own.as_str() == code)
@@ -177,12 +177,12 @@ fn is_generic(code: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{Failure, WireCode, original_cause};
+    use super::{ErrorCode, Failure, original_cause};
 
     #[test]
     fn the_cause_is_read_from_the_failure_that_a_release_stored() {
         let stored =
-            Failure::new(WireCode::OutcomeUnknown, "Whether `logs` was created is not known: it timed out");
-        assert_eq!(original_cause(&stored), Some(Failure::new(WireCode::OutcomeUnknown, "it timed out")));
+            Failure::new(ErrorCode::OutcomeUnknown, "Whether `logs` was created is not known: it timed out");
+        assert_eq!(original_cause(&stored), Some(Failure::new(ErrorCode::OutcomeUnknown, "it timed out")));
     }
 }

@@ -5,11 +5,11 @@
 
 use crate::durable_state::TrackKey;
 use crate::progress::Progress;
-use formwork_core_model::{Failure, OperationErrorCode as Code, WireCode};
+use formwork_core_model::{ErrorCode, Failure, OperationErrorCode as Code};
 
 /// The failure of a call that was still in progress when its polls ended.
 pub(crate) fn unfinished() -> Failure {
-    Failure::new(WireCode::RequestTimeout, "The provider did not finish in time.")
+    Failure::new(ErrorCode::RequestTimeout, "The provider did not finish in time.")
 }
 
 /// The failure of an accepted create whose poll failed. An object that is not stable yet, or whose provider could not be

@@ -13,8 +13,8 @@ use crate::progress::Progress;
 use crate::recovery::Recovery;
 use formwork_core_model::group::GroupChanges;
 use formwork_core_model::{
-    Action, Entry, Failure, Json, NativeId, OperationKind, Patch, Planned, ResourceKind, Segment, Step,
-    StepId, Stored, WireCode,
+    Action, Entry, ErrorCode, Failure, Json, NativeId, OperationKind, Patch, Planned, ResourceKind, Segment,
+    Step, StepId, Stored,
 };
 use std::collections::BTreeSet;
 
@@ -105,7 +105,7 @@ impl Recovery {
         }
         self.withholding.as_mut()?.has_kept = true;
         let message = "kept, because the operation was interrupted and nobody has confirmed this delete.";
-        Some(Failure::new(WireCode::Canceled, message))
+        Some(Failure::new(ErrorCode::Canceled, message))
     }
 
     /// The cancel that leaves the parked steps to the next plan; `None` if there are none, or a cancel is journaled already.
@@ -129,7 +129,7 @@ impl Recovery {
             is_unfinished && failures.iter().all(|step| self.is_withheld(progress, TrackKey::forward(*step)));
         let message = "The operation was interrupted. Its remaining deletes, replacements and imports were not \
                        started, and are left to the next plan.";
-        is_cause.then(|| Failure::new(WireCode::Canceled, message))
+        is_cause.then(|| Failure::new(ErrorCode::Canceled, message))
     }
 
     /// Adds to the operation's failure that its rollback has kept objects, if it has.

@@ -2,7 +2,7 @@
 //!
 //! **Architecture invariant:** a line has names and codes, and never a value, an object's id or a provider's message.
 
-use formwork_core_model::{Event, EventAction, Label, Plan, StackId, StepId, Timestamp, WireCode};
+use formwork_core_model::{ErrorCode, Event, EventAction, Label, Plan, StackId, StepId, Timestamp};
 use formwork_engine_core::{Timer, TimerKey};
 use formwork_plugin::CallContext;
 use std::time::Duration;
@@ -73,7 +73,7 @@ pub(crate) fn events(plan: &Plan, events: &[Event]) {
     for event in events.iter().filter(|event| event.action != EventAction::NoOp) {
         let subject = event.subject.as_ref();
         // A provider's own code is arbitrary text.
-        let code = event.failure.as_ref().and_then(|failure| WireCode::parse(&failure.code));
+        let code = event.failure.as_ref().and_then(|failure| ErrorCode::parse_error(&failure.code));
         tracing::debug!(
             target: "formwork::step",
             step = subject.map(|subject| subject.step.0),
@@ -82,7 +82,7 @@ pub(crate) fn events(plan: &Plan, events: &[Event]) {
             action = ?event.action,
             status = ?event.status,
             attempt = event.attempt,
-            error = code.map(WireCode::as_str)
+            error = code.map(ErrorCode::as_str)
         );
     }
 }

@@ -3,7 +3,7 @@
 use crate::Monitor;
 use crate::monitor::Monitored;
 use crate::versions::{Provider, VersionChoice};
-use formwork_core_model::{Failure, PluginHints, TypeAbilities, TypeName, WireCode, group};
+use formwork_core_model::{ErrorCode, Failure, PluginHints, TypeAbilities, TypeName, group};
 use formwork_plugin::ResourcePlugin;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -184,7 +184,7 @@ impl Registry {
         let message = self
             .missing_version(type_name)
             .unwrap_or_else(|| format!("no plugin serves the type `{type_name}`"));
-        Failure::new(WireCode::PluginUnavailable, message)
+        Failure::new(ErrorCode::PluginUnavailable, message)
             .meta(serde_json::json!({ "resource_type": type_name.as_str() }))
     }
 

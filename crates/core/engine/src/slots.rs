@@ -7,8 +7,8 @@
 
 use formwork_core_model::reserved::PLAN_SLOT;
 use formwork_core_model::{
-    Failure, InstanceKey, Json, OperationId, Plan, Row, RowId, Sealed, Secret, SecretSlots, SlotId, Stored,
-    StoredLeaf, WireCode, read_stored,
+    ErrorCode, Failure, InstanceKey, Json, OperationId, Plan, Row, RowId, Sealed, Secret, SecretSlots,
+    SlotId, Stored, StoredLeaf, read_stored,
 };
 use formwork_secret::OpenError;
 use formwork_store_core::{RowSlot, Store};
@@ -123,8 +123,8 @@ impl RowSlotsError {
     /// Converts the error to a user-facing failure.
     pub(crate) fn failure(&self) -> Failure {
         let code = match self {
-            Self::Unread => WireCode::InternalError,
-            Self::Slot(_) => WireCode::SecretNotDecryptable,
+            Self::Unread => ErrorCode::InternalError,
+            Self::Slot(_) => ErrorCode::SecretNotDecryptable,
         };
         Failure::new(code, self.to_string())
     }

@@ -17,8 +17,8 @@ use formwork_core_model::reserved::{
 };
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
-    Failure, Json, Path, Ref, Row, RowId, Secret, SecretSlots, SlotId, StackId, Stored, StoredLeaf,
-    TargetName, TargetRev, WireCode, is_target_stack,
+    ErrorCode, Failure, Json, Path, Ref, Row, RowId, Secret, SecretSlots, SlotId, StackId, Stored,
+    StoredLeaf, TargetName, TargetRev, is_target_stack,
 };
 use formwork_engine_core::{SecretFill, SecretPiece};
 use formwork_plugin::ResourcePlugin;
@@ -103,7 +103,7 @@ impl TargetLocation {
             Self::Only => Ok(Config::default()),
             Self::Missing(name) => {
                 let message = format!("the target `{name}` does not exist");
-                Err(Failure::new(WireCode::ResourceNotFound, message))
+                Err(Failure::new(ErrorCode::ResourceNotFound, message))
             }
             Self::Target(stored) => {
                 let renewed = providers.renewed(stored).await;
@@ -359,7 +359,7 @@ impl StoredTarget {
 
     fn unavailable(&self, why: &str) -> Failure {
         let message = format!("the configuration of the target `{}` is incomplete: {why}", self.name);
-        Failure::new(WireCode::SecretUnavailable, message)
+        Failure::new(ErrorCode::SecretUnavailable, message)
     }
 }
 

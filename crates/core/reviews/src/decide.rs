@@ -4,7 +4,7 @@ use crate::requirements::MAX_APPROVERS;
 use crate::{Review, Reviews, knows_stack, sees, teams, view, with_pull_request};
 use formwork_access::authorise::{self, Permit};
 use formwork_access::stacks::{APPROVE, stack_request};
-use formwork_core_model::{Json, PlanHash, WireCode};
+use formwork_core_model::{ErrorCode, Json, PlanHash};
 use formwork_deploy::approval::{Decision, Requirements, ReviewRecord};
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_identity::Principal;
@@ -26,7 +26,7 @@ pub(crate) fn may_approve(
     required: &Requirements,
 ) -> Result<(), ControlError> {
     check_approve_permission(principal, record, required)?;
-    let forbidden = |message: &str| Err(ControlError::new(WireCode::Forbidden, message));
+    let forbidden = |message: &str| Err(ControlError::new(ErrorCode::Forbidden, message));
     if principal.via.login_id.is_none() || principal.via.is_job {
         return forbidden(
             "Only a person who is signed in can approve, not a key or a token. Run `formwork login`.",
@@ -62,7 +62,7 @@ fn check_approve_permission(
                 "Forbidden: parts of this plan that you may not see affect `{name}` or use its secrets. Ask an approver \
                  of `{name}` who may also plan the other stacks."
             );
-            return Err(ControlError::new(WireCode::Forbidden, message));
+            return Err(ControlError::new(ErrorCode::Forbidden, message));
         }
     }
     for name in &doc.affected {
@@ -102,7 +102,7 @@ fn check_not_overtaken(record: &ReviewRecord) -> Result<(), ControlError> {
         record.id
     );
     let meta = serde_json::json!({ "review_status": record.doc.status });
-    Err(ControlError::new(WireCode::PlanOutdated, message).with_meta(meta))
+    Err(ControlError::new(ErrorCode::PlanOutdated, message).with_meta(meta))
 }
 
 /// The verdict of one person.
@@ -130,7 +130,7 @@ where
     // Each conflict is another approver's success.
     for _ in 0..MAX_APPROVERS {
         match attempt().await {
-            Err(error) if error.code == WireCode::VersionConflict => {}
+            Err(error) if error.code == ErrorCode::VersionConflict => {}
             decided => return decided,
         }
     }
@@ -169,7 +169,7 @@ impl Reviews {
         }
         if plan_hash.is_some_and(|hash| hash != record.doc.plan_hash) {
             return Err(ControlError::new(
-                WireCode::PlanOutdated,
+                ErrorCode::PlanOutdated,
                 "The review has another plan than `plan_hash`.",
             ));
         }
@@ -242,7 +242,7 @@ impl Reviews {
             if record.doc.approvals.last().is_none_or(|last| last.by.owner != principal.owner) {
                 let message =
                     "Your last sign-in does not allow you to approve this review. Run `formwork login`.";
-                return Err(ControlError::new(WireCode::Forbidden, message));
+                return Err(ControlError::new(ErrorCode::Forbidden, message));
             }
         } else if verdict == ReviewVerdict::Obsolete {
             let comment = decision.comment.as_deref().unwrap_or("Submit the plan again.");
@@ -370,14 +370,14 @@ impl Reviews {
                 // The submission of an equal plan rewrites the record, which fails the start and leaves the plan good.
                 if attempts == APPLY_ATTEMPTS {
                     let message = "Other requests keep changing the review. Nothing was changed. Try again.";
-                    return Err(ControlError::new(WireCode::VersionConflict, message));
+                    return Err(ControlError::new(ErrorCode::VersionConflict, message));
                 }
                 attempts += 1;
             };
             // These errors would recur with this plan, so the review is closed as outdated.
             let is_final = matches!(
                 error.code,
-                WireCode::PlanOutdated | WireCode::Drifted | WireCode::SecretNotDecryptable
+                ErrorCode::PlanOutdated | ErrorCode::Drifted | ErrorCode::SecretNotDecryptable
             );
             if options.dry_run || !is_final {
                 return Err(error);

@@ -28,7 +28,7 @@ use formwork_access::{Authoriser, authorise, projects};
 use formwork_commands::forma::{Formae, State};
 use formwork_commands::formation::{FormationRecords, Formations};
 use formwork_commands::selection::Owner;
-use formwork_core_model::{InstanceKey, Json, OperationId, PlanHash, ProjectId, Timestamp, WireCode};
+use formwork_core_model::{ErrorCode, InstanceKey, Json, OperationId, PlanHash, ProjectId, Timestamp};
 use formwork_deploy::approval::{Decision, Participant, Requirements, ReviewRecord, may_name};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::secrets::later_secrets::SecretHistory;
@@ -236,7 +236,7 @@ impl Reviews {
         let record = self.record_to_judge(principal, id).await?;
         if !sees_whole(principal, &record) {
             let message = "Forbidden: this review also has stacks that you may not see. Ask someone who may apply all of them.";
-            return Err(ControlError::new(WireCode::Forbidden, message));
+            return Err(ControlError::new(ErrorCode::Forbidden, message));
         }
         Ok(record)
     }

@@ -1,7 +1,7 @@
 //! The outcome of an applied review. It is read from the operation, so the two cannot disagree.
 
 use crate::Reviews;
-use formwork_core_model::{OperationStatus, WireCode};
+use formwork_core_model::{ErrorCode, OperationStatus};
 use formwork_deploy::approval::{ReviewDoc, ReviewRecord};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -36,7 +36,7 @@ impl ReviewOutcome {
         match end.status {
             OperationStatus::Succeeded => Self::Succeeded,
             status if !status.is_final() => Self::Running,
-            _ if end.code.as_deref() == Some(WireCode::Canceled.as_str()) => Self::Cancelled,
+            _ if end.code.as_deref() == Some(ErrorCode::Canceled.as_str()) => Self::Cancelled,
             _ => Self::Failed,
         }
     }

@@ -13,7 +13,7 @@ use formwork_commands::forma::{
     ApplyForma, ApplyPlanFile, DestroyForma, Origin, PlannedForma, RollBack, Rotate,
 };
 use formwork_commands::formation::PlanFormation;
-use formwork_core_model::{Json, OperationId, PlanHash, ProjectId, StackId, WireCode};
+use formwork_core_model::{ErrorCode, Json, OperationId, PlanHash, ProjectId, StackId};
 use formwork_deploy::approval::{Requirement, ReviewRecord};
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
@@ -184,7 +184,7 @@ impl Reviews {
                 let (planned, text) = self.formae.seal_plan_for(principal, &request, Intent::Review).await?;
                 // A rejection stops a review, so the plan has its file.
                 let text =
-                    text.ok_or_else(|| ControlError::new(WireCode::InternalError, "The plan has no file."))?;
+                    text.ok_or_else(|| ControlError::new(ErrorCode::InternalError, "The plan has no file."))?;
                 (planned, Request::PlanFile(text))
             }
             Proposal::Destroy(request) => {
@@ -374,7 +374,7 @@ impl Reviews {
 
 /// The error for a stored request that this release or this instance key cannot open.
 pub(crate) fn unreadable() -> ControlError {
-    ControlError::new(WireCode::PlanOutdated, "Its plan can no longer be read. Submit the plan again.")
+    ControlError::new(ErrorCode::PlanOutdated, "Its plan can no longer be read. Submit the plan again.")
 }
 
 /// The outputs and metadata that differ between two templates of a formation, as they declare them.

@@ -6,7 +6,7 @@ use formwork_access::stacks::{APPLY, APPROVE, PLAN, stack_request};
 use formwork_access::{authorise, projects};
 use formwork_commands::forma::PlannedForma;
 use formwork_commands::forma::stacks::settings::SettingChange;
-use formwork_core_model::{ErrorCode, Json, OperationKind, PLAN_FORMAT, Plan, ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, Json, OperationKind, PLAN_FORMAT, Plan, ProjectId};
 use formwork_deploy::approval::{Coverage, RefusedChange, Requirement, Requirements, ReviewRecord, may_name};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -258,7 +258,7 @@ impl Reviews {
         let stacks = BTreeSet::from([stack.to_owned()]);
         let refused = RefusedChange { project, action: APPROVE, stacks: &stacks, subjects: vec![stack] };
         self.pipeline.approvals.audit_refusal(principal, refused).await?;
-        Ok(ControlError::of(ErrorCode::ApprovalRequired, message))
+        Ok(ControlError::new(ErrorCode::ApprovalRequired, message))
     }
 
     /// Plans the lift of a requirement, as a plan without steps whose only change is that setting.
@@ -323,7 +323,7 @@ impl Reviews {
         record.check_approved()?;
         if required.stacks.remove(stack) != Some(from) {
             let message = "The requirement has changed since it was submitted. Submit it again.";
-            return Err(ControlError::new(WireCode::PlanOutdated, message));
+            return Err(ControlError::new(ErrorCode::PlanOutdated, message));
         }
         if dry_run {
             return Ok(());

@@ -3,7 +3,7 @@
 use crate::decide::APPLY_ATTEMPTS;
 use crate::proposal::{Proposal, Proposed, Request};
 use crate::{Review, Reviews};
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_deploy::approval::ReviewRecord;
 use formwork_deploy::consult::limits::UNASKED;
 use formwork_deploy::shared::request::options::RequestOptions;
@@ -51,7 +51,7 @@ impl Reviews {
                     return self.get(principal, id).await;
                 };
                 // Another operation or a submission may have come between the plan and its start.
-                let may_pass = matches!(error.code, WireCode::PlanOutdated | WireCode::VersionConflict);
+                let may_pass = matches!(error.code, ErrorCode::PlanOutdated | ErrorCode::VersionConflict);
                 if !may_pass || attempts == APPLY_ATTEMPTS {
                     return Err(explain_drift(error));
                 }
@@ -176,12 +176,12 @@ fn differs(difference: &str, review: &str) -> ControlError {
          have applied, update it and try again, which keeps the approval. If it lacks a secret that the submitter gave, run \
          `formwork review apply {review}`. Otherwise submit its plan with `formwork plan --submit`."
     );
-    ControlError::new(WireCode::PlanOutdated, message)
+    ControlError::new(ErrorCode::PlanOutdated, message)
 }
 
 /// Words drift as an obstacle to the review. The usual advice, to add `--force`, would only give a plan that differs.
 fn explain_drift(error: ControlError) -> ControlError {
-    if error.code != WireCode::Drifted {
+    if error.code != ErrorCode::Drifted {
         return error;
     }
     let message = format!(
@@ -189,7 +189,7 @@ fn explain_drift(error: ControlError) -> ControlError {
          and submit a new plan. {}",
         error.message
     );
-    ControlError::new(WireCode::PlanOutdated, message)
+    ControlError::new(ErrorCode::PlanOutdated, message)
 }
 
 /// Rewords the refusal to submit a plan that lacks answers, for a caller who only compares that plan with a review.

@@ -4,7 +4,7 @@
 //! one that it last announced.
 
 use crate::{Review, Reviews, sees, view, with_pull_request};
-use formwork_core_model::{Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord};
 use formwork_platform::work::Event;
 use formwork_services::error::ControlError;
@@ -25,7 +25,7 @@ impl Reviews {
                 // After a conflict, the next call sees the other request's result.
                 if may_have_changed(&record.doc)
                     && let Err(error) = self.announce_if_changed(record).await
-                    && error.code != WireCode::VersionConflict
+                    && error.code != ErrorCode::VersionConflict
                 {
                     result = Err(error);
                 }

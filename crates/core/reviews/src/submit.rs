@@ -11,8 +11,7 @@ use formwork_access::stacks::{PLAN, stack_request};
 use formwork_commands::forma::destroy::saved_destroy::declared_roots;
 use formwork_commands::forma::{ApplyForma, PlannedForma};
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Json, Path, PlanHash, ProjectId, Sealed, TARGET_STACK, WireCode,
-    digest_of,
+    Diagnostic, ErrorCode, Json, Path, PlanHash, ProjectId, Sealed, TARGET_STACK, digest_of,
 };
 use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord};
 use formwork_deploy::assess::assessment::AffectedStacks;
@@ -207,7 +206,7 @@ impl Reviews {
             _ => {}
         }
         let changed =
-            || ControlError::new(WireCode::PlanOutdated, "The plan has just changed. Submit it again.");
+            || ControlError::new(ErrorCode::PlanOutdated, "The plan has just changed. Submit it again.");
         let proposed = Box::pin(self.propose(principal, proposal)).await.map_err(|error| {
             let has_other_hash = error.meta.as_ref().is_some_and(|meta| meta.get("approved").is_some());
             if has_other_hash { changed() } else { error }
@@ -251,12 +250,12 @@ impl Reviews {
             });
             match self.store.domain(None, None, job).await.map_err(ControlError::from) {
                 Ok(Json::Bool(true)) => return Ok(stored),
-                Err(error) if error.code != WireCode::VersionConflict => return Err(error),
+                Err(error) if error.code != ErrorCode::VersionConflict => return Err(error),
                 _ => {}
             }
         }
         let message = "Other requests keep changing your reviews. Nothing was submitted. Try again.";
-        Err(ControlError::new(WireCode::VersionConflict, message))
+        Err(ControlError::new(ErrorCode::VersionConflict, message))
     }
 
     /// The reviews of a project, each with its present status.
@@ -525,7 +524,7 @@ fn describe_recording(planned: &PlannedForma) -> Option<Diagnostic> {
         "This plan changes no object, and records the present values of {} as declared",
         labels.join(", ")
     );
-    let warning = Diagnostic::warning(DiagnosticCode::ProtectedResource, Path::root(), message);
+    let warning = Diagnostic::warning(ErrorCode::ProtectedResource, Path::root(), message);
     Some(
         warning
             .refined(ErrorCode::NeedsApproval)

@@ -2,7 +2,7 @@
 
 use crate::Reviews;
 use crate::rivals::is_same_plan;
-use formwork_core_model::{ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, ProjectId};
 use formwork_deploy::approval::{ReviewDoc, ReviewRecord, Triggerer};
 use formwork_identity::sign_on::{JobPerson, ProviderDoc};
 use formwork_identity::users::{self, UserRecord};
@@ -50,7 +50,7 @@ impl Reviews {
         let Some(job) = &principal.via.signed_on else {
             let message = "Work that a CI job started cannot submit a review, since it is not known who triggered the \
                            job. Submit it from the job itself.";
-            return Err(ControlError::new(WireCode::Forbidden, message));
+            return Err(ControlError::new(ErrorCode::Forbidden, message));
         };
         let Some(person) = JobPerson::of(job) else { return Ok(None) };
         let all = self.reader.objects(&ListQuery::of_type(users::TYPE)).await?.items;

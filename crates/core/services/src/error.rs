@@ -1,8 +1,6 @@
 //! The error type of the use cases.
 
-use formwork_core_model::{
-    Diagnostic, Diagnostics, ErrorCode, Failure, Json, Step, StepId, Subject, WireCode,
-};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Failure, Json, Step, StepId, Subject};
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::IdentityError;
 use formwork_oidc::OidcError;
@@ -18,7 +16,7 @@ pub const OAUTH_ERROR: &str = "oauth_error";
 #[derive(Debug)]
 pub struct ControlError {
     /// The code that scripts match on.
-    pub code: WireCode,
+    pub code: ErrorCode,
     /// The code that names one cause of `code`.
     pub precise_code: Option<ErrorCode>,
     /// The message for the user.
@@ -42,7 +40,7 @@ pub struct Refusal(pub Box<AuditRecord>);
 
 impl ControlError {
     /// An error without details.
-    pub fn new(code: WireCode, message: impl Into<String>) -> Self {
+    pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         let (code, precise_code) = code.sent_members();
         Self {
             code,
@@ -59,17 +57,17 @@ impl ControlError {
 
     /// A malformed request.
     pub fn validation(message: impl Into<String>) -> Self {
-        Self::new(WireCode::ValidationFailed, message)
+        Self::new(ErrorCode::ValidationFailed, message)
     }
 
     /// An object that does not exist, or that the caller may not see.
     pub fn not_found(what: &str, id: &str) -> Self {
-        Self::new(WireCode::ResourceNotFound, format!("{what} '{id}' not found."))
+        Self::new(ErrorCode::ResourceNotFound, format!("{what} '{id}' not found."))
     }
 
     /// The `UNAUTHORIZED` error for a refused sign-in, with its OAuth error code.
     pub fn sign_in_refused(oauth_code: &str, message: impl Into<String>) -> Self {
-        Self::new(WireCode::Unauthorized, message).with_meta(serde_json::json!({ OAUTH_ERROR: oauth_code }))
+        Self::new(ErrorCode::Unauthorized, message).with_meta(serde_json::json!({ OAUTH_ERROR: oauth_code }))
     }
 
     /// A template that can't be deployed.
@@ -107,7 +105,7 @@ impl ControlError {
         let of_forma = plan.stacks.iter().any(|stack| is_forma_stack(&stack.id));
         let what = if of_forma { "A stack" } else { "The formation" };
         Self::new(
-            WireCode::PlanOutdated,
+            ErrorCode::PlanOutdated,
             format!("{what} changed since the plan was made; the first step that differs is {action} `{label}`. Plan again."),
         )
         .with_meta(serde_json::json!({ "step": step.0, "logical_id": label, "action": action }))
@@ -141,7 +139,7 @@ impl ControlError {
             Self::new(ErrorCode::StateUnavailable, message)
                 .with_meta(serde_json::json!({ "unavailable": "database" }))
         } else {
-            Self::new(WireCode::InternalError, message)
+            Self::new(ErrorCode::InternalError, message)
         };
         Self { source: Some(Box::new(source)), ..error }
     }
@@ -184,16 +182,16 @@ impl From<DomainError> for ControlError {
         match error {
             DomainError::NotFound { id } => Self::not_found("Record", &id),
             DomainError::VersionConflict { ref id, expected, found } => Self::new(
-                WireCode::VersionConflict,
+                ErrorCode::VersionConflict,
                 format!("'{id}' changed since it was read (version {found}, expected {expected})."),
             ),
             // Do not name the object that has the key: a caller who may write may not be allowed to see it.
             DomainError::KeyTaken { ref value, .. } => {
-                Self::new(WireCode::NameConflict, format!("The name '{value}' already exists."))
+                Self::new(ErrorCode::NameConflict, format!("The name '{value}' already exists."))
             }
             DomainError::Refused { code, message, meta } => Self {
                 meta,
-                ..Self::new(WireCode::parse(&code).unwrap_or(WireCode::ValidationFailed), message)
+                ..Self::new(ErrorCode::parse_error(&code).unwrap_or(ErrorCode::ValidationFailed), message)
             },
             DomainError::Unreadable(error) => error.into(),
             error @ DomainError::Fault(_) => Self::internal("the store failed", error),
@@ -203,7 +201,7 @@ impl From<DomainError> for ControlError {
 
 impl From<UnreadableRecord> for ControlError {
     fn from(error: UnreadableRecord) -> Self {
-        Self::new(WireCode::InternalError, error.to_string())
+        Self::new(ErrorCode::InternalError, error.to_string())
     }
 }
 
@@ -224,16 +222,16 @@ impl From<IdentityError> for ControlError {
         let message = error.to_string();
         match error {
             IdentityError::InvalidToken => {
-                Self::new(WireCode::Unauthorized, message).with_meta(serde_json::json!({
+                Self::new(ErrorCode::Unauthorized, message).with_meta(serde_json::json!({
                     "hint": "The token is unknown, expired or revoked: log in again, or use another one",
                 }))
             }
-            IdentityError::InvalidLogin => Self::new(WireCode::Unauthorized, message),
-            IdentityError::PasswordsOff => Self::new(WireCode::Forbidden, message),
-            IdentityError::TooManyAttempts { seconds } => Self::new(WireCode::RateLimited, message)
+            IdentityError::InvalidLogin => Self::new(ErrorCode::Unauthorized, message),
+            IdentityError::PasswordsOff => Self::new(ErrorCode::Forbidden, message),
+            IdentityError::TooManyAttempts { seconds } => Self::new(ErrorCode::RateLimited, message)
                 .with_meta(serde_json::json!({ "retry_after_seconds": seconds })),
             IdentityError::UnacceptablePassword { .. } => Self::validation(message),
-            IdentityError::Hashing => Self::new(WireCode::InternalError, message),
+            IdentityError::Hashing => Self::new(ErrorCode::InternalError, message),
             IdentityError::Store(error) => error.into(),
         }
     }
@@ -251,7 +249,7 @@ impl From<PlatformError> for ControlError {
 impl From<OidcError> for ControlError {
     fn from(error: OidcError) -> Self {
         match error {
-            OidcError::Unavailable(_) => Self::new(WireCode::RequestTimeout, error.to_string()),
+            OidcError::Unavailable(_) => Self::new(ErrorCode::RequestTimeout, error.to_string()),
             OidcError::Refused(_) | OidcError::CodeRejected(_) => {
                 Self::sign_in_refused("invalid_grant", error.to_string())
             }

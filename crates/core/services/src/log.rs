@@ -3,7 +3,7 @@
 //! **Architecture invariant:** a line has names, codes and property paths, and never a value or an object's id.
 
 use formwork_core_model::group::GroupChanges;
-use formwork_core_model::{Action, Condition, Desired, Patch, PatchOp, Plan, Row, Step, WireCode};
+use formwork_core_model::{Action, Condition, Desired, ErrorCode, Patch, PatchOp, Plan, Row, Step};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 use tracing::Level;
@@ -111,7 +111,7 @@ pub fn changes(plan: &Plan) {
 }
 
 /// Logs the pause before a retry of `work`, which has failed with a code.
-pub fn retry(work: &'static str, error: WireCode, pause: Duration) {
+pub fn retry(work: &'static str, error: ErrorCode, pause: Duration) {
     tracing::debug!(
         target: "formwork::wait",
         until = "the retry",

@@ -2,7 +2,7 @@
 
 use crate::{DomainError, DomainFailure, DomainTx, Store, StoredObject};
 use async_trait::async_trait;
-use formwork_core_model::{NativeId, ProjectId, TypeName, WireCode};
+use formwork_core_model::{ErrorCode, NativeId, ProjectId, TypeName};
 use std::collections::BTreeMap;
 
 /// The rules for deleting and pruning the objects of in-process types. No function writes anything.
@@ -79,7 +79,7 @@ pub struct InUse {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeptByHistory {
     /// The code of the refusal.
-    pub code: WireCode,
+    pub code: ErrorCode,
     /// The reason, as a sentence.
     pub reason: String,
     /// The way to delete it with its history, in the imperative and without a full stop.

@@ -4,7 +4,7 @@
 //! failure of its record, which a running operation otherwise lacks, and so lasts until the operation is closed.
 
 use crate::Record;
-use formwork_core_model::{Failure, OperationRecord, Timestamp, WireCode};
+use formwork_core_model::{ErrorCode, Failure, OperationRecord, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -44,7 +44,7 @@ impl Record for RestoreRecord {
 
 /// Marks the record of an unfinished operation as restored from a backup.
 pub fn mark_restored(record: &mut OperationRecord) {
-    let failure = Failure::new(WireCode::Canceled, "The operation was restored from a backup.");
+    let failure = Failure::new(ErrorCode::Canceled, "The operation was restored from a backup.");
     record.failure = Some(failure.meta(json!({ MARK: true })));
 }
 

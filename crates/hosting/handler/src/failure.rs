@@ -3,7 +3,7 @@
 
 use crate::protocol::RequestType;
 use crate::transport::{Cause, LARGEST_ANSWER, NoReply};
-use formwork_core_model::{Json, OperationErrorCode, TypeName, WireCode};
+use formwork_core_model::{ErrorCode, Json, OperationErrorCode, TypeName};
 use formwork_plugin::{Operation, PluginError, ProgressResult};
 use serde_json::json;
 use std::time::Duration;
@@ -68,7 +68,7 @@ impl HandlerFailure {
             Effect::Unknown => OperationErrorCode::InternalFailure,
         };
         ProgressResult {
-            failure_code: Some(WireCode::FormationHandlerFailed.as_str().to_owned()),
+            failure_code: Some(ErrorCode::FormationHandlerFailed.as_str().to_owned()),
             failure_meta: Some(self.meta()),
             ..ProgressResult::failure(operation, code, self.message())
         }
@@ -79,7 +79,7 @@ impl HandlerFailure {
 impl From<HandlerFailure> for PluginError {
     fn from(failure: HandlerFailure) -> Self {
         Self::Failed {
-            code: WireCode::FormationHandlerFailed,
+            code: ErrorCode::FormationHandlerFailed,
             message: failure.message(),
             meta: failure.meta(),
         }

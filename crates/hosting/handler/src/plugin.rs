@@ -9,7 +9,7 @@ use crate::signature::{IDEMPOTENCY_HEADER, SIGNATURE_HEADER, signature};
 use crate::transport::{Post, Transport};
 use crate::violation::in_one_line;
 use async_trait::async_trait;
-use formwork_core_model::{Json, NativeId, OperationErrorCode, Path, Secret, Timestamp, WireCode};
+use formwork_core_model::{ErrorCode, Json, NativeId, OperationErrorCode, Path, Secret, Timestamp};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, Operation, PluginError, ProgressResult, PropertyProblem,
     ReadRequest, ReadResult, ResourcePlugin, UpdateRequest, ValidateRequest,
@@ -220,7 +220,7 @@ impl HandlerPlugin {
         }
         let code = OperationErrorCode::InvalidRequest;
         Some(ProgressResult {
-            failure_code: Some(WireCode::ValidationFailed.as_str().to_owned()),
+            failure_code: Some(ErrorCode::ValidationFailed.as_str().to_owned()),
             ..ProgressResult::failure(operation, code, in_one_line(&violations))
         })
     }

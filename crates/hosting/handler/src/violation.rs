@@ -1,6 +1,6 @@
 //! Turns JSON Schema validation errors into diagnostics that are worded like those of built-in types.
 
-use formwork_core_model::{DiagnosticCode, Path, Segment, as_text};
+use formwork_core_model::{ErrorCode, Path, Segment, as_text};
 use jsonschema::error::{TypeKind, ValidationErrorKind};
 use jsonschema::paths::{Location, LocationSegment};
 use jsonschema::{JsonType, ValidationError};
@@ -10,7 +10,7 @@ use jsonschema::{JsonType, ValidationError};
 pub(crate) struct Violation {
     /// The location, relative to the properties.
     pub(crate) path: Path,
-    pub(crate) code: DiagnosticCode,
+    pub(crate) code: ErrorCode,
     pub(crate) message: String,
 }
 
@@ -18,7 +18,7 @@ impl Violation {
     /// A violation of a size limit by the properties as a whole. `problem` completes "the properties …".
     pub(crate) fn of_all(problem: &str) -> Self {
         let message = format!("the properties {problem}");
-        Self { path: Path::root(), code: DiagnosticCode::InputTooLarge, message }
+        Self { path: Path::root(), code: ErrorCode::InputTooLarge, message }
     }
 
     /// Converts a validation error to one violation, or to one for each unexpected property.
@@ -29,44 +29,44 @@ impl Violation {
             ValidationErrorKind::Required { property } => {
                 let path = at.key(as_text(property));
                 let message = format!("`{path}` is required");
-                one(path, DiagnosticCode::MissingProperty, message)
+                one(path, ErrorCode::MissingProperty, message)
             }
             ValidationErrorKind::AdditionalProperties { unexpected }
             | ValidationErrorKind::UnevaluatedProperties { unexpected } => {
                 let named = |name: &String| Self {
                     path: at.key(name.as_str()),
-                    code: DiagnosticCode::UnknownProperty,
+                    code: ErrorCode::UnknownProperty,
                     message: format!("{} has no field '{name}'", place(&at)),
                 };
                 unexpected.iter().map(named).collect()
             }
             ValidationErrorKind::Type { kind } => {
                 let message = format!("{} must be {}", place(&at), expected(kind));
-                one(at, DiagnosticCode::WrongType, message)
+                one(at, ErrorCode::WrongType, message)
             }
             ValidationErrorKind::Enum { options } => {
                 let options: Vec<_> = options.as_array().into_iter().flatten().map(as_text).collect();
                 let message = format!("{} must be one of: {}", place(&at), options.join(", "));
-                one(at, DiagnosticCode::InvalidValue, message)
+                one(at, ErrorCode::InvalidValue, message)
             }
             ValidationErrorKind::PropertyNames { .. } => {
                 let message = format!("{} has a member whose name is not allowed", place(&at));
-                one(at, DiagnosticCode::InvalidValue, message)
+                one(at, ErrorCode::InvalidValue, message)
             }
             ValidationErrorKind::AnyOf { .. } | ValidationErrorKind::OneOfNotValid { .. } => {
                 let message =
                     format!("{} matches none of the alternatives that its schema allows", place(&at));
-                one(at, DiagnosticCode::InvalidValue, message)
+                one(at, ErrorCode::InvalidValue, message)
             }
             ValidationErrorKind::OneOfMultipleValid { .. } => {
                 let message =
                     format!("{} matches several alternatives, but its schema allows only one", place(&at));
-                one(at, DiagnosticCode::InvalidValue, message)
+                one(at, ErrorCode::InvalidValue, message)
             }
             _ => {
                 // The validator's own message, with the path in place of the value.
                 let message = error.masked_with(place(&at)).to_string();
-                one(at, DiagnosticCode::InvalidValue, message)
+                one(at, ErrorCode::InvalidValue, message)
             }
         }
     }
@@ -125,7 +125,7 @@ mod tests {
     fn many_violations_are_cut_short() {
         let violation = |number| Violation {
             path: Path::root(),
-            code: DiagnosticCode::InvalidValue,
+            code: ErrorCode::InvalidValue,
             message: format!("m{number}"),
         };
         let several: Vec<_> = (0..7).map(violation).collect();

@@ -20,8 +20,8 @@ use crate::sent_code::{self, CodeSupply, NamedIn};
 use crate::supervise::Supervisor;
 use async_trait::async_trait;
 use formwork_core_model::{
-    ClientToken, InstanceKey, Json, NativeId, OperationErrorCode, Secret, Timestamp, TypeAbilities, TypeName,
-    WireCode,
+    ClientToken, ErrorCode, InstanceKey, Json, NativeId, OperationErrorCode, Secret, Timestamp,
+    TypeAbilities, TypeName,
 };
 use formwork_model::module_call;
 use formwork_plugin::wire::{Announcement, Description, LARGEST_MESSAGE, TRACEPARENT, findings, pb};
@@ -312,7 +312,7 @@ impl CallError {
         match self {
             Self::Failed(error) => error,
             Self::TooLarge { size } => PluginError::Failed {
-                code: WireCode::RequestRejected,
+                code: ErrorCode::RequestRejected,
                 message: Self::too_large(size),
                 meta: Json::Null,
             },

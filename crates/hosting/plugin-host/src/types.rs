@@ -8,7 +8,7 @@ use crate::built_in::TypeHooks;
 use crate::error::Fault;
 use crate::identity;
 use formwork_core_model::{
-    CheckContext, CoOwned, Diagnostic, DiagnosticCode, Discovery, EdgeKind, Expr, FieldHint, IndexBy, Kind,
+    CheckContext, CoOwned, Diagnostic, Discovery, EdgeKind, ErrorCode, Expr, FieldHint, IndexBy, Kind,
     ListParameter, NativeId, NestedHints, NestedKey, Parent, Path, PropertySchema, Schema, Segment, TextAt,
     Tier, TypeAbilities, TypeCapabilities, TypeName, TypeRules, UpdateMethod,
 };
@@ -154,8 +154,7 @@ impl TypeRules for PluginTypeRules {
         let type_name = &self.schema.type_name;
         if Lookup::names_values(type_name.as_str()) {
             let message = format!("`{type_name}` cannot be declared: only charts read it");
-            context
-                .report(&Path::root(), |path| Diagnostic::error(DiagnosticCode::InvalidValue, path, message));
+            context.report(&Path::root(), |path| Diagnostic::error(ErrorCode::InvalidValue, path, message));
         }
     }
 

@@ -3,7 +3,7 @@
 
 use crate::desire::properties_path;
 use crate::{Forma, literals, secret, wire};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Part, Path, Secret, Segment};
+use formwork_core_model::{Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Secret, Segment};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ impl Forma {
             let message =
                 format!("{what} depends on a secret variable, but is stored and shown in the clear");
             let place = self.source_map.node(&path).and_then(|node| self.source_map.resolve(node.span));
-            Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
+            Diagnostic::error(ErrorCode::InvalidValue, path, message)
                 .at(place)
                 .hint("compute it from a variable that is not `@Sensitive`")
         };

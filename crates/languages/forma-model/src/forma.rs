@@ -7,8 +7,8 @@ use crate::conceal::{blank, blank_secret_defaults, blank_source};
 use crate::extract::{ConfigSchema, FieldHint, Schema, TerraformInstance};
 use crate::{Safeguards, SourceInputs};
 use formwork_core_model::{
-    Children, Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Label, NativeId, Path,
-    ReplaceOrder, SourceFile, SourceMap, SourceRange, Span, TargetName, TypeName,
+    Children, Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Label, NativeId, Path, ReplaceOrder, SourceFile,
+    SourceMap, SourceRange, Span, TargetName, TypeName,
 };
 use indexmap::IndexMap;
 use std::borrow::Cow;
@@ -184,7 +184,7 @@ impl Forma {
         for (what, path) in stacks.chain(targets).chain(policies).chain(resources) {
             if let Some(before) = first.get(&what).copied() {
                 let message = format!("The {what} is declared more than once");
-                let error = Diagnostic::error(DiagnosticCode::DuplicateKey, path.clone(), message);
+                let error = Diagnostic::error(ErrorCode::DuplicateKey, path.clone(), message);
                 found.push((error.refined(ErrorCode::DuplicateDeclaration), before));
             } else {
                 first.insert(what, path);
@@ -199,11 +199,8 @@ impl Forma {
             if let Some(before) = first.insert(format!("stack `{alias}`"), &stack.path) {
                 let message =
                     format!("The alias `{alias}` is already the label or alias of a stack of this forma");
-                let error = Diagnostic::error(
-                    DiagnosticCode::ConflictingProperties,
-                    stack.path.key("Alias"),
-                    message,
-                );
+                let error =
+                    Diagnostic::error(ErrorCode::ConflictingProperties, stack.path.key("Alias"), message);
                 found.push((error.refined(ErrorCode::AliasConflict), before));
             }
         }

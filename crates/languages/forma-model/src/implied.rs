@@ -6,8 +6,8 @@ use crate::references;
 use crate::wire::MASK;
 use formwork_core_model::setting_names::is_connection_string;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Path, RefTarget, Secret, Segment, Stored,
-    Visibility, mask, same,
+    Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Path, RefTarget, Secret, Segment, Stored, Visibility, mask,
+    same,
 };
 use std::borrow::Cow;
 
@@ -192,7 +192,7 @@ impl Forma {
                 let message = format!("`{label}.{path}` is the mask of a secret, not its value");
                 let path = base.join(&path);
                 let place = self.source_map.place(&path);
-                Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
+                Diagnostic::error(ErrorCode::InvalidValue, path, message)
                     .refined(ErrorCode::MaskedSecret)
                     .at(place)
                     .hint("give the real value, or apply the forma itself instead of the output of `eval`")

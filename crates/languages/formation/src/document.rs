@@ -3,8 +3,8 @@
 use crate::report::Report;
 use crate::{Limits, json, yaml};
 use formwork_core_model::{
-    Children, Diagnostic, DiagnosticCode, Diagnostics, Json, Path, SourceFile, SourceMap, SourceNode,
-    SourceRange, Span,
+    Children, Diagnostic, Diagnostics, ErrorCode, Json, Path, SourceFile, SourceMap, SourceNode, SourceRange,
+    Span,
 };
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub fn parse(name: &str, bytes: &[u8], limits: &Limits) -> Result<Document, Diag
     let most = limits.max_bytes.min(u32::MAX as usize - 1);
     if bytes.len() > most {
         let message = format!("The template has {} bytes; the limit is {most}", bytes.len());
-        return Err(at_start(name, DiagnosticCode::InputTooLarge, message));
+        return Err(at_start(name, ErrorCode::InputTooLarge, message));
     }
     let text = decode(name, bytes)?;
     let mut source = SourceMap { files: vec![SourceFile::new(name, text)], root: SourceNode::default() };
@@ -44,7 +44,7 @@ pub fn parse(name: &str, bytes: &[u8], limits: &Limits) -> Result<Document, Diag
     if let Some(excess) = excess_resource(&built.value, &built.node, limits.max_resources) {
         let message = format!("The template has more than {} resources", limits.max_resources);
         let path = Path::of(["resources"]);
-        report.push(excess, Diagnostic::error(DiagnosticCode::InputTooLarge, path, message));
+        report.push(excess, Diagnostic::error(ErrorCode::InputTooLarge, path, message));
         return Err(report.finish());
     }
     source.root = built.node;
@@ -72,7 +72,7 @@ fn without_mark(bytes: &[u8]) -> &[u8] {
 
 /// Decodes UTF-8 without its byte order mark. Other encodings and NUL bytes are errors.
 fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Diagnostics> {
-    let encoding = DiagnosticCode::InvalidEncoding;
+    let encoding = ErrorCode::InvalidEncoding;
     if let Some(other) = other_encoding(bytes) {
         return Err(at_start(name, encoding, format!("The template is {other}; save it as UTF-8")));
     }
@@ -100,7 +100,7 @@ fn other_encoding(bytes: &[u8]) -> Option<&'static str> {
 }
 
 /// An error at the start of the file.
-fn at_start(name: &str, code: DiagnosticCode, message: String) -> Diagnostics {
+fn at_start(name: &str, code: ErrorCode, message: String) -> Diagnostics {
     let place = SourceRange { file: name.into(), line: 1, column: 1, end_line: 1, end_column: 1 };
     one(Diagnostic::error(code, Path::root(), message).at(Some(place)))
 }
@@ -110,7 +110,7 @@ fn at_byte(name: &str, bytes: &[u8], at: usize, message: String) -> Diagnostics 
     let source = text_only(name, bytes);
     let start = u32::try_from(at).unwrap_or(u32::MAX);
     let place = source.resolve(Span { file: 0, start, end: start });
-    one(Diagnostic::error(DiagnosticCode::InvalidEncoding, Path::root(), message).at(place))
+    one(Diagnostic::error(ErrorCode::InvalidEncoding, Path::root(), message).at(place))
 }
 
 fn one(diagnostic: Diagnostic) -> Diagnostics {

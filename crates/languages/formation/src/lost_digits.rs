@@ -3,9 +3,7 @@
 use crate::document::looks_like_json;
 use crate::item::Item;
 use crate::{Limits, parse};
-use formwork_core_model::{
-    Catalog, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Kind, Path, SourceMap,
-};
+use formwork_core_model::{Catalog, Diagnostic, Diagnostics, ErrorCode, Json, Kind, Path, SourceMap};
 use std::collections::HashSet;
 
 /// Returns a warning for each unquoted number whose spelling is lost, unless a property's type already decides
@@ -78,8 +76,8 @@ impl Search<'_> {
             return;
         }
         let message = format!("This value is read as a decimal number, and loses its {lost}");
-        let warning = Diagnostic::warning(DiagnosticCode::WrongType, path.clone(), message)
-            .refined(ErrorCode::LostDigits);
+        let warning =
+            Diagnostic::warning(ErrorCode::WrongType, path.clone(), message).refined(ErrorCode::LostDigits);
         let hint = format!("quote it to keep it as text, or remove the {lost}");
         self.found.push(warning.hint(hint).at(self.source.resolve(span)));
     }

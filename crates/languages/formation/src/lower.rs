@@ -8,9 +8,9 @@ use crate::report::Report;
 use crate::template::{Declaration, Template, resources_path};
 use crate::walk::{ExpressionSite, NameBinding, NameResolver, Value, Walk, output_ref};
 use formwork_core_model::{
-    Catalog, CheckContext, Dependency, Desired, Diagnostic, DiagnosticCode, Diagnostics, EdgeKind, Expr,
-    ExprLeaf, GainedSafeguard, Label, Lifecycle, Matching, Metadata, Mode, NativeId, OnFailure, Ownership,
-    Path, PlanOverrides, Ref, ResourceDesired, Secret, Segment, StackDesired, StackId, StackKey, Suggest,
+    Catalog, CheckContext, Dependency, Desired, Diagnostic, Diagnostics, EdgeKind, ErrorCode, Expr, ExprLeaf,
+    GainedSafeguard, Label, Lifecycle, Matching, Metadata, Mode, NativeId, OnFailure, Ownership, Path,
+    PlanOverrides, Ref, ResourceDesired, Secret, Segment, StackDesired, StackId, StackKey, Suggest,
     Visibility,
 };
 use indexmap::IndexMap;
@@ -200,7 +200,7 @@ impl<'a> Lowering<'a> {
         match import_id(&Walk::new(&mut self.names, path).value(section)) {
             Ok(id) => Some(id),
             Err(message) => {
-                let error = Diagnostic::error(DiagnosticCode::InvalidValue, path.clone(), message);
+                let error = Diagnostic::error(ErrorCode::InvalidValue, path.clone(), message);
                 self.report.push(section.span(), error);
                 None
             }

@@ -1,7 +1,7 @@
 //! Checks the static metadata of a formation. Unlike the template's `metadata` block, it is never substituted.
 
 use crate::expression::expression_kind;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path, Segment};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, Segment};
 
 /// Finds the `ref`, `param` and `sub` expressions in static metadata, at any depth; the control
 /// plane answers them with `FORMATION_INVALID_METADATA`.
@@ -19,7 +19,7 @@ fn walk(value: &Json, path: &mut Path, found: &mut Vec<Diagnostic>) {
              substitutions in the template's top-level `metadata` block, whose values are resolved on every \
              deploy"
         );
-        found.push(Diagnostic::error(DiagnosticCode::MisplacedExpression, path.clone(), message));
+        found.push(Diagnostic::error(ErrorCode::MisplacedExpression, path.clone(), message));
         return;
     }
     match value {
@@ -61,7 +61,7 @@ mod tests {
             "`sub` expressions are not allowed in the formation `metadata` field. Put deploy-time \
              substitutions in the template's top-level `metadata` block, "
         ));
-        assert_eq!(found[0].code, DiagnosticCode::MisplacedExpression);
+        assert_eq!(found[0].code, ErrorCode::MisplacedExpression);
     }
 
     #[test]

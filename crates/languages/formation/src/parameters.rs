@@ -4,7 +4,7 @@
 use crate::template::parameter_path;
 use crate::walk::Value;
 use crate::{Parameter, Template};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Secret, Suggest};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Secret, Suggest};
 use indexmap::IndexMap;
 use std::fmt;
 use std::sync::Arc;
@@ -59,7 +59,7 @@ pub fn missing_parameters(template: &Template, supplied: &Supplied) -> Vec<Diagn
     required
         .map(|(name, _)| {
             let message = format!("Parameter '{name}' is required and cannot be empty");
-            parameter_error(template, DiagnosticCode::MissingParameter, name, message)
+            parameter_error(template, ErrorCode::MissingParameter, name, message)
         })
         .collect()
 }
@@ -85,7 +85,7 @@ pub fn invalid_parameters(template: &Template, supplied: &Supplied) -> Vec<Diagn
 /// The error for a supplied value that is not a string.
 fn not_a_string_error(template: &Template, name: &str, value: &Json) -> Diagnostic {
     let message = format!("Parameter '{name}' must be a string");
-    let diagnostic = parameter_error(template, DiagnosticCode::WrongType, name, message);
+    let diagnostic = parameter_error(template, ErrorCode::WrongType, name, message);
     match value {
         Json::Bool(_) | Json::Number(_) => diagnostic.hint("quote the value"),
         _ => diagnostic,
@@ -106,7 +106,7 @@ fn violations(
         .into_iter()
         .map(|violation| {
             let message = format!("Parameter '{name}' {violation}");
-            parameter_error(template, DiagnosticCode::InvalidValue, name, message)
+            parameter_error(template, ErrorCode::InvalidValue, name, message)
         })
         .collect();
     let allowed = &constraints.allowed_values;
@@ -126,8 +126,7 @@ pub fn unknown_parameters(template: &Template, supplied: &Supplied) -> Vec<Diagn
     unknown
         .map(|name| {
             let message = format!("The template declares no parameter '{name}'; its value is ignored");
-            let mut warning =
-                Diagnostic::warning(DiagnosticCode::UnknownParameter, parameter_path(name), message);
+            let mut warning = Diagnostic::warning(ErrorCode::UnknownParameter, parameter_path(name), message);
             warning.hint = suggest.hint(name, template.parameters.keys().map(|name| &**name));
             warning
         })
@@ -157,7 +156,7 @@ pub(crate) fn resolve(template: &Template, supplied: &Supplied) -> IndexMap<Arc<
 }
 
 /// An error at a parameter's declaration, or without a location if it is not declared.
-fn parameter_error(template: &Template, code: DiagnosticCode, name: &str, message: String) -> Diagnostic {
+fn parameter_error(template: &Template, code: ErrorCode, name: &str, message: String) -> Diagnostic {
     let path = parameter_path(name);
     let place = template.parameters.contains_key(name).then(|| template.source().key_place(&path)).flatten();
     Diagnostic::error(code, path, message).at(place)

@@ -1,6 +1,6 @@
 //! Collects diagnostics and gives each its place.
 
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Path, SourceMap, SourceRange, Span};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Path, SourceMap, SourceRange, Span};
 
 /// The diagnostics found so far in one text.
 pub(crate) struct Report<'a> {
@@ -23,7 +23,7 @@ impl<'a> Report<'a> {
     pub(crate) fn duplicate_key(&mut self, path: &Path, key: &str, first: Span, second: Span) {
         let message = format!("Duplicate key `{key}`");
         let first = self.place(first);
-        let diagnostic = Diagnostic::error(DiagnosticCode::DuplicateKey, path.key(key), message);
+        let diagnostic = Diagnostic::error(ErrorCode::DuplicateKey, path.key(key), message);
         self.push(second, diagnostic.related("first here", first));
     }
 

@@ -8,7 +8,7 @@ use crate::{
     DeleteBlocker, ListResult, Operation, OperationStatus, PluginError, ProgressResult, PropertyProblem,
     ReadResult,
 };
-use formwork_model::{Json, OperationErrorCode, WireCode};
+use formwork_model::{ErrorCode, Json, OperationErrorCode};
 
 /// Converts an enum to and from its protobuf counterpart, whose `Unspecified` is an error.
 macro_rules! same_enum {
@@ -223,7 +223,7 @@ impl pb::CallFailure {
             Kind::Unspecified => return Err(WireError::Missing { field: "failure.kind" }),
             Kind::Failed => PluginError::Failed {
                 // A code that this version doesn't know is still a failure of the plugin.
-                code: WireCode::parse(&self.code).unwrap_or(WireCode::PluginUnavailable),
+                code: ErrorCode::parse_error(&self.code).unwrap_or(ErrorCode::PluginUnavailable),
                 message: reason,
                 meta: decode_optional("failure.meta", self.meta.as_deref())?.unwrap_or(Json::Null),
             },

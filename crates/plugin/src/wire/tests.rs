@@ -8,8 +8,8 @@ use crate::{
     ValidateRequest,
 };
 use formwork_model::{
-    ClientToken, Fence, ImmutableRule, Json, LookupRule, NativeId, Path, Secret, StepId, Timestamp,
-    TypeCapabilities, TypeName, WireCode,
+    ClientToken, ErrorCode, Fence, ImmutableRule, Json, LookupRule, NativeId, Path, Secret, StepId,
+    Timestamp, TypeCapabilities, TypeName,
 };
 use prost::Message;
 use serde_json::json;
@@ -197,7 +197,7 @@ fn the_unexpected_comes_back_as_it_was_given() {
     let namespace = "NS".to_owned();
     for error in [
         PluginError::Failed {
-            code: WireCode::ValidationFailed,
+            code: ErrorCode::ValidationFailed,
             message: "no".to_owned(),
             meta: json!({"a": 1}),
         },

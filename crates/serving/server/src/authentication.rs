@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, HeaderValue, Method};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use formwork_control::Principal;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_secret::Secret;
 
 /// The most bytes of a bearer token.
@@ -37,7 +37,7 @@ pub(crate) async fn bearer_or_cookie(
 pub(crate) async fn caller(app: &App, headers: &HeaderMap) -> Result<Caller, ApiFailure> {
     let refused = || {
         let hint = "Send one header `Authorization: Bearer <token>`";
-        ApiFailure::new(WireCode::Unauthorized, "Unauthorized").meta(serde_json::json!({ "hint": hint }))
+        ApiFailure::new(ErrorCode::Unauthorized, "Unauthorized").meta(serde_json::json!({ "hint": hint }))
     };
     let mut given = headers.get_all(AUTHORIZATION).iter();
     let header = given.next().and_then(|value| value.to_str().ok()).ok_or_else(refused)?;

@@ -4,7 +4,7 @@ use crate::failure::ApiFailure;
 use axum::http::{HeaderMap, HeaderValue, Method, header};
 use axum::response::Response;
 use formwork_control::{Control, Principal, PublicUrl};
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_secret::Secret;
 
 /// The most bytes of a cookie's value.
@@ -76,7 +76,7 @@ pub(crate) fn check_same_origin(site: &PublicUrl, headers: &HeaderMap) -> Result
         return Ok(());
     }
     let message = format!("A write with a cookie must come from a page of {}.", site.origin());
-    Err(ApiFailure::new(WireCode::Forbidden, message))
+    Err(ApiFailure::new(ErrorCode::Forbidden, message))
 }
 
 /// The person whose login a request has in its cookie; `None` without that cookie.
@@ -92,7 +92,7 @@ pub(crate) async fn person(
     let Some(token) = LOGIN.read(site, headers) else { return Ok(None) };
     let principal = control.authentication().authenticate(&token).await?;
     if principal.via.login_id.is_none() || principal.via.is_job {
-        return Err(ApiFailure::new(WireCode::Unauthorized, "The cookie must hold the login of a person."));
+        return Err(ApiFailure::new(ErrorCode::Unauthorized, "The cookie must hold the login of a person."));
     }
     // A browser sends the cookie by itself, so a write needs protection against cross-site request forgery.
     if !method.is_safe() {

@@ -16,7 +16,7 @@ use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use formwork_control::Principal;
-use formwork_core_model::{Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use futures_util::StreamExt as _;
 use std::convert::Infallible;
 use tower::ServiceExt as _;
@@ -113,7 +113,7 @@ async fn read(app: &App, spec: &RouteSpec, request: Request) -> Result<Call, Api
     let path = match Path::<Vec<String>>::from_request_parts(&mut parts, app).await {
         Ok(Path(values)) => values,
         Err(_) if !spec.path.contains('{') => Vec::new(),
-        Err(_) => return Err(ApiFailure::new(WireCode::ResourceNotFound, "There is no such resource.")),
+        Err(_) => return Err(ApiFailure::new(ErrorCode::ResourceNotFound, "There is no such resource.")),
     };
     let limit = app.options.body;
     let within = app.options.body_timeout;

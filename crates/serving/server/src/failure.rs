@@ -6,7 +6,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
 use formwork_control::ControlError;
-use formwork_core_model::{ErrorCode, Failure, Json, WireCode};
+use formwork_core_model::{ErrorCode, Failure, Json};
 use serde_json::json;
 
 /// A request that is answered with an error.
@@ -26,18 +26,18 @@ impl ApiFailure {
     }
 
     /// An error with the status of its code.
-    pub(crate) fn new(code: WireCode, message: impl Into<String>) -> Self {
+    pub(crate) fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         Self { status: status_of(code), body: Box::new(ErrorDetail::new(code, message, None)), refusal: None }
     }
 
     /// A `REQUEST_REJECTED` error with a specific HTTP status, such as 405 or 413.
     pub(crate) fn rejected(status: StatusCode, message: impl Into<String>) -> Self {
-        Self { status, ..Self::new(WireCode::RequestRejected, message) }
+        Self { status, ..Self::new(ErrorCode::RequestRejected, message) }
     }
 
     /// A request that does not have the required shape.
     pub(crate) fn validation(message: impl Into<String>) -> Self {
-        Self::new(WireCode::ValidationFailed, message)
+        Self::new(ErrorCode::ValidationFailed, message)
     }
 
     /// The error for fields that a route does not accept.
@@ -65,12 +65,12 @@ impl ApiFailure {
 
     /// An internal error. Its message is logged, and not sent to the client.
     pub(crate) fn internal(message: &str) -> Self {
-        Self::new(WireCode::InternalError, message)
+        Self::new(ErrorCode::InternalError, message)
     }
 
     /// The error for a request beyond the limit on concurrent requests.
     pub(crate) fn busy() -> Self {
-        Self::new(WireCode::RequestTimeout, "The server is busy. Try again later.")
+        Self::new(ErrorCode::RequestTimeout, "The server is busy. Try again later.")
     }
 
     /// Whether it says that a credential is not valid.
@@ -88,7 +88,7 @@ impl ApiFailure {
 impl From<ControlError> for ApiFailure {
     fn from(error: ControlError) -> Self {
         // The chain of causes is logged here, because the response does not carry it.
-        if error.code == WireCode::InternalError {
+        if error.code == ErrorCode::InternalError {
             tracing::error!(error = &error as &dyn std::error::Error, "a use case failed");
         } else if std::error::Error::source(&error).is_some() {
             tracing::warn!(error = &error as &dyn std::error::Error, "a request cannot be served now");
@@ -140,7 +140,7 @@ impl ApiFailure {
     /// The status and the error as a client may see it.
     pub(crate) fn into_public(self) -> (StatusCode, ErrorDetail) {
         let Self { status, mut body, .. } = self;
-        if body.code == WireCode::InternalError.as_str() {
+        if body.code == ErrorCode::InternalError.as_str() {
             // Internal details are not sent to the client. They are logged under this id.
             let id = request_context::request_id();
             tracing::error!(message = body.message, meta = ?body.meta, "internal error");

@@ -13,7 +13,7 @@ use axum::http::{StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use formwork_control::Principal;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use std::time::Duration;
 
 /// The query parameter of the routes that read in a project.
@@ -195,7 +195,7 @@ where
         } else {
             "The request took too long"
         };
-        ApiFailure::new(WireCode::RequestTimeout, message).into_response()
+        ApiFailure::new(ErrorCode::RequestTimeout, message).into_response()
     })
 }
 

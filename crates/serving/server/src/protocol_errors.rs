@@ -8,7 +8,7 @@ use axum::body::{Body, Bytes};
 use axum::http::StatusCode;
 use axum::response::Response;
 use formwork_api::{ErrorBody, ErrorDetail};
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use hyper::body::{Frame, SizeHint};
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -139,7 +139,7 @@ fn with_error_body(head: &[u8]) -> Option<Bytes> {
 /// A whole response with the standard error body, after which the connection is closed.
 pub(crate) fn rejection(status: StatusCode, message: &str) -> Option<Bytes> {
     let error = ErrorDetail {
-        code: WireCode::RequestRejected.as_str().to_owned(),
+        code: ErrorCode::RequestRejected.as_str().to_owned(),
         message: message.into(),
         meta: None,
     };

@@ -12,7 +12,7 @@ use axum::extract::Request;
 use axum::http::{StatusCode, Uri};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use formwork_control::Control;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
@@ -85,7 +85,7 @@ async fn no_such_route(uri: Uri) -> ApiFailure {
     } else {
         "There is no such route."
     };
-    ApiFailure::new(WireCode::ResourceNotFound, message)
+    ApiFailure::new(ErrorCode::ResourceNotFound, message)
 }
 
 async fn no_such_method() -> ApiFailure {

@@ -5,7 +5,7 @@ use crate::options::ServerOptions;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, header};
 use formwork_control::PublicUrl;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use std::net::IpAddr;
 
 /// The configured public URL.
@@ -34,7 +34,7 @@ pub(crate) fn of(options: &ServerOptions, headers: &HeaderMap) -> Result<PublicU
     host.and_then(|host| PublicUrl::parse(&format!("{}://{host}", listening.scheme()))).ok_or_else(|| {
         let message = "Without TLS, the console works only at an IP address or at `localhost`. To use a name, start \
                        the server with `FORMWORK_PUBLIC_URL`.";
-        ApiFailure::new(WireCode::Forbidden, message)
+        ApiFailure::new(ErrorCode::Forbidden, message)
     })
 }
 

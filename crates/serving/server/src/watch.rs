@@ -9,7 +9,7 @@ use axum::body::Body;
 use axum::http::{HeaderMap, Method, header};
 use axum::response::{IntoResponse, Response};
 use formwork_control::Principal;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use futures_util::StreamExt as _;
 use std::sync::Arc;
 use std::time::Duration;
@@ -83,8 +83,8 @@ impl Watch {
     async fn check(&self) -> Result<(), ApiFailure> {
         let WatchedRequest { app, method, headers, admitted } = &*self.0;
         let (code, what) = match authentication::bearer_or_cookie(app, method, headers).await {
-            Ok(now) if !now.0.retains_rights_of(admitted) => (WireCode::Forbidden, "lost a permission"),
-            Err(failure) if failure.is_unauthorized() => (WireCode::Unauthorized, "expired or was revoked"),
+            Ok(now) if !now.0.retains_rights_of(admitted) => (ErrorCode::Forbidden, "lost a permission"),
+            Err(failure) if failure.is_unauthorized() => (ErrorCode::Unauthorized, "expired or was revoked"),
             Ok(_) | Err(_) => return Ok(()),
         };
         admitted.via.cutoff.set();

@@ -4,8 +4,8 @@ use crate::metrics::label;
 use crate::plugin::Call;
 use crate::{Recorder, Span, Telemetry};
 use formwork_core_model::{
-    Event, EventAction, EventStatus, EventSubject, Failure, OperationId, OperationStatus, Plan, StepId,
-    WireCode,
+    ErrorCode, Event, EventAction, EventStatus, EventSubject, Failure, OperationId, OperationStatus, Plan,
+    StepId,
 };
 use formwork_engine::{CallRecord, Finished, Monitor, PluginCall};
 use formwork_plugin::CallContext;
@@ -160,7 +160,7 @@ impl Operation {
 
 /// A failure's code if it is one of Formwork's, and else `_OTHER`. A provider's own code is arbitrary text.
 fn code_of(failure: Option<&Failure>) -> &'static str {
-    failure.and_then(|failure| WireCode::parse(&failure.code)).map_or("_OTHER", WireCode::as_str)
+    failure.and_then(|failure| ErrorCode::parse_error(&failure.code)).map_or("_OTHER", ErrorCode::as_str)
 }
 
 /// The value of the `action` label.

@@ -2,7 +2,7 @@
 
 use crate::clean;
 use crate::excerpt::Excerpt;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Severity, SourceMap, SourceRange};
+use formwork_core_model::{Diagnostic, ErrorCode, Severity, SourceMap, SourceRange};
 use std::fmt::Write as _;
 
 /// Whether to use colour. The text has the same meaning without it.
@@ -74,7 +74,7 @@ fn headline(diagnostic: &Diagnostic) -> String {
     // The API's wording for an unknown property is reworded for people.
     let property = short.strip_prefix("Unknown ").and_then(|rest| rest.split_once(" field '"));
     match (diagnostic.code, property) {
-        (DiagnosticCode::UnknownProperty, Some((title, name))) => {
+        (ErrorCode::UnknownProperty, Some((title, name))) => {
             format!("`{title}` has no property `{}`", name.strip_suffix('\'').unwrap_or(name))
         }
         _ => short.to_owned(),

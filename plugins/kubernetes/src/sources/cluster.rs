@@ -7,7 +7,7 @@ use super::{Rendered, Request};
 use crate::capabilities::{CAPABILITIES, Capabilities, Discovery, api_version_of};
 use crate::kinds::MINORS;
 use crate::object::{group_of, items};
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Expr, Json, Path};
+use formwork_core_model::{Diagnostic, ErrorCode, Expr, Json, Path};
 use formwork_forma_model::Lookup;
 use formwork_forma_model::expansion::{Expansion, SourceCall, TargetAnswer, TargetReader};
 use serde::Deserialize as _;
@@ -228,7 +228,7 @@ impl ClusterLookup<'_> {
     /// A warning about the chart. `predicate` continues the sentence "The chart `LABEL` …".
     fn warning(&self, predicate: &str) -> Diagnostic {
         let message = format!("The chart `{}` {predicate}", self.call.label);
-        Diagnostic::warning(DiagnosticCode::EvaluationFailed, Path::root(), message)
+        Diagnostic::warning(ErrorCode::EvaluationFailed, Path::root(), message)
             .refined(ErrorCode::CapabilitiesAssumed)
     }
 }

@@ -26,9 +26,7 @@ use crate::capabilities::Capabilities;
 use crate::helm::{Outcome, Situation};
 use crate::kinds::MINORS;
 use crate::manifests::{FileLine, Manifest, Problem};
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Expr, Json, Path, PathPattern, ReplaceOrder, sha256_hex,
-};
+use formwork_core_model::{Diagnostic, ErrorCode, Expr, Json, Path, PathPattern, ReplaceOrder, sha256_hex};
 use formwork_forma_model::expansion::{Expander, Expansion, SourceCall};
 use formwork_forma_model::wire;
 use serde_json::json;
@@ -189,12 +187,12 @@ fn path_of(setting: &str) -> Path {
 
 /// An error that is shown at a property of the source, or at the source itself if the name is empty.
 pub fn error(setting: &str, message: impl Into<String>) -> Diagnostic {
-    Diagnostic::error(DiagnosticCode::InvalidValue, path_of(setting), message)
+    Diagnostic::error(ErrorCode::InvalidValue, path_of(setting), message)
 }
 
 /// A warning that is shown where an [`error`] would be.
 pub fn warning(setting: &str, message: impl Into<String>) -> Diagnostic {
-    Diagnostic::warning(DiagnosticCode::InvalidValue, path_of(setting), message)
+    Diagnostic::warning(ErrorCode::InvalidValue, path_of(setting), message)
 }
 
 /// The error for a mistake in a manifest. If that is in a program's output, it is shown at the source.

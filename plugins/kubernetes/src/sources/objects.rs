@@ -14,8 +14,7 @@ use crate::object::{SECRET_FIELDS, group_of, text};
 use crate::schema;
 use crate::table::Shape;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path, PathPattern, Secret, Selector,
-    Suggest,
+    Diagnostic, Diagnostics, ErrorCode, Expr, ExprLeaf, Json, Path, PathPattern, Secret, Selector, Suggest,
 };
 use formwork_forma_model::expansion::{Expanded, Origin, Sharing};
 use formwork_forma_model::extract::FoundResource;
@@ -193,7 +192,7 @@ impl Object {
             format!("{self} is applied without `{}`, which Kubernetes does not know", names.join("`, `"));
         let hint =
             format!("correct the chart's values, or add the rule {}", removal_rule(&self.manifest, &paths));
-        let found = Diagnostic::warning(DiagnosticCode::UnknownProperty, Path::root(), message);
+        let found = Diagnostic::warning(ErrorCode::UnknownProperty, Path::root(), message);
         Some(located(found.hint(hint), &self.place, self.is_file))
     }
 

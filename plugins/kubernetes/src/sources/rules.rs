@@ -4,9 +4,7 @@ use super::leaves::{Leaves, is_marker};
 use super::objects::Object;
 use super::{Request, patch};
 use crate::object::{group_of, text};
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Json, Path, PathPattern, ReplaceOrder, Selector, Suggest,
-};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, PathPattern, ReplaceOrder, Selector, Suggest};
 use formwork_rules::Wildcards;
 use indexmap::IndexMap;
 use serde::Deserialize;
@@ -53,7 +51,7 @@ pub(super) fn apply(objects: &mut [Object], request: &Request<'_>, leaves: &mut 
 /// An error at some keys of a rule.
 fn error(keys: &[&str], message: impl Into<String>) -> Diagnostic {
     let path = keys.iter().fold(Path::root(), |path, key| path.key(*key));
-    Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
+    Diagnostic::error(ErrorCode::InvalidValue, path, message)
 }
 
 fn matches(pattern: &str, text: &str) -> bool {

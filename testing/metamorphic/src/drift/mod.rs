@@ -14,7 +14,7 @@ use formwork_absorb::{Drifted, Obstacle};
 use formwork_control::{
     ApplyForma, DriftFound, PlanChange, PlannedForma, RequestOptions, ResourceDrift, Synchronize,
 };
-use formwork_core_model::{Json, NativeId, Path, WireCode, same};
+use formwork_core_model::{ErrorCode, Json, NativeId, Path, same};
 use formwork_forma::{Editable, Forma, FormaRequest, absorb, evaluate, wire};
 use formwork_plugin_fake_cloud::{Object, SERVICE};
 use formwork_sim::Chance;
@@ -195,7 +195,7 @@ impl Sequence<'_> {
         let refused = runtime.block_on(control.formae().apply(principal, request(&self.forma))).err();
         check_equal(
             "drift is not overwritten unasked",
-            &Some(WireCode::Drifted),
+            &Some(ErrorCode::Drifted),
             &refused.map(|error| error.code),
         )
     }

@@ -12,7 +12,7 @@ use crate::route::{Call, Reply, Route};
 use crate::{Code, Error, Record, Result, Runtime};
 use decision::Decision;
 use formwork_http::Method;
-use formwork_model::{Json, Timestamp, WireCode};
+use formwork_model::{ErrorCode, Json, Timestamp};
 use formwork_platform::records::{PAUSED, marked};
 use formwork_platform::work::restored;
 use serde::Deserialize;
@@ -101,7 +101,7 @@ async fn prepare_decision(runtime: &Runtime, call: &Call, status: Status) -> Res
     let approval = runtime.named(&caller, APPROVAL, call.id(0)).await?;
     let permit = runtime.authorise(&caller, RESOLVE, &approval).await?;
     if call.is_from_tool() {
-        return Err(Error::wire(WireCode::Forbidden, "A tool cannot decide on an approval."));
+        return Err(Error::wire(ErrorCode::Forbidden, "A tool cannot decide on an approval."));
     }
     decision::ensure_pending(&approval)?;
     // The sweep may not have reached this approval yet.

@@ -11,7 +11,7 @@ use crate::generation::{self, Added, Outcome, Request, Started};
 use crate::route::{Call, Reply, Route};
 use crate::{Error, Result, Runtime};
 use formwork_http::Method;
-use formwork_model::{Json, WireCode};
+use formwork_model::{ErrorCode, Json};
 use formwork_server::Shutdown;
 use serde::Deserialize;
 use serde_json::json;
@@ -106,7 +106,8 @@ impl Delivery {
 /// The response fields that sessions and conversations share. Fails if the reply could not be added.
 fn summary(outcome: &Outcome) -> Result<Json> {
     if outcome.pending.is_empty() && outcome.added == Added::Nothing {
-        let error = Error::wire(WireCode::ResourceNotFound, "The conversation was deleted during the reply.");
+        let error =
+            Error::wire(ErrorCode::ResourceNotFound, "The conversation was deleted during the reply.");
         return Err(error.with("generation_id", outcome.generation_id.as_str()));
     }
     let mut summary = json!({
@@ -125,7 +126,7 @@ async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let Conversation { status, actor_id } = conversation.parse(runtime.open(&conversation)?.expose())?;
     if status == Some(Status::Closed) {
         return Err(Error::wire(
-            WireCode::SessionClosed,
+            ErrorCode::SessionClosed,
             format!("Conversation '{}' is closed.", conversation.id),
         ));
     }

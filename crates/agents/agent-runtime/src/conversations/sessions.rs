@@ -9,7 +9,7 @@ use crate::route::{Call, Reply, Route};
 use crate::whole::Whole;
 use crate::{Caller, Code, Error, Record, Result, Runtime};
 use formwork_http::Method;
-use formwork_model::{Json, Secret, WireCode};
+use formwork_model::{ErrorCode, Json, Secret};
 use formwork_platform::ensure_session_open;
 use formwork_secret::Wipe;
 use formwork_server::Shutdown;
@@ -177,7 +177,7 @@ async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let paused = runtime.find(&session.project, "generation", &id).await?;
     let Some(paused) = paused.filter(|paused| is_expected || Origin::of(paused).is_ok_and(follows)) else {
         let message = format!("Generation '{id}' is not the latest one of session '{}'.", session.id);
-        return Err(Error::wire(WireCode::ResourceNotFound, message));
+        return Err(Error::wire(ErrorCode::ResourceNotFound, message));
     };
     let (caller, _) =
         in_session(&runtime, &caller, &session, Session::of(&runtime, &session)?.expose()).await?;
@@ -193,7 +193,7 @@ async fn send(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let Some(session) =
         session.filter(|record| record.type_name == "session" && caller.sees(&record.project))
     else {
-        return Err(Error::wire(WireCode::ResourceNotFound, format!("Session not found: {}", call.id(0))));
+        return Err(Error::wire(ErrorCode::ResourceNotFound, format!("Session not found: {}", call.id(0))));
     };
     let mut body = call.request.body.as_object().cloned().unwrap_or_default();
     if *body.entry("session_id").or_insert_with(|| json!(session.id)) != session.id {

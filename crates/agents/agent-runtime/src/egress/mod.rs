@@ -10,7 +10,7 @@ use bytes::Bytes;
 use formwork_control::Control;
 use formwork_http::header::{self, HeaderMap};
 use formwork_http::{Body, Client, Method, Request, StatusCode, Url};
-use formwork_model::{Json, WireCode};
+use formwork_model::{ErrorCode, Json};
 use formwork_secret::Redactor;
 use http_body_util::BodyExt as _;
 use rule::AllowList;
@@ -191,7 +191,7 @@ impl Egress {
         // Sending the request would duplicate its effect.
         if matches!(self.control.instance().probe_store().await, Ok(false)) {
             return Err(Error::wire(
-                WireCode::ShuttingDown,
+                ErrorCode::ShuttingDown,
                 "The instance key was rotated, so the request was not sent.",
             ));
         }

@@ -199,7 +199,7 @@ fn outcome(runtime: &Runtime, record: &Record) -> Result<Outcome> {
         (None, Some(sealed)) => record.parse(&runtime.unseal(&record.id, &sealed)?)?,
         (None, None) => {
             let message = format!("The content of generation '{}' was not kept.", record.id);
-            return Err(Error::wire(formwork_model::WireCode::GenerationContentUnavailable, message));
+            return Err(Error::wire(formwork_model::ErrorCode::GenerationContentUnavailable, message));
         }
     };
     Ok(Outcome {

@@ -3,7 +3,7 @@
 use crate::egress::json_or_text;
 use crate::{Code, Error, Result};
 use formwork_json_schema::JsonSchema;
-use formwork_model::{Json, WireCode};
+use formwork_model::{ErrorCode, Json};
 
 /// The JSON in a text, which may be inside a code fence or `<tool_call>` tags.
 pub(super) fn json_in(text: &str) -> Json {
@@ -26,7 +26,7 @@ pub(super) fn written_call(text: &str) -> Option<String> {
 
 pub(super) fn read_schema(schema: &Json) -> Result<JsonSchema> {
     JsonSchema::read(schema)
-        .map_err(|error| Error::wire(WireCode::InvalidOutputSchema, format!("The `output_schema` {error}")))
+        .map_err(|error| Error::wire(ErrorCode::InvalidOutputSchema, format!("The `output_schema` {error}")))
 }
 
 /// Extracts the JSON object from an answer, and validates it against the schema.

@@ -10,7 +10,7 @@ use crate::guardrails::{self, Decision, Gate, GuardrailVerdict};
 use crate::models::{ToolCall, ToolSpec, as_text};
 use crate::tools::{Kind, Offer, Scope, Tool};
 use crate::{Code, Error, Result, egress, knowledge};
-use formwork_model::{Json, WireCode};
+use formwork_model::{ErrorCode, Json};
 use formwork_platform::records::{iso, new_id};
 use futures_util::future::join_all;
 use serde_json::json;
@@ -189,7 +189,7 @@ impl Run {
     pub(super) fn cut_off(&mut self, error: Error) -> Error {
         let is_cut_off = error.is(Code::GenerationCanceled)
             || error.is(Code::GenerationTimeout)
-            || error.code == WireCode::ShuttingDown.as_str();
+            || error.code == ErrorCode::ShuttingDown.as_str();
         if !is_cut_off {
             return error;
         }
@@ -269,7 +269,7 @@ impl Run {
         });
         let Some(offer) = offer else {
             return Err(Error::wire(
-                WireCode::ToolNotFound,
+                ErrorCode::ToolNotFound,
                 format!("There is no tool `{}`", call.tool_name),
             ));
         };

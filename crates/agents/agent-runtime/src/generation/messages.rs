@@ -4,7 +4,7 @@
 use crate::models::{Image, Message, ToolCall, as_text};
 use crate::tools::{self, Invocation};
 use crate::{Caller, Error, Result, Runtime};
-use formwork_model::{Json, ProjectId, WireCode};
+use formwork_model::{ErrorCode, Json, ProjectId};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -77,7 +77,7 @@ fn parse(index: usize, message: &Json) -> Result<(Role, Vec<Part>)> {
         .map_err(|_| Error::invalid(format!("`messages[{index}].role` must be `user` or `assistant`")))?;
     if role == Role::System {
         let problem = "A message cannot have the role `system`. Put the system prompt in `instructions`.";
-        return Err(Error::wire(WireCode::SystemMessageNotAllowed, problem));
+        return Err(Error::wire(ErrorCode::SystemMessageNotAllowed, problem));
     }
     let parts = content.as_array().map_or(std::slice::from_ref(&content), Vec::as_slice);
     let parts: Vec<Part> = parts.iter().map(Part::of).collect::<Option<_>>().ok_or_else(|| {

@@ -41,7 +41,7 @@ use crate::route::Reply;
 use crate::usage::{self, Attribution};
 use crate::{Caller, Code, Error, Record, Result, Runtime, Tx};
 use agent::{Agent, Versions};
-use formwork_model::{Json, WireCode};
+use formwork_model::{ErrorCode, Json};
 use formwork_platform::records::new_id;
 use futures_util::{StreamExt as _, stream};
 use run::Run;
@@ -70,11 +70,11 @@ impl Default for State {
 /// Reserves one of the process's generation slots. Fails at once if none is free or the server is stopping.
 fn acquire_slot(runtime: &Runtime) -> Result<OwnedSemaphorePermit> {
     if runtime.stopping.is_triggered() {
-        return Err(Error::wire(WireCode::ShuttingDown, "The server is shutting down.").transient(true));
+        return Err(Error::wire(ErrorCode::ShuttingDown, "The server is shutting down.").transient(true));
     }
     runtime.state::<State>().0.clone().try_acquire_owned().map_err(|_| {
         let message = format!("The server is running {MOST_AT_ONCE} generations already. Try again later.");
-        Error::wire(WireCode::RequestTimeout, message).transient(true)
+        Error::wire(ErrorCode::RequestTimeout, message).transient(true)
     })
 }
 

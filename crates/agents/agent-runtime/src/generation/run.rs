@@ -12,7 +12,7 @@ use crate::models::{Completion, Message, Models, OnText, Prompt, Tokens, ToolCal
 use crate::tools::Offer;
 use crate::usage::ModelUse;
 use crate::{Caller, Code, Error, Result, Runtime};
-use formwork_model::{Json, ProjectId, WireCode};
+use formwork_model::{ErrorCode, Json, ProjectId};
 use formwork_platform::records::new_id;
 use formwork_server::Shutdown;
 use serde_json::json;
@@ -91,7 +91,7 @@ impl Run {
             biased;
             () = cancel.triggered() => Err(Error::new(Code::GenerationCanceled, "The generation was canceled.")),
             ended = Box::pin(self.drive()) => ended,
-            () = stopped => Err(Error::wire(WireCode::ShuttingDown, "The server is shutting down.").transient(true)),
+            () = stopped => Err(Error::wire(ErrorCode::ShuttingDown, "The server is shutting down.").transient(true)),
             () = tokio::time::sleep(MAX_DURATION) => {
                 Err(Error::new(Code::GenerationTimeout, "The generation did not end within an hour."))
             }
@@ -259,7 +259,7 @@ impl Run {
                 "The agent's `tool_choice` demands {what}. Its active tools are: [{}]",
                 names.join(", ")
             );
-            Error::wire(WireCode::ToolNotFound, message)
+            Error::wire(ErrorCode::ToolNotFound, message)
         };
         let tool_choice = match (self.agent.choice(number), &active[..]) {
             (ToolChoice::Named(name), _) => {

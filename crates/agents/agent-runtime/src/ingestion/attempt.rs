@@ -7,7 +7,7 @@ use crate::events::{Event, emit};
 use crate::listing::query;
 use crate::whole::Whole;
 use crate::{Code, Error, Record, Result, Runtime, StoredCaller, Tx};
-use formwork_model::{InstanceKey, Json, WireCode};
+use formwork_model::{ErrorCode, InstanceKey, Json};
 use formwork_platform::ingested::{self, Ingestion, Status};
 use formwork_platform::records::new_id;
 use formwork_store_core::{ListQuery, UnreadableRecord};
@@ -125,7 +125,7 @@ pub(crate) fn finish(tx: &mut Tx<'_>, document: &Record, outcome: Result<(Pages,
         }
         Ok(object) => (object, &["documents.ingested"][..]),
         // An internal error is not the file's fault, so it is not stored as the outcome.
-        Err(error) if error.code == WireCode::InternalError.as_str() => return Err(error),
+        Err(error) if error.code == ErrorCode::InternalError.as_str() => return Err(error),
         Err(Error { code, message, .. }) => (
             before.ended(Some((code, message))).save(tx.raw, tx.key, document)?,
             &["documents.ingest_failed"][..],

@@ -202,7 +202,7 @@ fn unreadable_statuses(status: u16) -> Error {
     let problem = format!("The commit's statuses cannot be read (status {status})");
     let error = if status == 429 || status >= 500 {
         let message = format!("{problem}. The repository's host is unavailable, so the delivery is retried.");
-        Error::wire(formwork_model::WireCode::InternalError, message)
+        Error::wire(formwork_model::ErrorCode::InternalError, message)
     } else {
         Error::invalid(format!("{problem}. Check the token in the webhook's `url`."))
     };

@@ -149,7 +149,7 @@ async fn send(
     }
     let secret = records::signing_secret(&runtime.key, webhook).ok_or_else(|| {
         let message = "The signing secret cannot be decrypted. Run `formwork rotate-webhook-secret`.";
-        Error::wire(formwork_model::WireCode::SecretNotDecryptable, message)
+        Error::wire(formwork_model::ErrorCode::SecretNotDecryptable, message)
     })?;
     let url = Url::parse(&webhook.parse::<Address>(opened.expose())?.url).ok();
     let url = url.ok_or_else(|| Error::invalid("The webhook's `url` is not a valid URL"))?;
@@ -165,7 +165,7 @@ async fn send(
         PrivateBody::Is(body) => (body, true),
         PrivateBody::Withheld => {
             let message = "Someone else has changed the webhook since this event, so nothing was sent";
-            return Err(Error::wire(formwork_model::WireCode::Forbidden, message));
+            return Err(Error::wire(formwork_model::ErrorCode::Forbidden, message));
         }
     };
     let forge = match format {

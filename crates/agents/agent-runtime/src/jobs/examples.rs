@@ -4,7 +4,7 @@ use super::schema;
 use crate::route::{Call, Reply, Route};
 use crate::{Error, Result, Runtime};
 use formwork_http::Method;
-use formwork_model::{Json, WireCode};
+use formwork_model::{ErrorCode, Json};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::sync::Arc;
@@ -50,7 +50,7 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     }
     let Ok(Generation { input: Some(mut input), output }) = generation.properties() else {
         let message = format!("The messages of generation '{id}' were not kept.");
-        return Err(Error::wire(WireCode::GenerationContentUnavailable, message));
+        return Err(Error::wire(ErrorCode::GenerationContentUnavailable, message));
     };
     if input.iter().any(|said| !said.images.is_empty()) {
         return Err(Error::invalid(format!("Generation '{id}' was given images, which are not kept.")));

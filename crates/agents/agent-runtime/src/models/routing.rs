@@ -8,7 +8,7 @@ use super::{Binding, Completion, OnText, Prompt};
 use crate::usage::{self, Attribution, ModelUse};
 use crate::whole::Whole;
 use crate::{Code, Error, Result, Runtime};
-use formwork_model::{Json, ProjectId, WireCode};
+use formwork_model::{ErrorCode, Json, ProjectId};
 use formwork_rules::Backoff;
 use serde::Deserialize;
 use serde_json::json;
@@ -88,7 +88,7 @@ pub(crate) struct RoutedAnswer {
 
 /// Loads a provider, and checks its settings for a model.
 async fn endpoint(runtime: &Runtime, project: &ProjectId, id: &str, model: Option<&str>) -> Result<Endpoint> {
-    let missing = || Error::wire(WireCode::AiProviderNotFound, format!("AI provider '{id}' not found."));
+    let missing = || Error::wire(ErrorCode::AiProviderNotFound, format!("AI provider '{id}' not found."));
     Endpoint::of(runtime, &runtime.find(project, "ai_provider", id).await?.ok_or_else(missing)?, model)
 }
 
@@ -114,7 +114,7 @@ impl Models {
                 "`model` cannot be used with a model route: each target names its own",
             ));
         }
-        let missing = || Error::wire(WireCode::ModelRouteNotFound, format!("Model route '{id}' not found."));
+        let missing = || Error::wire(ErrorCode::ModelRouteNotFound, format!("Model route '{id}' not found."));
         let record = runtime.find(project, "model_route", &id).await?.ok_or_else(missing)?;
         let route: RouteProperties = record.parse(runtime.open(&record)?.expose())?;
         let mut targets = Vec::new();

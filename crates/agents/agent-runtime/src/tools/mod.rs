@@ -27,7 +27,7 @@ use crate::{Caller, Code, Error, Record, Result, Runtime, egress, logic};
 use definition::Definition;
 use formwork_core_model::setting_names::is_plain_header;
 use formwork_http::Method;
-use formwork_model::{Json, ProjectId, Secret, WireCode};
+use formwork_model::{ErrorCode, Json, ProjectId, Secret};
 use formwork_secret::Redactor;
 use futures_util::future::BoxFuture;
 use serde::Deserialize;
@@ -135,7 +135,7 @@ impl Tool {
     }
 
     pub(crate) async fn load(runtime: &Runtime, project: &ProjectId, id: &str) -> Result<Self> {
-        let missing = || Error::wire(WireCode::ToolNotFound, format!("Tool '{id}' not found."));
+        let missing = || Error::wire(ErrorCode::ToolNotFound, format!("Tool '{id}' not found."));
         Self::of(runtime, &runtime.find(project, "tool", id).await?.ok_or_else(missing)?)
     }
 

@@ -4,7 +4,7 @@ use super::{Arguments, Kind, Scope, Tool, builtin, mcp};
 use crate::models::ToolSpec;
 use crate::{Error, Result};
 use formwork_json_schema::JsonSchema;
-use formwork_model::{Json, WireCode, sha256_hex};
+use formwork_model::{ErrorCode, Json, sha256_hex};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -80,7 +80,7 @@ impl Offer {
                 match scope.in_time(&tool, Box::pin(mcp::list(scope, definition, &mut secrets))).await {
                     // A deleted secret is permanent, so the agent runs without the tool. Other errors may be temporary,
                     // and fail the generation.
-                    Err(error) if error.code == WireCode::SecretNotFound.as_str() => {
+                    Err(error) if error.code == ErrorCode::SecretNotFound.as_str() => {
                         warn(error);
                         Vec::new()
                     }

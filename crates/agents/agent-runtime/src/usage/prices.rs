@@ -6,7 +6,7 @@ use crate::listing::{query, scan};
 use crate::route::{Call, Reply, Route};
 use crate::{Error, Record, Result, Runtime, Tx};
 use formwork_http::Method;
-use formwork_model::{Json, ProjectId, Timestamp, WireCode};
+use formwork_model::{ErrorCode, Json, ProjectId, Timestamp};
 use formwork_platform::records::{iso, new_id};
 use formwork_store_core::{AuditRecord, Link, ListQuery, NewObject, StoredObject, UniqueKey};
 use serde::{Deserialize, Serialize};
@@ -159,7 +159,7 @@ fn set(tx: &mut Tx<'_>, owner: Option<&Record>, mut price: Given, now: Timestamp
         if from <= now {
             let message =
                 format!("The price from {} on is in effect and cannot change: add a later one.", iso(from));
-            return Err(Error::wire(WireCode::NameConflict, message));
+            return Err(Error::wire(ErrorCode::NameConflict, message));
         }
         tx.raw.delete(&old.id)?;
     }

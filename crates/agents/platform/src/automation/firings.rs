@@ -13,7 +13,7 @@ use crate::ids::new_id;
 use crate::pause;
 use crate::rewrite::rewrite;
 use crate::view::iso;
-use formwork_core_model::{ActorId, InstanceKey, Json, WireCode};
+use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::{Map, json};
@@ -54,7 +54,7 @@ impl NewFiring<'_> {
         let properties = trigger.properties.expose();
         if properties.get("active") == Some(&Json::Bool(false)) {
             let message = format!("Trigger '{}' is not active.", object.id);
-            return Err(Refusal::new(WireCode::TriggerNotActive, message).into());
+            return Err(Refusal::new(ErrorCode::TriggerNotActive, message).into());
         }
         let entry = catalog.entry("trigger_firing");
         let (Some(entry), Some(project)) = (entry, object.project.as_ref()) else {

@@ -18,9 +18,9 @@ use crate::project;
 use crate::references::{self, Reference};
 use crate::route::RestRoute;
 use formwork_core_model::{
-    ActorId, CheckContext, Concurrency, Expr, IamActions, ImmutableRule, InstanceKey, Json, Kind, LookupRule,
-    Path, ProjectId, PropertySchema, Replacement, RetryRule, Schema, SecretKeeping, Timestamp,
-    TypeCapabilities, TypeRules, WireCode, WriteOnlyRule,
+    ActorId, CheckContext, Concurrency, ErrorCode, Expr, IamActions, ImmutableRule, InstanceKey, Json, Kind,
+    LookupRule, Path, ProjectId, PropertySchema, Replacement, RetryRule, Schema, SecretKeeping, Timestamp,
+    TypeCapabilities, TypeRules, WriteOnlyRule,
 };
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject, UniqueKey};
 use indexmap::IndexMap;
@@ -65,7 +65,7 @@ pub(crate) enum DependentRule {
     Detach,
     /// They block it.
     Block {
-        code: WireCode,
+        code: ErrorCode,
         /// How the refusal's facts name their number.
         count: &'static str,
         /// Whether `force` deletes them instead. Only REST can force: a formation never takes
@@ -129,8 +129,8 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     }
 
     /// The wire code of an object that is not there.
-    fn not_found_code(&self) -> WireCode {
-        WireCode::ResourceNotFound
+    fn not_found_code(&self) -> ErrorCode {
+        ErrorCode::ResourceNotFound
     }
 
     /// Describes the version records, for a type that keeps one for each change.
@@ -178,15 +178,15 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     }
 
     /// The wire code of a wrong JSON type of this property.
-    fn wire_code(&self, property: &str) -> WireCode {
+    fn wire_code(&self, property: &str) -> ErrorCode {
         let _ = property;
-        WireCode::ValidationFailed
+        ErrorCode::ValidationFailed
     }
 
     /// The wire code of an attempt to change this property, which cannot change.
-    fn immutable_code(&self, property: &str) -> WireCode {
+    fn immutable_code(&self, property: &str) -> ErrorCode {
         let _ = property;
-        WireCode::ValidationFailed
+        ErrorCode::ValidationFailed
     }
 
     /// Fills in defaults that depend on the time or on other properties, and normalises values that have several
@@ -330,7 +330,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         let _ = tx;
         let message = format!("There is no operation {}", act.operation);
-        Err(Refusal::new(WireCode::ResourceNotFound, message).into())
+        Err(Refusal::new(ErrorCode::ResourceNotFound, message).into())
     }
 
     /// Parses one of the route's list filters, where it is not the value of a property;
@@ -340,7 +340,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     /// A refusal of a value that makes no sense.
     fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         let _ = value;
-        Err(Refusal::new(WireCode::ValidationFailed, format!("Unknown query parameter(s): {name}")))
+        Err(Refusal::new(ErrorCode::ValidationFailed, format!("Unknown query parameter(s): {name}")))
     }
 
     /// Whether its list begins with the newest object.

@@ -5,7 +5,7 @@ mod unfinished;
 
 use crate::findings::Refusal;
 use crate::registry;
-use formwork_core_model::{NativeId, ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, NativeId, ProjectId};
 use formwork_store_core::{DomainError, DomainTx, InUse, StoredObject};
 use needs::Needs;
 use serde_json::json;
@@ -100,7 +100,7 @@ pub(crate) fn ensure_unused(tx: &mut dyn DomainTx, object: &StoredObject) -> Res
     let Some(used) = find(tx, project, std::slice::from_ref(object), &BTreeSet::new())?.pop() else {
         return Ok(());
     };
-    Err(Refusal::new(WireCode::StillReferenced, used.message)
+    Err(Refusal::new(ErrorCode::StillReferenced, used.message)
         .meta(json!({ "needed_by": used.needed_by }))
         .into())
 }

@@ -14,7 +14,7 @@ pub(crate) use guard::{evaluate, holds, inexact_literal, map};
 
 use crate::findings::Findings;
 use crate::node::Node;
-use formwork_core_model::{DiagnosticCode, Path};
+use formwork_core_model::{ErrorCode, Path};
 use operators::{OPERATORS, operator};
 
 /// How deep an expression may be nested. People write a handful of levels.
@@ -34,7 +34,7 @@ pub(crate) fn check(expression: Node<'_>, at: &Path, findings: &mut Findings) {
     }
     if expression.members().len() != 1 {
         let message = format!("`{at}` must be a JSON Logic expression: an object with one operator");
-        findings.error(DiagnosticCode::InvalidValue, at.clone(), message);
+        findings.error(ErrorCode::InvalidValue, at.clone(), message);
         return;
     }
     // An explicit stack in place of recursion, since the input decides the depth.
@@ -42,7 +42,7 @@ pub(crate) fn check(expression: Node<'_>, at: &Path, findings: &mut Findings) {
     while let Some((path, depth, node)) = pending.pop() {
         if depth > DEEPEST {
             let message = format!("JSON Logic in `{at}` can be nested {DEEPEST} deep at most");
-            findings.error(DiagnosticCode::InputTooLarge, at.clone(), message);
+            findings.error(ErrorCode::InputTooLarge, at.clone(), message);
             return;
         }
         let items = node.items();
@@ -56,7 +56,7 @@ pub(crate) fn check(expression: Node<'_>, at: &Path, findings: &mut Findings) {
                 None => Some(unknown(name)),
             };
             match problem {
-                Some(message) => findings.error(DiagnosticCode::InvalidValue, path, message),
+                Some(message) => findings.error(ErrorCode::InvalidValue, path, message),
                 // The argument of `preserve` is data. That of `eachKey` is an object whose members are expressions.
                 None if name == "preserve" => {}
                 None if name == "eachKey" => {
@@ -88,7 +88,7 @@ pub(crate) fn check_mapping(mapping: Node<'_>, at: &Path, findings: &mut Finding
                 "'{name}' is not a JSON Logic operator, so `{path}` is an object with that key. If that is meant, \
                  write it inside `eachKey`."
             );
-            findings.warning(DiagnosticCode::InvalidValue, path.clone(), message);
+            findings.warning(ErrorCode::InvalidValue, path.clone(), message);
         }
         pending.extend(members.into_iter().rev().map(|(name, member)| (path.key(name), member)));
         pending.extend(node.items().into_iter().enumerate().rev().map(|(at, item)| (path.index(at), item)));

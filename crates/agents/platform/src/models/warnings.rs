@@ -3,7 +3,7 @@
 use super::{ModelFacts, RESERVED_CONFIG};
 use crate::findings::Findings;
 use crate::node::Node;
-use formwork_core_model::{Desired, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Path, RefTarget};
+use formwork_core_model::{Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Path, RefTarget};
 use std::collections::BTreeMap;
 
 /// The keys of `config` that say where a provider is, and the kinds that read them.
@@ -32,7 +32,7 @@ pub(crate) fn check_config(provider: Node<'_>, findings: &mut Findings) {
             _ => continue,
         };
         let message = format!("`config.{name}` {problem}");
-        findings.warning(DiagnosticCode::InvalidValue, Path::of(["config", name]), message);
+        findings.warning(ErrorCode::InvalidValue, Path::of(["config", name]), message);
     }
 }
 
@@ -54,9 +54,7 @@ pub fn ignored_temperatures(desired: &Desired) -> Vec<Diagnostic> {
         let providers = by_label("ai_provider");
         let routes = by_label("model_route");
         let mut warn = |path: Path, problem: Option<String>| {
-            found.extend(
-                problem.map(|message| Diagnostic::warning(DiagnosticCode::InvalidValue, path, message)),
-            );
+            found.extend(problem.map(|message| Diagnostic::warning(ErrorCode::InvalidValue, path, message)));
         };
         for agent in of_type("agent") {
             let properties = Node::of(&agent.properties);

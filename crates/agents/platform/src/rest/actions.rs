@@ -13,7 +13,7 @@ use crate::rest::{
     handlers::{is_visible, served},
 };
 use crate::route::{ActionBody, ActionField, RestAction};
-use formwork_core_model::{Json, ProjectId, TypeName, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
 use formwork_store_core::{DomainError, DomainJob};
 use futures_util::future::BoxFuture;
 use serde_json::Map;
@@ -107,5 +107,5 @@ fn members(takes: ActionBody, body: Json) -> Result<Map<String, Json>, Refusal> 
 }
 
 fn invalid(message: String) -> Refusal {
-    Refusal::new(WireCode::ValidationFailed, message)
+    Refusal::new(ErrorCode::ValidationFailed, message)
 }

@@ -15,7 +15,7 @@ use crate::rest::PlatformError;
 use crate::types::file::content_id;
 use crate::view::representation;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use formwork_core_model::{Json, ProjectId, TypeName, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainJob, NewObject, StoredObject, UnreadableRecord};
 use serde_json::{Map, json};
@@ -105,7 +105,7 @@ impl Platform {
             (None, Some(document)) => reader.object(document).await?.as_ref().map_or(Ok(None), text_of)?,
             (None, None) => None,
         };
-        let none = || Refusal::new(WireCode::ResourceNotFound, format!("File '{id}' has no bytes"));
+        let none = || Refusal::new(ErrorCode::ResourceNotFound, format!("File '{id}' has no bytes"));
         Ok(FileBytes {
             bytes: bytes.ok_or_else(none)?,
             filename: text("filename"),
@@ -116,7 +116,7 @@ impl Platform {
 
 /// Decodes `content` from an upload's body. Returns the bytes, and the other members with `size` added.
 fn split(mut members: Map<String, Json>) -> Result<(Vec<u8>, Map<String, Json>), Refusal> {
-    let invalid = |message: String| Refusal::new(WireCode::ValidationFailed, message);
+    let invalid = |message: String| Refusal::new(ErrorCode::ValidationFailed, message);
     if members.contains_key("size") {
         return Err(invalid("`size` is what `content` has: leave it out".to_owned()));
     }

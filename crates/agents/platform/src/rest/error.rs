@@ -2,7 +2,7 @@
 
 use crate::failure::JobFailure;
 use crate::findings::Refusal;
-use formwork_core_model::{Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_store_core::{DomainError, StoreError, UnreadableRecord};
 
 /// Why a REST call was refused. The HTTP status belongs to the server, which has one table for all
@@ -13,7 +13,7 @@ pub enum PlatformError {
     #[error("{message}")]
     Wire {
         /// The kind of refusal.
-        code: WireCode,
+        code: ErrorCode,
         /// A message for people.
         message: String,
         /// Facts (`unknownFields`, `missingFields`, `details`, …).
@@ -36,7 +36,7 @@ impl From<JobFailure> for PlatformError {
             JobFailure::Refused(refusal) | JobFailure::NotFound(refusal) => refusal.into(),
             JobFailure::Store(error) => Self::Store(error),
             JobFailure::Fenced => {
-                Refusal::new(WireCode::OperationInProgress, "Another operation holds the stack").into()
+                Refusal::new(ErrorCode::OperationInProgress, "Another operation holds the stack").into()
             }
         }
     }

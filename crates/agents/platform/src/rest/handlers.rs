@@ -15,7 +15,7 @@ use crate::platform::Platform;
 use crate::registry;
 use crate::rest::PlatformError;
 use crate::view::representation;
-use formwork_core_model::{ClientToken, Json, ProjectId, TypeName, WireCode};
+use formwork_core_model::{ClientToken, ErrorCode, Json, ProjectId, TypeName};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainJob, StoredObject};
 use futures_util::future::BoxFuture;
@@ -231,7 +231,7 @@ impl Platform {
 
 /// The type that a route serves.
 pub(super) fn served(type_name: &TypeName) -> Result<Arc<TypeEntry>, Refusal> {
-    let missing = || Refusal::new(WireCode::ResourceNotFound, format!("No such type: {type_name}"));
+    let missing = || Refusal::new(ErrorCode::ResourceNotFound, format!("No such type: {type_name}"));
     registry::catalog().entry(type_name.as_str()).cloned().ok_or_else(missing)
 }
 
@@ -241,8 +241,9 @@ fn home(entry: &TypeEntry, project: Option<&ProjectId>) -> Result<Option<Project
         return Ok(None);
     }
     let message = "Missing required field(s): project_id";
-    let missing =
-        || Refusal::new(WireCode::ValidationFailed, message).meta(json!({ "missingFields": ["project_id"] }));
+    let missing = || {
+        Refusal::new(ErrorCode::ValidationFailed, message).meta(json!({ "missingFields": ["project_id"] }))
+    };
     Ok(Some(project.ok_or_else(missing)?.clone()))
 }
 

@@ -7,7 +7,7 @@ use crate::platform::Platform;
 use crate::rest::{PlatformError, handlers::served};
 use crate::route::RelatedList;
 use crate::view::representation;
-use formwork_core_model::{Json, Kind, ProjectId, TypeName, WireCode};
+use formwork_core_model::{ErrorCode, Json, Kind, ProjectId, TypeName};
 use formwork_store_core::{DomainError, Link, ListQuery, Page, Reader, StoreError, StoredObject};
 use futures_util::future::BoxFuture;
 use serde_json::json;
@@ -58,7 +58,7 @@ impl Platform {
             let limit = query.limit.unwrap_or(DEFAULT_LIMIT);
             if !(1..=MOST).contains(&limit) {
                 let message = format!("`limit` must be between 1 and {MOST}");
-                return Err(Refusal::new(WireCode::ValidationFailed, message).into());
+                return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
             }
             let (projects, linked, tests) = narrowed(&entry, &query)?;
             let projects = if entry.is_global() { None } else { projects };
@@ -181,7 +181,7 @@ async fn children(
         if page.total > most {
             let message =
                 format!("The tree has more than {MOST_OF_TREE} items: ask for the tree of one of its parts.");
-            return Err(Refusal::new(WireCode::ValidationFailed, message).into());
+            return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
         }
         let is_last = page.items.is_empty() || all.len() + page.items.len() >= page.total;
         all.extend(page.items);
@@ -267,7 +267,7 @@ fn narrowed(entry: &TypeEntry, query: &RestList) -> Result<ListFilters, Refusal>
     if !unknown.is_empty() {
         let message = format!("Unknown query parameter(s): {}", unknown.join(", "));
         return Err(
-            Refusal::new(WireCode::ValidationFailed, message).meta(json!({ "unknownFields": unknown }))
+            Refusal::new(ErrorCode::ValidationFailed, message).meta(json!({ "unknownFields": unknown }))
         );
     }
     let mut projects = query.projects.clone();

@@ -13,7 +13,7 @@ use crate::platform::Platform;
 use crate::registry;
 use crate::rest::PlatformError;
 use crate::view::representation;
-use formwork_core_model::{Json, ProjectId, TypeName, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainJob, DomainTx};
 use serde_json::json;
@@ -37,7 +37,7 @@ impl Platform {
     ) -> Result<Vec<Json>, PlatformError> {
         if prices.len() > MOST {
             let message = format!("`prices` can hold {MOST} prices at most");
-            return Err(Refusal::new(WireCode::ValidationFailed, message).into());
+            return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
         }
         let entry = served(&TypeName::from(TYPE))?;
         let given = prices.into_iter().map(|price| {
@@ -97,7 +97,7 @@ fn existing(
     if changes && *from <= *crate::view::iso(now) {
         let message =
             format!("The price from {from} on is in effect and cannot be changed: add one for later.");
-        return Err(Refusal::new(WireCode::NameConflict, message).into());
+        return Err(Refusal::new(ErrorCode::NameConflict, message).into());
     }
     Ok(Some(found))
 }

@@ -6,9 +6,7 @@ use crate::findings::Findings;
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
 use crate::tags;
-use formwork_core_model::{
-    DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
-};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 
 pub(crate) struct Actor;
@@ -40,7 +38,7 @@ static DEPENDENTS: [Dependents; 3] = [
     Dependents {
         type_name: "message",
         fields: &["actor_id"],
-        rule: DependentRule::Block { code: WireCode::ActorHasMessages, count: "messageCount", force: false },
+        rule: DependentRule::Block { code: ErrorCode::ActorHasMessages, count: "messageCount", force: false },
     },
     Dependents { type_name: "conversation", fields: &["actor_id"], rule: DependentRule::Detach },
     Dependents { type_name: "session", fields: &["actor_id"], rule: DependentRule::Detach },
@@ -91,12 +89,12 @@ impl PlatformType for Actor {
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         if properties.member("name").and_then(Node::text).is_some_and(|name| name.trim().is_empty()) {
             let message = "Actor field 'name' must be a non-empty string";
-            findings.error(DiagnosticCode::InvalidValue, Path::of(["name"]), message);
+            findings.error(ErrorCode::InvalidValue, Path::of(["name"]), message);
         }
         if properties.member("agent_id").is_some() && properties.member("chat_id").is_some() {
             findings.coded(
-                WireCode::AgentAndChatExclusive,
-                DiagnosticCode::ConflictingProperties,
+                ErrorCode::AgentAndChatExclusive,
+                ErrorCode::ConflictingProperties,
                 Path::root(),
                 "agentId and chatId are mutually exclusive",
             );

@@ -4,7 +4,7 @@ use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ImmutableRule, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Kind, Path, PropertySchema};
 
 pub(crate) struct AiProvider;
 
@@ -44,7 +44,7 @@ static DEPENDENTS: [Dependents; 4] = [
         type_name: "agent",
         fields: &["ai_provider_id", "knowledge_config.extraction.ai_provider_id"],
         rule: DependentRule::Block {
-            code: WireCode::AiProviderHasDependents,
+            code: ErrorCode::AiProviderHasDependents,
             count: "agentCount",
             force: false,
         },
@@ -53,7 +53,7 @@ static DEPENDENTS: [Dependents; 4] = [
         type_name: "chat",
         fields: &["ai_provider_id"],
         rule: DependentRule::Block {
-            code: WireCode::AiProviderHasDependents,
+            code: ErrorCode::AiProviderHasDependents,
             count: "chatCount",
             force: false,
         },
@@ -62,7 +62,7 @@ static DEPENDENTS: [Dependents; 4] = [
         type_name: "model_route",
         fields: &["targets.ai_provider_id"],
         rule: DependentRule::Block {
-            code: WireCode::AiProviderHasDependents,
+            code: ErrorCode::AiProviderHasDependents,
             count: "modelRouteCount",
             force: false,
         },

@@ -8,8 +8,8 @@ use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
 use crate::view::iso;
 use formwork_core_model::{
-    ActorId, DiagnosticCode, Digest, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema,
-    Timestamp, WireCode,
+    ActorId, Digest, ErrorCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema,
+    Timestamp,
 };
 use formwork_secret::{Secret, hex, random_bytes};
 use formwork_store_core::{
@@ -140,7 +140,7 @@ impl PlatformType for ApiKey {
         if let Some(Err(message)) =
             properties.member(EXPIRES_IN).and_then(Node::text).map(credential_lifetime)
         {
-            findings.error(DiagnosticCode::InvalidValue, Path::of([EXPIRES_IN]), message);
+            findings.error(ErrorCode::InvalidValue, Path::of([EXPIRES_IN]), message);
         }
     }
 
@@ -148,7 +148,7 @@ impl PlatformType for ApiKey {
     fn warn_when_declared(&self, findings: &mut Findings) {
         let message = "No response or output shows the key of a declared `api_key`, so nothing can use it. Create a \
                        key with `create-api-key`";
-        findings.warning(DiagnosticCode::InvalidValue, Path::root(), message);
+        findings.warning(ErrorCode::InvalidValue, Path::root(), message);
     }
 
     /// The policy ids cannot be secret.
@@ -177,7 +177,7 @@ impl PlatformType for ApiKey {
                     }
                     None => "Only who made an API key may change what it may do.",
                 };
-                return Err(Refusal::new(WireCode::Forbidden, message).into());
+                return Err(Refusal::new(ErrorCode::Forbidden, message).into());
             }
             return Ok(());
         }

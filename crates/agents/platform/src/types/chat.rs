@@ -6,7 +6,7 @@ use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::route::RestRoute;
-use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
 
 pub(crate) struct Chat;
@@ -56,7 +56,7 @@ impl PlatformType for Chat {
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         if properties.member("model").is_some() && properties.member("ai_provider_id").is_none() {
             let message = "model requires an ai_provider_id; a model is named within its provider.";
-            findings.error(DiagnosticCode::ConflictingProperties, Path::root(), message);
+            findings.error(ErrorCode::ConflictingProperties, Path::root(), message);
         }
     }
 

@@ -7,7 +7,7 @@ use crate::node::Node;
 use crate::route::{ActionBody, ActionField, RelatedList, RestAction, RestRoute, UpdateMode};
 use crate::tags;
 use crate::view;
-use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
 
 pub(crate) struct Conversation;
@@ -108,17 +108,17 @@ impl PlatformType for Conversation {
 
 /// `POST …/messages`: checks the role, actor and position, appends the message, and returns it.
 fn add(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
-    let invalid = |message: String| Err(Refusal::new(WireCode::ValidationFailed, message).into());
+    let invalid = |message: String| Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
     let id = &act.object.id;
     let text = |name: &str| act.body.get(name).and_then(Json::as_str);
     if act.object.doc["properties"]["status"] == "closed" {
-        return Err(Refusal::new(WireCode::SessionClosed, format!("Conversation '{id}' is closed.")).into());
+        return Err(Refusal::new(ErrorCode::SessionClosed, format!("Conversation '{id}' is closed.")).into());
     }
     match text("role") {
         Some("user" | "assistant") => {}
         Some("system") => {
             let message = "A system message is not allowed: set the agent's `instructions` instead.";
-            return Err(Refusal::new(WireCode::SystemMessageNotAllowed, message).into());
+            return Err(Refusal::new(ErrorCode::SystemMessageNotAllowed, message).into());
         }
         _ => return invalid("`role` must be `user` or `assistant`".to_owned()),
     }
@@ -127,7 +127,7 @@ fn add(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
             .get(actor)?
             .is_some_and(|stored| stored.type_name == "actor" && stored.project == act.object.project)
     {
-        return Err(Refusal::new(WireCode::ActorNotFound, format!("Actor not found: {actor}")).into());
+        return Err(Refusal::new(ErrorCode::ActorNotFound, format!("Actor not found: {actor}")).into());
     }
     // A position is only a precondition: it must equal the number of messages so far.
     if let (Some(position), Some(project)) =

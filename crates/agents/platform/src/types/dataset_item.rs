@@ -4,7 +4,7 @@ use crate::definition::{Definition, Extra, PlatformType};
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::route::{RestParent, RestRoute, UpdateMode};
-use formwork_core_model::{DiagnosticCode, ImmutableRule, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Kind, Path, PropertySchema};
 
 pub(crate) struct DatasetItem;
 
@@ -102,24 +102,24 @@ fn check_message(message: Node<'_>, at: &Path, findings: &mut Findings) {
         return;
     }
     if !message.is_object() {
-        findings.error(DiagnosticCode::WrongType, at.clone(), format!("`{at}` must be an object"));
+        findings.error(ErrorCode::WrongType, at.clone(), format!("`{at}` must be an object"));
         return;
     }
     super::check_known(message, &["role", "content"], at, findings);
     let role = message.member("role");
     if role.and_then(Node::text) == Some("system") {
         let message = format!("`{at}.role` cannot be \"system\": the agent's own instructions apply");
-        let code = WireCode::SystemMessageNotAllowed;
-        findings.coded(code, DiagnosticCode::InvalidValue, at.key("role"), message);
+        let code = ErrorCode::SystemMessageNotAllowed;
+        findings.coded(code, ErrorCode::InvalidValue, at.key("role"), message);
     } else if !role.is_some_and(Node::may_be_text) {
         let message = format!("`{at}.role` is required and must be a non-empty string");
-        findings.error(DiagnosticCode::InvalidValue, at.key("role"), message);
+        findings.error(ErrorCode::InvalidValue, at.key("role"), message);
     }
     // The content of a tool's or a document's message is an object.
     let holds =
         |content: Node<'_>| content.is_expression() || content.known_text().is_some() || content.is_object();
     if !message.member("content").is_some_and(holds) {
         let text = format!("`{at}.content` is required and must be a string or an object");
-        findings.error(DiagnosticCode::InvalidValue, at.key("content"), text);
+        findings.error(ErrorCode::InvalidValue, at.key("content"), text);
     }
 }

@@ -7,7 +7,7 @@ use crate::findings::{Findings, Refusal};
 use crate::node::{GAP, Node};
 use crate::route::{RestRoute, UpdateMode};
 use crate::tags;
-use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 use serde_json::{Map, json};
 
@@ -40,7 +40,7 @@ static ROUTE: RestRoute = RestRoute {
 static DEPENDENTS: [Dependents; 1] = [Dependents {
     type_name: "document",
     fields: &["file_id"],
-    rule: DependentRule::Block { code: WireCode::FileHasDependents, count: "documentCount", force: false },
+    rule: DependentRule::Block { code: ErrorCode::FileHasDependents, count: "documentCount", force: false },
 }];
 
 static EXTRAS: [Extra; 1] = [Extra {
@@ -95,19 +95,19 @@ impl PlatformType for File {
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         if properties.member("filename").and_then(Node::text).is_some_and(|name| name.contains('/')) {
             let message = "`filename` must be a name without `/`: directories stand in `prefix`";
-            findings.error(DiagnosticCode::InvalidValue, Path::of(["filename"]), message);
+            findings.error(ErrorCode::InvalidValue, Path::of(["filename"]), message);
         }
         let content_type = properties.member("content_type").and_then(Node::known_text);
         let is_seen = |letter: char| letter == ' ' || letter == GAP || letter.is_ascii_graphic();
         if content_type.is_some_and(|text| !text.chars().all(is_seen)) {
             let message = "`content_type` must be printable ASCII: it is sent as a header";
-            findings.error(DiagnosticCode::InvalidValue, Path::of(["content_type"]), message);
+            findings.error(ErrorCode::InvalidValue, Path::of(["content_type"]), message);
         }
         super::check_least(properties, "size", 0, &Path::root(), findings);
         let metadata = properties.member("metadata").and_then(Node::text);
         if metadata.is_some_and(|text| serde_json::from_str::<serde::de::IgnoredAny>(text).is_err()) {
             let message = "`metadata` must be JSON text";
-            findings.error(DiagnosticCode::InvalidValue, Path::of(["metadata"]), message);
+            findings.error(ErrorCode::InvalidValue, Path::of(["metadata"]), message);
         }
         tags::check(properties, findings);
     }
@@ -139,7 +139,7 @@ impl PlatformType for File {
         {
             let message =
                 format!("The file belongs to document '{document}': change the document's path instead");
-            return Err(Refusal::new(WireCode::ValidationFailed, message).into());
+            return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
         }
         put_path(context.system, path_of(context.after).as_deref());
         Ok(())

@@ -5,7 +5,7 @@ use crate::definition::{Act, Definition, Extra, PlatformType, WriteContext};
 use crate::document::Document;
 use crate::findings::Refusal;
 use crate::marks::{PURGED, RUNNING, marks};
-use formwork_core_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::{Map, json};
 
@@ -141,7 +141,7 @@ fn transcript(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError>
     let document = Document::of(&act.object)?;
     if document.system.contains_key(PURGED) {
         let message = format!("The content of generation '{id}' was purged.");
-        return Err(Refusal::new(WireCode::GenerationContentUnavailable, message).into());
+        return Err(Refusal::new(ErrorCode::GenerationContentUnavailable, message).into());
     }
     let shown = document.masked();
     let mut messages = shown.get("input").and_then(Json::as_array).cloned().unwrap_or_default();

@@ -7,7 +7,7 @@ use crate::node::Node;
 use crate::project;
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::version;
-use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use serde_json::{Map, json};
 
 pub(crate) struct Guardrail;
@@ -58,7 +58,7 @@ static DEPENDENTS: [Dependents; 3] = [
         type_name: project::TYPE,
         fields: &[project::GUARDRAILS],
         rule: DependentRule::Block {
-            code: WireCode::GuardrailHasReferences,
+            code: ErrorCode::GuardrailHasReferences,
             count: "projectCount",
             force: false,
         },
@@ -67,7 +67,7 @@ static DEPENDENTS: [Dependents; 3] = [
         type_name: "tool",
         fields: &["guardrail_ids"],
         rule: DependentRule::Block {
-            code: WireCode::GuardrailHasReferences,
+            code: ErrorCode::GuardrailHasReferences,
             count: "toolCount",
             force: false,
         },
@@ -76,7 +76,7 @@ static DEPENDENTS: [Dependents; 3] = [
         type_name: "agent",
         fields: &["guardrail_ids"],
         rule: DependentRule::Block {
-            code: WireCode::GuardrailHasReferences,
+            code: ErrorCode::GuardrailHasReferences,
             count: "agentCount",
             force: false,
         },
@@ -152,18 +152,18 @@ impl PlatformType for Guardrail {
     fn rewrite_body(&self, members: &mut Map<String, Json>) -> Result<(), Refusal> {
         let Some(document) = members.shift_remove(DOCUMENT) else { return Ok(()) };
         let Json::Object(document) = document else {
-            return Err(Refusal::new(WireCode::ValidationFailed, "`document` must be an object"));
+            return Err(Refusal::new(ErrorCode::ValidationFailed, "`document` must be an object"));
         };
         if let Some(twice) = IN_DOCUMENT.iter().find(|name| members.contains_key(**name)) {
             let message = format!("`{twice}` stands in `document`, so it cannot be given beside it");
-            return Err(Refusal::new(WireCode::ValidationFailed, message));
+            return Err(Refusal::new(ErrorCode::ValidationFailed, message));
         }
         let unknown: Vec<&str> =
             document.keys().map(String::as_str).filter(|name| !IN_DOCUMENT.contains(name)).collect();
         if !unknown.is_empty() {
             let message = format!("Unknown field(s): document.{}", unknown.join(", document."));
             return Err(
-                Refusal::new(WireCode::ValidationFailed, message).meta(json!({ "unknownFields": unknown }))
+                Refusal::new(ErrorCode::ValidationFailed, message).meta(json!({ "unknownFields": unknown }))
             );
         }
         for name in IN_DOCUMENT {
@@ -215,7 +215,7 @@ impl PlatformType for Guardrail {
 }
 
 fn report(property: &str, message: impl Into<String>, findings: &mut Findings) {
-    findings.error(DiagnosticCode::InvalidValue, Path::of([property]), message);
+    findings.error(ErrorCode::InvalidValue, Path::of([property]), message);
 }
 
 /// Checks that `class` is one of the four letters, or a JSON Logic expression.

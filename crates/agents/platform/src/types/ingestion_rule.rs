@@ -5,15 +5,13 @@ use crate::definition::{Definition, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{
-    DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
-};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
 pub(crate) struct IngestionRule;
 
 const GLOB: &str = "content_type_glob";
-const INVALID: WireCode = WireCode::IngestionRuleValidationFailed;
+const INVALID: ErrorCode = ErrorCode::IngestionRuleValidationFailed;
 /// Parameters that ingestion itself fills in.
 const RESERVED: &[&str] = &["file", "callback"];
 
@@ -83,20 +81,20 @@ impl PlatformType for IngestionRule {
     /// Checks the glob, the presets and the chunking, and that there is exactly one converter.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         // Reported at the properties as a whole, as each message names what it is about.
-        let mut report = |code: DiagnosticCode, message: &str| {
+        let mut report = |code: ErrorCode, message: &str| {
             findings.coded(INVALID, code, Path::root(), message);
         };
         if properties.member(GLOB).and_then(Node::text).is_some_and(|glob| !is_glob(glob)) {
             let message =
                 "content_type_glob must be a valid MIME type glob (e.g. \"image/*\", \"image/png\", \"*/*\")";
-            report(DiagnosticCode::InvalidValue, message);
+            report(ErrorCode::InvalidValue, message);
         }
         match (properties.member("tool_id"), properties.member("agent_id")) {
             (Some(_), Some(_)) => {
-                report(DiagnosticCode::ConflictingProperties, "tool_id and agent_id are mutually exclusive");
+                report(ErrorCode::ConflictingProperties, "tool_id and agent_id are mutually exclusive");
             }
             (None, None) => {
-                report(DiagnosticCode::MissingProperty, "exactly one of tool_id or agent_id is required");
+                report(ErrorCode::MissingProperty, "exactly one of tool_id or agent_id is required");
             }
             _ => {}
         }
@@ -105,7 +103,7 @@ impl PlatformType for IngestionRule {
             let message = format!(
                 "preset_parameters cannot contain the reserved key \"{name}\" — it is injected by ingestion"
             );
-            report(DiagnosticCode::InvalidValue, &message);
+            report(ErrorCode::InvalidValue, &message);
         }
         document::check_chunks(properties, findings);
     }
@@ -125,7 +123,7 @@ impl PlatformType for IngestionRule {
     fn refuse_taken_key(&self, _key: &str, properties: &Json) -> Option<Refusal> {
         let glob = properties.get(GLOB).and_then(Json::as_str)?;
         let message = format!("An ingestion rule for '{glob}' already exists in this project.");
-        Some(Refusal::new(WireCode::IngestionRuleGlobConflict, message))
+        Some(Refusal::new(ErrorCode::IngestionRuleGlobConflict, message))
     }
 
     /// Rejects a `client` tool as the converter, and a `builtin` or `mcp` tool without an action.

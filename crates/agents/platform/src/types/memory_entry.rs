@@ -5,7 +5,7 @@ use crate::definition::{Definition, Extra, Filter, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 
 pub(crate) struct MemoryEntry;
 
@@ -92,7 +92,7 @@ impl PlatformType for MemoryEntry {
     /// Parses the list's `include_invalidated` filter.
     fn parse_filter(&self, _name: &str, value: &str) -> Result<Filter, Refusal> {
         let include: bool = value.parse().map_err(|_| {
-            Refusal::new(WireCode::ValidationFailed, "`include_invalidated` must be true or false")
+            Refusal::new(ErrorCode::ValidationFailed, "`include_invalidated` must be true or false")
         })?;
         Ok(Filter::Test(Box::new(move |document| {
             include || document.system.get("invalidated_at").is_none_or(Json::is_null)

@@ -10,8 +10,7 @@ use crate::rewrite::rewrite;
 use crate::route::{RestParent, RestRoute};
 use crate::view::iso;
 use formwork_core_model::{
-    DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema, Timestamp,
-    WireCode,
+    ErrorCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema, Timestamp,
 };
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject, UniqueKey};
@@ -125,7 +124,7 @@ impl PlatformType for Message {
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         if properties.member("message").is_some() == properties.member("document_id").is_some() {
             let message = "exactly one of message or document_id is required";
-            findings.error(DiagnosticCode::ConflictingProperties, Path::root(), message);
+            findings.error(ErrorCode::ConflictingProperties, Path::root(), message);
         }
         session::check_tool_context(properties, findings);
     }
@@ -172,7 +171,7 @@ impl PlatformType for Message {
         // A conversation can be deleted under its session; what is said then would be lost.
         if tx.get(conversation_id)?.is_none() {
             return Err(Refusal::new(
-                WireCode::ResourceNotFound,
+                ErrorCode::ResourceNotFound,
                 format!("Conversation not found: {conversation_id}"),
             )
             .into());
@@ -208,10 +207,10 @@ pub fn ensure_session_open(stored: &StoredObject, now: Timestamp) -> Result<(), 
     let session = Document::of(stored)?;
     let id = &stored.id;
     if session.properties.get("status").and_then(Json::as_str) == Some("closed") {
-        return Err(Refusal::new(WireCode::SessionClosed, format!("Session '{id}' is closed.")).into());
+        return Err(Refusal::new(ErrorCode::SessionClosed, format!("Session '{id}' is closed.")).into());
     }
     if session::expires(&session).is_some_and(|end| end < now) {
-        return Err(Refusal::new(WireCode::SessionExpired, format!("Session '{id}' has expired.")).into());
+        return Err(Refusal::new(ErrorCode::SessionExpired, format!("Session '{id}' has expired.")).into());
     }
     Ok(())
 }

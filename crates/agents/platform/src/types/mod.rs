@@ -41,7 +41,7 @@ pub(crate) mod workflow;
 
 use crate::findings::Findings;
 use crate::node::{GAP, Node};
-use formwork_core_model::{DiagnosticCode, Json, Path, WireCode};
+use formwork_core_model::{ErrorCode, Json, Path};
 use formwork_store_core::UniqueKey;
 use serde_json::json;
 
@@ -65,7 +65,7 @@ fn check_texts(list: Option<Node<'_>>, at: &Path, findings: &mut Findings) {
     for (index, item) in list.map(Node::items).unwrap_or_default().into_iter().enumerate() {
         if !item.is_expression() && item.text().is_none() {
             let path = at.index(index);
-            findings.error(DiagnosticCode::WrongType, path.clone(), format!("`{path}` must be a string"));
+            findings.error(ErrorCode::WrongType, path.clone(), format!("`{path}` must be a string"));
         }
     }
 }
@@ -75,22 +75,22 @@ fn check_text_members(bag: Option<Node<'_>>, at: &Path, findings: &mut Findings)
     for (name, member) in bag.map(Node::members).unwrap_or_default() {
         if !member.is_expression() && member.text().is_none() {
             let path = at.key(name);
-            findings.error(DiagnosticCode::WrongType, path.clone(), format!("`{path}` must be a string"));
+            findings.error(ErrorCode::WrongType, path.clone(), format!("`{path}` must be a string"));
         }
     }
 }
 
 /// Reports unknown members of an object.
 fn check_known(bag: Node<'_>, known: &[&str], at: &Path, findings: &mut Findings) {
-    check_known_as(WireCode::ValidationFailed, bag, known, at, findings);
+    check_known_as(ErrorCode::ValidationFailed, bag, known, at, findings);
 }
 
 /// The same, with a wire code of the type's own.
-fn check_known_as(wire: WireCode, bag: Node<'_>, known: &[&str], at: &Path, findings: &mut Findings) {
+fn check_known_as(wire: ErrorCode, bag: Node<'_>, known: &[&str], at: &Path, findings: &mut Findings) {
     for (name, _) in bag.members() {
         if !known.contains(&name) {
             let message = format!("Unknown {at} field '{name}'. Allowed: {}", known.join(", "));
-            findings.coded(wire, DiagnosticCode::UnknownKey, at.key(name), message);
+            findings.coded(wire, ErrorCode::UnknownKey, at.key(name), message);
         }
     }
 }
@@ -100,7 +100,7 @@ fn check_least(bag: Node<'_>, name: &str, least: i64, at: &Path, findings: &mut 
     if bag.member(name).is_some_and(|value| !value.may_be_integer(least)) {
         let path = at.key(name);
         let message = format!("`{path}` must be an integer of at least {least}");
-        findings.error(DiagnosticCode::InvalidValue, path, message);
+        findings.error(ErrorCode::InvalidValue, path, message);
     }
 }
 

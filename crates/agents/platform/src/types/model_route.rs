@@ -7,7 +7,7 @@ use crate::node::Node;
 use crate::project;
 use crate::references::{self, RefKind, Reference};
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::UniqueKey;
 use serde_json::json;
 
@@ -37,7 +37,7 @@ static DEPENDENTS: [Dependents; 2] = [
         type_name: "agent",
         fields: &["model_route_id"],
         rule: DependentRule::Block {
-            code: WireCode::ModelRouteHasDependents,
+            code: ErrorCode::ModelRouteHasDependents,
             count: "agentCount",
             force: false,
         },
@@ -47,7 +47,7 @@ static DEPENDENTS: [Dependents; 2] = [
         type_name: project::TYPE,
         fields: &[project::DEFAULT_ROUTE],
         rule: DependentRule::Block {
-            code: WireCode::ModelRouteHasDependents,
+            code: ErrorCode::ModelRouteHasDependents,
             count: "projectCount",
             force: false,
         },
@@ -121,7 +121,7 @@ impl PlatformType for ModelRoute {
 fn check_targets(targets: Option<Node<'_>>, findings: &mut Findings) {
     let Some(targets) = targets.filter(|targets| targets.is_array()) else { return };
     let mut report = |message: String| {
-        findings.error(DiagnosticCode::InvalidValue, Path::of(["targets"]), message);
+        findings.error(ErrorCode::InvalidValue, Path::of(["targets"]), message);
     };
     let targets = targets.items();
     if targets.is_empty() {
@@ -184,6 +184,6 @@ fn check_retry_on(list: Option<Node<'_>>, findings: &mut Findings) {
     let items = list.items();
     if items.is_empty() || !items.iter().all(is_known) {
         let message = format!("retry_on must be a non-empty subset of {}.", RETRY_ON.join(", "));
-        findings.error(DiagnosticCode::InvalidValue, Path::of(["retry_on"]), message);
+        findings.error(ErrorCode::InvalidValue, Path::of(["retry_on"]), message);
     }
 }

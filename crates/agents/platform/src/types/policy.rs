@@ -5,7 +5,7 @@ use crate::findings::Findings;
 use crate::node::Node;
 use crate::policy_document;
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ImmutableRule, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Kind, Path, PropertySchema};
 use serde_json::json;
 
 pub(crate) struct Policy;
@@ -30,7 +30,7 @@ static ROUTE: RestRoute = RestRoute {
 static DEPENDENTS: [Dependents; 1] = [Dependents {
     type_name: "trigger",
     fields: &["policy_id"],
-    rule: DependentRule::Block { code: WireCode::PolicyHasDependents, count: "triggerCount", force: false },
+    rule: DependentRule::Block { code: ErrorCode::PolicyHasDependents, count: "triggerCount", force: false },
 }];
 
 impl PlatformType for Policy {

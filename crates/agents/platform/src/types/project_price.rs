@@ -5,9 +5,7 @@ use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
 use crate::view::iso;
-use formwork_core_model::{
-    DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, Timestamp, WireCode,
-};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema, Timestamp};
 use formwork_store_core::UniqueKey;
 use serde_json::{Map, json};
 
@@ -79,12 +77,12 @@ impl PlatformType for ProjectPrice {
         let price = properties.member("unit_price").and_then(Node::json).and_then(Json::as_f64);
         if price.is_some_and(|price| price < 0.0) {
             let message = "unit_price must be a non-negative number.";
-            findings.error(DiagnosticCode::InvalidValue, Path::of(["unit_price"]), message);
+            findings.error(ErrorCode::InvalidValue, Path::of(["unit_price"]), message);
         }
         let from = properties.member(EFFECTIVE_FROM).and_then(Node::text);
         if let Some(text) = from.filter(|text| moment(text).is_none()) {
             let message = format!("effective_from must be a valid timestamp (got '{text}').");
-            findings.error(DiagnosticCode::InvalidValue, Path::of([EFFECTIVE_FROM]), message);
+            findings.error(ErrorCode::InvalidValue, Path::of([EFFECTIVE_FROM]), message);
         }
     }
 
@@ -116,7 +114,7 @@ impl PlatformType for ProjectPrice {
             KEY.map(|name| properties[name].as_str().unwrap_or_default());
         let message =
             format!("A price for {component} of '{model}' by '{provider}' from {from} on already exists.");
-        Some(Refusal::new(WireCode::NameConflict, message))
+        Some(Refusal::new(ErrorCode::NameConflict, message))
     }
 }
 

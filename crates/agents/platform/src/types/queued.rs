@@ -7,7 +7,7 @@ use crate::draft::CHANGED_BY;
 use crate::findings::Refusal;
 use crate::rewrite::rewrite;
 use crate::view::{iso, representation};
-use formwork_core_model::{Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::{Map, json};
 
@@ -63,7 +63,7 @@ pub(super) fn filter(name: &str, value: &str) -> Result<Filter, Refusal> {
 pub(super) fn system_filter(known: &[&'static str], name: &str, value: &str) -> Result<Filter, Refusal> {
     let Some(member) = known.iter().copied().find(|known| *known == name) else {
         let message = format!("Unknown query parameter(s): {name}");
-        return Err(Refusal::new(WireCode::ValidationFailed, message));
+        return Err(Refusal::new(ErrorCode::ValidationFailed, message));
     };
     let wanted = json!(value);
     Ok(Filter::Test(Box::new(move |document: &Document| document.system.get(member) == Some(&wanted))))
@@ -75,7 +75,7 @@ pub(super) struct CancelSpelling {
     /// The member that holds the time at which a run ended.
     pub(super) ended_at: &'static str,
     /// The code for a run that has ended already.
-    pub(super) refusal: WireCode,
+    pub(super) refusal: ErrorCode,
 }
 
 /// Whether a system part has the status of a run that has not ended.

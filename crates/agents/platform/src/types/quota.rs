@@ -5,7 +5,7 @@ use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::references::{self, RefKind, Reference};
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::UniqueKey;
 use serde_json::{Map, json};
 
@@ -90,7 +90,7 @@ impl PlatformType for Quota {
         let metric = properties.member("metric").and_then(Node::text);
         if properties.member("on_unpriced").is_some() && metric.is_some_and(|metric| metric != COST) {
             let message = format!("on_unpriced is only valid for metric \"{COST}\".");
-            findings.error(DiagnosticCode::ConflictingProperties, Path::of(["on_unpriced"]), message);
+            findings.error(ErrorCode::ConflictingProperties, Path::of(["on_unpriced"]), message);
         }
     }
 
@@ -125,7 +125,7 @@ impl PlatformType for Quota {
             _ => "actor",
         };
         let message = format!("scope_ref '{}' does not reference an {noun} in this project.", reference.to);
-        Refusal::new(WireCode::ValidationFailed, message)
+        Refusal::new(ErrorCode::ValidationFailed, message)
     }
 
     /// Allows one quota for each scope, `scope_ref`, metric and window.
@@ -147,7 +147,7 @@ impl PlatformType for Quota {
         let message = format!(
             "A quota on {metric} for scope \"{scope}\"{of} and window \"{window}\" already exists in this project."
         );
-        Some(Refusal::new(WireCode::QuotaConflict, message))
+        Some(Refusal::new(ErrorCode::QuotaConflict, message))
     }
 
     /// The read-only fields that REST responses add to the properties.
@@ -174,11 +174,11 @@ fn check_scope(properties: Node<'_>, findings: &mut Findings) {
         && !scopes_of(metric).contains(&scope)
     {
         let message = format!("scope \"{scope}\" is not valid for metric \"{metric}\".");
-        findings.error(DiagnosticCode::ConflictingProperties, Path::of(["scope"]), message);
+        findings.error(ErrorCode::ConflictingProperties, Path::of(["scope"]), message);
     }
     if scope == "project" && properties.member("scope_ref").is_some() {
         let message = "scope \"project\" does not take a scope_ref.";
-        findings.error(DiagnosticCode::ConflictingProperties, Path::of(["scope_ref"]), message);
+        findings.error(ErrorCode::ConflictingProperties, Path::of(["scope_ref"]), message);
     }
 }
 
@@ -194,5 +194,5 @@ fn check_limit(properties: Node<'_>, findings: &mut Findings) {
         }
         _ => return,
     };
-    findings.error(DiagnosticCode::InvalidValue, Path::of(["limit"]), message);
+    findings.error(ErrorCode::InvalidValue, Path::of(["limit"]), message);
 }

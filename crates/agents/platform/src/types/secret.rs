@@ -2,7 +2,7 @@
 
 use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType};
 use crate::route::{DeleteStatus, RestRoute, UpdateMode};
-use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, PropertySchema};
 
 pub(crate) struct Secret;
 
@@ -26,7 +26,11 @@ static ROUTE: RestRoute = RestRoute {
 static DEPENDENTS: [Dependents; 1] = [Dependents {
     type_name: "ai_provider",
     fields: &["secret_id"],
-    rule: DependentRule::Block { code: WireCode::SecretHasDependents, count: "aiProviderCount", force: true },
+    rule: DependentRule::Block {
+        code: ErrorCode::SecretHasDependents,
+        count: "aiProviderCount",
+        force: true,
+    },
 }];
 
 static EXTRAS: [Extra; 1] =

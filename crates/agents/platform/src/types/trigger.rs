@@ -13,9 +13,7 @@ use crate::pause;
 use crate::references::{self, RefKind, Reference};
 use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
 use crate::signing;
-use formwork_core_model::{
-    DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
-};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 use serde_json::json;
 
@@ -115,8 +113,8 @@ impl PlatformType for Trigger {
         let target = properties.member("target_type").and_then(Node::text);
         if properties.member("action").is_some() && target.is_some_and(|target| target != "tool") {
             findings.coded(
-                WireCode::TriggerActionNotAllowed,
-                DiagnosticCode::ConflictingProperties,
+                ErrorCode::TriggerActionNotAllowed,
+                ErrorCode::ConflictingProperties,
                 Path::root(),
                 "action is only valid for tool targets.",
             );
@@ -127,11 +125,11 @@ impl PlatformType for Trigger {
             match properties.member(name) {
                 None if kind == of => {
                     let message = format!("{name} is required for {of} triggers.");
-                    findings.error(DiagnosticCode::MissingProperty, Path::root(), message);
+                    findings.error(ErrorCode::MissingProperty, Path::root(), message);
                 }
                 Some(_) if kind != of => {
                     let message = format!("{name} is only valid for {of} triggers.");
-                    findings.error(DiagnosticCode::ConflictingProperties, Path::root(), message);
+                    findings.error(ErrorCode::ConflictingProperties, Path::root(), message);
                 }
                 _ => {}
             }
@@ -139,13 +137,13 @@ impl PlatformType for Trigger {
         check_cron(properties, findings);
         if let Some(problem) = properties.member("event_pattern").and_then(event_pattern_problem) {
             let message = format!("`event_pattern` {problem}");
-            findings.error(DiagnosticCode::InvalidValue, Path::of(["event_pattern"]), message);
+            findings.error(ErrorCode::InvalidValue, Path::of(["event_pattern"]), message);
         }
     }
 
     /// The API error code for a change of `type`, the only immutable property.
-    fn immutable_code(&self, _property: &str) -> WireCode {
-        WireCode::TriggerTypeImmutable
+    fn immutable_code(&self, _property: &str) -> ErrorCode {
+        ErrorCode::TriggerTypeImmutable
     }
 
     /// These cannot be given as secret values, so they are never stored encrypted.
@@ -169,7 +167,7 @@ impl PlatformType for Trigger {
     fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
         let refusal = reference.missing();
         if reference.property() == "target_id" {
-            return Refusal { code: WireCode::TriggerTargetNotFound, ..refusal };
+            return Refusal { code: ErrorCode::TriggerTargetNotFound, ..refusal };
         }
         refusal
     }
@@ -197,7 +195,7 @@ impl PlatformType for Trigger {
             }
             _ => return Ok(()),
         };
-        Err(Refusal::new(WireCode::ValidationFailed, message).into())
+        Err(Refusal::new(ErrorCode::ValidationFailed, message).into())
     }
 
     /// Records whom the firings run as, and updates the schedule. They run as the caller who last set what the
@@ -274,6 +272,6 @@ fn check_cron(properties: Node<'_>, findings: &mut Findings) {
         }
         Err(CronError::Invalid) => format!("Invalid cron expression: '{text}'."),
     };
-    let code = DiagnosticCode::InvalidValue;
-    findings.coded(WireCode::InvalidCronExpression, code, Path::root(), message);
+    let code = ErrorCode::InvalidValue;
+    findings.coded(ErrorCode::InvalidCronExpression, code, Path::root(), message);
 }

@@ -8,7 +8,7 @@ use crate::node::Node;
 use crate::pause;
 use crate::route::{RestAction, RestRoute, UpdateMode};
 use crate::signing;
-use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::json;
 
@@ -133,27 +133,27 @@ impl PlatformType for Webhook {
     /// Checks the URL and the event patterns.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         if let Some(problem) = properties.member("url").and_then(url_problem) {
-            findings.error(DiagnosticCode::InvalidValue, Path::of(["url"]), format!("`url` {problem}"));
+            findings.error(ErrorCode::InvalidValue, Path::of(["url"]), format!("`url` {problem}"));
         }
         if let Some(example) = webhook_url::expected_form(properties) {
             let message = format!(
                 "with this `format`, `url` must have a token and name one repository, as in `{example}`"
             );
-            findings.error(DiagnosticCode::InvalidValue, Path::of(["url"]), message);
+            findings.error(ErrorCode::InvalidValue, Path::of(["url"]), message);
         }
         let Some(events) = properties.member("events").filter(|events| events.is_array()) else { return };
         let at = Path::of(["events"]);
         if events.items().is_empty() {
-            findings.error(DiagnosticCode::InvalidValue, at.clone(), "`events` must name at least one event");
+            findings.error(ErrorCode::InvalidValue, at.clone(), "`events` must name at least one event");
         }
         for (index, event) in events.items().into_iter().enumerate() {
             let path = at.index(index);
             if let Some(problem) = event_pattern_problem(event) {
-                findings.error(DiagnosticCode::InvalidValue, path.clone(), format!("`{path}` {problem}"));
+                findings.error(ErrorCode::InvalidValue, path.clone(), format!("`{path}` {problem}"));
             } else if event.text().is_some_and(names::is_misspelt) {
                 let message =
                     format!("`{path}` matches no event. Choose from {}", names::OF_STACKS.join(", "));
-                findings.error(DiagnosticCode::InvalidValue, path, message);
+                findings.error(ErrorCode::InvalidValue, path, message);
             }
         }
     }

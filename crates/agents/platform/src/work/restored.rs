@@ -15,7 +15,7 @@ use crate::registry;
 use crate::rewrite::{clear, rewrite};
 use crate::types::{document::ingested::Ingestion, task as tasks};
 use crate::view::iso;
-use formwork_core_model::{ActorId, InstanceKey, Json, WireCode};
+use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json};
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::{Map, json};
 
@@ -108,10 +108,10 @@ pub fn discard(
         return if is_marked(&object) { discard_marked(tx, key, &object, actor) } else { Ok(()) };
     };
     if let Some(state) = Ingestion::of(&object)? {
-        let failure = (WireCode::Canceled.as_str().to_owned(), DISCARDED.to_owned());
+        let failure = (ErrorCode::Canceled.as_str().to_owned(), DISCARDED.to_owned());
         return state.ended(Some(failure)).save(tx, key, &object).map(drop);
     }
-    let error = json!({ "code": WireCode::Canceled.as_str(), "message": DISCARDED });
+    let error = json!({ "code": ErrorCode::Canceled.as_str(), "message": DISCARDED });
     match kind {
         Kind::Task => return tasks::discard(tx, registry::catalog(), key, &object, error, actor),
         Kind::AuditFeed => return audit_feed::restart(tx, key, &object),

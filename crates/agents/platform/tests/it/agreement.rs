@@ -1,7 +1,7 @@
 //! What a template may declare and what a route accepts is the same: one verdict per bag.
 
 use crate::world::{World, provider};
-use formwork_core_model::{Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_formation::{check, document_from_json};
 use formwork_platform::{Platform, PlatformError};
 use proptest::prelude::*;
@@ -165,7 +165,7 @@ proptest! {
         let checked = check(document_from_json("t", &template), &*Platform::catalog());
         let by_route = runtime.block_on(world.rest_create(type_name, properties.clone()));
         if let Err(PlatformError::Wire { code, .. }) = &by_route {
-            prop_assert_ne!(*code, WireCode::InternalError);
+            prop_assert_ne!(*code, ErrorCode::InternalError);
         }
         let found: Vec<_> = checked.found.errors().map(|error| error.message.clone()).collect();
         prop_assert_eq!(found.is_empty(), by_route.is_ok(), "{} / {:?} / {:?}", properties, found, by_route);

@@ -1,7 +1,7 @@
 //! The deletion matrix: who blocks, what goes along.
 
 use crate::world::{World, id_of, native, provider, refusal, wire};
-use formwork_core_model::{Json, OperationErrorCode, WireCode};
+use formwork_core_model::{ErrorCode, Json, OperationErrorCode};
 use formwork_plugin::{OperationStatus, ResourcePlugin};
 use serde_json::json;
 
@@ -36,10 +36,10 @@ async fn rest_takes_providers_along_only_by_force_and_never_agents() {
     let world = World::new();
     let (secret, provider) = secret_with_provider(&world).await;
     let refused = world.rest_delete("secret", &secret, false).await.expect_err("a provider uses it");
-    assert_eq!(wire(&refused).0, WireCode::SecretHasDependents);
+    assert_eq!(wire(&refused).0, ErrorCode::SecretHasDependents);
     let agent = world.create("agent", json!({ "ai_provider_id": provider })).await;
     let refused = world.rest_delete("secret", &secret, true).await.expect_err("an agent uses the provider");
-    assert_eq!(wire(&refused).0, WireCode::AiProviderHasDependents);
+    assert_eq!(wire(&refused).0, ErrorCode::AiProviderHasDependents);
     assert_eq!(world.read("secret", &secret).await.error_code, None, "nothing was deleted");
     world.rest_delete("agent", &agent, false).await.expect("nothing blocks it");
     world.rest_delete("secret", &secret, true).await.expect("forced");
@@ -118,7 +118,7 @@ async fn rest_answers_not_found_for_what_is_gone() {
     let world = World::new();
     let refused = world.rest_delete("memory", "mem_none", false).await.expect_err("not there");
     let (code, message, _) = wire(&refused);
-    assert_eq!((code, message), (WireCode::ResourceNotFound, "Memory not found: mem_none"));
+    assert_eq!((code, message), (ErrorCode::ResourceNotFound, "Memory not found: mem_none"));
 }
 
 #[tokio::test]

@@ -1,10 +1,10 @@
 //! Guardrails over REST: one document beside the flat properties, and a version that counts it.
 
 use crate::world::{World, id_of, wire};
-use formwork_core_model::{Json, Path, WireCode};
+use formwork_core_model::{ErrorCode, Json, Path};
 use serde_json::json;
 
-async fn patch(world: &World, id: &str, body: Json) -> Result<Json, (WireCode, String)> {
+async fn patch(world: &World, id: &str, body: Json) -> Result<Json, (ErrorCode, String)> {
     let answer = world.rest_update("guardrail", id, body, None).await;
     answer.map_err(|error| {
         let (code, message, _) = wire(&error);

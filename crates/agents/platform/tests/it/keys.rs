@@ -4,7 +4,7 @@ use crate::{
     rules::{findings, object, plain, reference},
     world::{World, caller, check, refusal, wire},
 };
-use formwork_core_model::{ClientToken, Expr, Json, Secret, WireCode};
+use formwork_core_model::{ClientToken, ErrorCode, Expr, Json, Secret};
 use formwork_platform::{ApiKeyRecord, RestList};
 use formwork_plugin::OperationStatus;
 use serde_json::json;
@@ -186,7 +186,7 @@ async fn a_trigger_of_any_project_keeps_its_policy() {
     assert_eq!(world.delete("policy", &policy).await.operation_status, OperationStatus::Success);
     assert_eq!(world.delete("policy", &policy).await.operation_status, OperationStatus::Success);
     let refused = world.rest_get("policy", &policy).await.expect_err("gone");
-    assert_eq!(wire(&refused).0, WireCode::ResourceNotFound);
+    assert_eq!(wire(&refused).0, ErrorCode::ResourceNotFound);
 }
 
 #[tokio::test]
@@ -211,7 +211,7 @@ async fn only_who_made_a_key_changes_what_it_may_do() {
     }
     for none in [json!([]), Json::Null] {
         let widened = change("user_2", json!({ "policy_ids": none })).await.expect_err("refused");
-        assert_eq!(wire(&widened).0, WireCode::Forbidden);
+        assert_eq!(wire(&widened).0, ErrorCode::Forbidden);
     }
     let cleared = change("user_1", json!({ "policy_ids": null })).await.expect("its maker");
     assert_eq!(cleared["policy_ids"], json!([]));

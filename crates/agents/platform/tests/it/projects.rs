@@ -1,7 +1,7 @@
 //! The settings of a project, and what the types do by them.
 
 use crate::world::{World, id_of, provider, refusal, wire};
-use formwork_core_model::{Json, Timestamp, WireCode};
+use formwork_core_model::{ErrorCode, Json, Timestamp};
 use formwork_platform::{ProjectChange, ProjectSettings};
 use formwork_store::{Clock, DomainError, DomainFailure, DomainTx, NewObject, Store};
 use serde_json::json;
@@ -124,7 +124,7 @@ async fn a_project_that_keeps_no_content_drops_what_is_reported() {
     let made = world.rest_made("generation", json!({ "agent_id": agent, "input": input })).await;
     assert_eq!(made["input"], Json::Null);
     let refused = world.rest_act("generation", id_of(&made), "GetGenerationTranscript").await;
-    assert_eq!(wire(&refused.expect_err("none")).0, WireCode::GenerationContentUnavailable);
+    assert_eq!(wire(&refused.expect_err("none")).0, ErrorCode::GenerationContentUnavailable);
 }
 
 #[tokio::test]

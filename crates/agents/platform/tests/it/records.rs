@@ -1,7 +1,7 @@
 //! Generations and traces: reported, read, purged, and never declared.
 
 use crate::world::{World, id_of, list_of, wire};
-use formwork_core_model::{Catalog, Json, TypeName, WireCode};
+use formwork_core_model::{Catalog, ErrorCode, Json, TypeName};
 use formwork_platform::Platform;
 use formwork_plugin::OperationStatus;
 use serde_json::json;
@@ -65,7 +65,7 @@ async fn purging_takes_the_content_and_leaves_the_record() {
     let refused = world.rest_act("generation", id, "GetGenerationTranscript").await.expect_err("gone");
     let message = format!("The content of generation '{id}' was purged.");
     let (code, text, _) = wire(&refused);
-    assert_eq!((code, text), (WireCode::GenerationContentUnavailable, &*message));
+    assert_eq!((code, text), (ErrorCode::GenerationContentUnavailable, &*message));
     let purged = world.rest_act("trace", trace, "PurgeTraceContent").await.expect("purged");
     assert_eq!(purged["steps"], Json::Null);
 }
@@ -103,6 +103,6 @@ async fn records_refer_within_their_project() {
     for type_name in ["generation", "trace"] {
         let refused =
             world.rest_create(type_name, json!({ "agent_id": agent })).await.expect_err("elsewhere");
-        assert_eq!(wire(&refused).0, WireCode::AgentNotFound);
+        assert_eq!(wire(&refused).0, ErrorCode::AgentNotFound);
     }
 }

@@ -1,7 +1,7 @@
 //! REST: strict bodies, representations, versions, lists.
 
 use crate::world::{World, caller, id_of, list_of, provider, wire};
-use formwork_core_model::{ClientToken, Json, ProjectId, TypeName, WireCode};
+use formwork_core_model::{ClientToken, ErrorCode, Json, ProjectId, TypeName};
 use formwork_platform::{PlatformError, RestList};
 use formwork_store::Page;
 use serde_json::json;
@@ -156,14 +156,14 @@ async fn unknown_and_missing_fields_are_refused_by_name() {
     let world = World::new();
     let body = json!({ "nmae": "k", "value": "v", "createdAt": 1 });
     let refused = world.rest_create("secret", body).await.expect_err("unknown");
-    let expected = (WireCode::ValidationFailed, "Unknown field(s): nmae, createdAt");
+    let expected = (ErrorCode::ValidationFailed, "Unknown field(s): nmae, createdAt");
     let (code, message, meta) = wire(&refused);
     assert_eq!((code, message), expected);
     assert_eq!(meta["unknownFields"], json!(["nmae", "createdAt"]));
     assert_eq!(meta["missingFields"], json!(["name"]));
     let refused = world.rest_create("webhook", json!({ "name": "w" })).await.expect_err("missing");
     let (code, message, meta) = wire(&refused);
-    assert_eq!((code, message), (WireCode::ValidationFailed, "Missing required field(s): url, events"));
+    assert_eq!((code, message), (ErrorCode::ValidationFailed, "Missing required field(s): url, events"));
     assert_eq!((&meta["missingFields"], &meta["unknownFields"]), (&json!(["url", "events"]), &Json::Null));
     let refused = world.rest_create("memory", json!([])).await.expect_err("no object");
     assert_eq!(wire(&refused).1, "The request body must be a JSON object");
@@ -178,7 +178,7 @@ async fn the_project_of_a_body_must_be_that_of_the_request() {
     for other in [json!("proj_two"), json!(1)] {
         let body = json!({ "name": "m", "project_id": other });
         let refused = world.rest_create("memory", body).await.expect_err("another project");
-        assert_eq!(wire(&refused).0, WireCode::ValidationFailed);
+        assert_eq!(wire(&refused).0, ErrorCode::ValidationFailed);
     }
 }
 
@@ -187,7 +187,7 @@ async fn wrong_types_come_with_their_places() {
     let world = World::new();
     let refused = world.rest_create("memory", json!({ "name": 1, "tags": "a" })).await.expect_err("types");
     let (code, message, meta) = wire(&refused);
-    assert_eq!((code, message), (WireCode::ValidationFailed, "`name` must be a string"));
+    assert_eq!((code, message), (ErrorCode::ValidationFailed, "`name` must be a string"));
     insta::assert_json_snapshot!(meta);
 }
 
@@ -236,7 +236,7 @@ async fn names_that_people_read_have_nothing_in_them_that_is_not_seen() {
     for name in ["m\u{202e}x", "m\u{200b}", " m", "m\n"] {
         let refused = world.rest_create("memory", json!({ "name": name })).await.expect_err("not seen");
         let (code, message, meta) = wire(&refused);
-        assert_eq!(code, WireCode::ValidationFailed);
+        assert_eq!(code, ErrorCode::ValidationFailed);
         assert!(message.starts_with("`name` must not "), "{message}");
         assert!(message.contains("character "), "{message}");
         assert_eq!(meta["details"][0]["path"], "name");
@@ -264,15 +264,15 @@ async fn rules_with_codes_of_their_own_use_them() {
         (
             "agent",
             json!({ "ai_provider_id": provider, "output_schema": "text" }),
-            WireCode::InvalidOutputSchema,
+            ErrorCode::InvalidOutputSchema,
         ),
         (
             "agent",
             json!({ "ai_provider_id": provider, "output_schema": { "type": "string" } }),
-            WireCode::InvalidOutputSchema,
+            ErrorCode::InvalidOutputSchema,
         ),
-        ("tool", json!({ "name": "t", "type": "pipeline" }), WireCode::PipelineInvalidStep),
-        ("tool", json!({ "name": "t", "mcp": { "url": "{{x}}" } }), WireCode::InvalidTemplateToken),
+        ("tool", json!({ "name": "t", "type": "pipeline" }), ErrorCode::PipelineInvalidStep),
+        ("tool", json!({ "name": "t", "mcp": { "url": "{{x}}" } }), ErrorCode::InvalidTemplateToken),
     ] {
         let refused = world.rest_create(type_name, body).await.expect_err("refused");
         assert_eq!(wire(&refused).0, code);
@@ -309,7 +309,7 @@ async fn an_update_at_another_version_is_refused() {
     let refused = world.rest_update("memory", id, update("b"), Some(version)).await;
     let refused = refused.expect_err("stale");
     let (code, _, meta) = wire(&refused);
-    assert_eq!((code, meta), (WireCode::VersionConflict, json!({ "expected": 1, "found": 2 })));
+    assert_eq!((code, meta), (ErrorCode::VersionConflict, json!({ "expected": 1, "found": 2 })));
 }
 
 #[tokio::test]
@@ -322,11 +322,11 @@ async fn out_of_reach_is_not_found() {
         let refused =
             world.platform.rest_get(&"memory".into(), Some(reach), id).await.expect_err("out of reach");
         let (code, message, _) = wire(&refused);
-        assert_eq!((code, message), (WireCode::ResourceNotFound, &*format!("Memory not found: {id}")));
+        assert_eq!((code, message), (ErrorCode::ResourceNotFound, &*format!("Memory not found: {id}")));
     }
     world.platform.rest_get(&"memory".into(), None, id).await.expect("an admin sees all");
     let refused = world.platform.rest_get(&"secret".into(), None, id).await.expect_err("another type");
-    assert_eq!(wire(&refused).0, WireCode::ResourceNotFound);
+    assert_eq!(wire(&refused).0, ErrorCode::ResourceNotFound);
 }
 
 #[tokio::test]
@@ -393,7 +393,7 @@ async fn lists_are_narrowed_by_what_their_type_offers() {
     assert_eq!(world.rest_list(of(&*one)).await.expect("a page").total, 1);
     assert_eq!(world.rest_list(of("mem_none")).await.expect("a page").total, 0);
     let refused = world.rest_list(list_of("memory_entry", &[("include_invalidated", "maybe")])).await;
-    assert_eq!(wire(&refused.expect_err("no boolean")).0, WireCode::ValidationFailed);
+    assert_eq!(wire(&refused.expect_err("no boolean")).0, ErrorCode::ValidationFailed);
 
     world.create("document", json!({ "content": "c", "path": "/a/b" })).await;
     world.create("document", json!({ "content": "c" })).await;

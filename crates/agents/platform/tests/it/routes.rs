@@ -1,7 +1,7 @@
 //! What the routes do with single items beyond reading and writing them: tags, forks, firings, runs.
 
 use crate::world::{World, id_of, list_of, wire};
-use formwork_core_model::{InstanceKey, Json, Path, WireCode};
+use formwork_core_model::{ErrorCode, InstanceKey, Json, Path};
 use formwork_platform::Platform;
 use serde_json::json;
 use std::sync::Arc;
@@ -93,7 +93,7 @@ async fn what_cannot_be_opened_is_not_forked() {
         ..world
     };
     let refused = other.rest_act("session", &session, "ForkSession").await.expect_err("shut");
-    assert_eq!(wire(&refused).0, WireCode::SecretNotDecryptable);
+    assert_eq!(wire(&refused).0, ErrorCode::SecretNotDecryptable);
     assert_eq!(other.stored("session").await.len(), 2, "none was made of what could not be read");
 }
 
@@ -120,7 +120,7 @@ async fn firing_a_trigger_leaves_a_record_of_what_its_target_is_to_get() {
 
     world.update("trigger", &trigger, json!({ "active": false })).await;
     let refused = world.rest_act("trigger", &trigger, "FireTrigger").await.expect_err("inactive");
-    assert_eq!(wire(&refused).0, WireCode::TriggerNotActive);
+    assert_eq!(wire(&refused).0, ErrorCode::TriggerNotActive);
     world.rest_delete("trigger", &trigger, false).await.expect("deleted");
     assert!(world.stored("trigger_firing").await.is_empty(), "firings go with their trigger");
 }
@@ -156,9 +156,9 @@ async fn a_run_of_an_orchestration_is_queued_and_can_be_cancelled() {
     let again = world.rest_act("orchestration_run", id_of(&run), "CancelRun").await.expect_err("it is over");
     let message = format!("Run '{}' is cancelled and cannot be cancelled.", id_of(&run));
     let (code, text, _) = wire(&again);
-    assert_eq!((code, text), (WireCode::OrchestrationRunNotCancellable, &*message));
+    assert_eq!((code, text), (ErrorCode::OrchestrationRunNotCancellable, &*message));
     let missing = world.rest_get("orchestration_run", "orch_run_none").await.expect_err("no such run");
-    assert_eq!(wire(&missing).0, WireCode::OrchestrationRunNotFound);
+    assert_eq!(wire(&missing).0, ErrorCode::OrchestrationRunNotFound);
     world.rest_delete("orchestration", &orchestration, false).await.expect("deleted");
     assert!(world.stored("orchestration_run").await.is_empty());
 }

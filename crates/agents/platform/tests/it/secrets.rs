@@ -2,8 +2,8 @@
 
 use crate::world::{World, caller, create_request, provider, refusal, wire};
 use formwork_core_model::{
-    Catalog, Expr, ExprLeaf, InstanceKey, Json, OperationErrorCode, Part, Path, Ref, Secret, TypeName,
-    WireCode, digest_of,
+    Catalog, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, OperationErrorCode, Part, Path, Ref, Secret,
+    TypeName, digest_of,
 };
 use formwork_platform::{Platform, RestList};
 use formwork_plugin::{OperationStatus, ReadRequest, ResourcePlugin};
@@ -191,7 +191,7 @@ async fn a_mask_sent_back_is_refused_at_any_depth() {
         let answer = world.platform.rest_update(&caller(), &type_name.into(), None, id, body, None).await;
         let refused = answer.expect_err("a mask");
         let (code, message, _) = wire(&refused);
-        assert_eq!(code, WireCode::ValidationFailed);
+        assert_eq!(code, ErrorCode::ValidationFailed);
         assert!(message.ends_with("holds the mask of a secret: send its value, or leave the property out"));
         assert_eq!(world.read(type_name, id).await.secret_digests, digests, "the secret is as it was");
     }

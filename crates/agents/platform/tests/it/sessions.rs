@@ -1,7 +1,7 @@
 //! Sessions: their conversation, one per actor, messages, closing and expiry.
 
 use crate::world::{World, id_of, list_of, wire};
-use formwork_core_model::{Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use serde_json::json;
 
 /// An agent that has one session for each actor, and an actor.
@@ -11,7 +11,7 @@ async fn single(world: &World) -> (String, String) {
     (world.create("agent", agent).await, world.create("actor", json!({ "name": "a" })).await)
 }
 
-async fn set_status(world: &World, session: &str, status: &str) -> Result<Json, WireCode> {
+async fn set_status(world: &World, session: &str, status: &str) -> Result<Json, ErrorCode> {
     let body = json!({ "status": status });
     let answer = world.rest_update("session", session, body, None).await;
     answer.map_err(|error| wire(&error).0)
@@ -27,7 +27,7 @@ async fn a_session_has_a_conversation_that_goes_with_it() {
     assert_eq!(shown["actor_id"], json!(actor));
     world.rest_delete("session", id_of(&session), false).await.expect("deleted");
     let gone = world.rest_get("conversation", conversation).await.expect_err("it went along");
-    assert_eq!(wire(&gone).0, WireCode::ResourceNotFound);
+    assert_eq!(wire(&gone).0, ErrorCode::ResourceNotFound);
 }
 
 #[tokio::test]
@@ -38,7 +38,7 @@ async fn an_agent_can_allow_an_actor_one_open_session() {
     let first = world.rest_made("session", declared.clone()).await;
     let refused = world.rest_create("session", declared.clone()).await.expect_err("a second one");
     let message = format!("Actor '{actor}' has an open session with agent '{agent}' already.");
-    let expected = (WireCode::SingleSessionConflict, &*message, json!({ "session_id": first["id"] }));
+    let expected = (ErrorCode::SingleSessionConflict, &*message, json!({ "session_id": first["id"] }));
     assert_eq!(wire(&refused), expected);
     let other = world.create("actor", json!({ "name": "b" })).await;
     world.rest_made("session", json!({ "agent_id": agent, "actor_id": other })).await;
@@ -47,7 +47,7 @@ async fn an_agent_can_allow_an_actor_one_open_session() {
     set_status(&world, id_of(&first), "closed").await.expect("closed");
     let second = world.rest_made("session", declared).await;
     let reopened = set_status(&world, id_of(&first), "open").await;
-    assert_eq!(reopened.expect_err("the other is open"), WireCode::SingleSessionConflict);
+    assert_eq!(reopened.expect_err("the other is open"), ErrorCode::SingleSessionConflict);
     set_status(&world, id_of(&second), "open").await.expect("it is open itself");
 }
 
@@ -108,7 +108,7 @@ async fn a_message_needs_a_conversation_to_be_said_in() {
     let refused = world.rest_create("message", body).await.expect_err("nowhere to say it");
     let message = format!("Conversation not found: {conversation}");
     let (code, text, _) = wire(&refused);
-    assert_eq!((code, text), (WireCode::ResourceNotFound, &*message));
+    assert_eq!((code, text), (ErrorCode::ResourceNotFound, &*message));
     world.rest_delete("session", id_of(&session), false).await.expect("what is gone blocks nothing");
 }
 
@@ -122,7 +122,7 @@ async fn a_closed_session_takes_no_messages_until_it_is_open_again() {
     let refused = world.rest_create("message", say()).await.expect_err("closed");
     let message = format!("Session '{session}' is closed.");
     let (code, text, _) = wire(&refused);
-    assert_eq!((code, text), (WireCode::SessionClosed, &*message));
+    assert_eq!((code, text), (ErrorCode::SessionClosed, &*message));
     set_status(&world, &session, "open").await.expect("open");
     world.rest_made("message", say()).await;
 }
@@ -142,5 +142,5 @@ async fn a_session_expires_for_want_of_messages_and_lives_on_with_them() {
     let refused = world.rest_create("message", say(&left)).await.expect_err("expired");
     let message = format!("Session '{left}' has expired.");
     let (code, text, _) = wire(&refused);
-    assert_eq!((code, text), (WireCode::SessionExpired, &*message));
+    assert_eq!((code, text), (ErrorCode::SessionExpired, &*message));
 }

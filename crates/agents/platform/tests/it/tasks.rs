@@ -1,7 +1,7 @@
 //! Tasks: how they move through the states of their workflow, and what is left of it.
 
 use crate::world::{World, check_rules, id_of, list_of, refusal, wire};
-use formwork_core_model::{Expr, Json, WireCode};
+use formwork_core_model::{ErrorCode, Expr, Json};
 use formwork_platform::PlatformError;
 use serde_json::json;
 
@@ -46,13 +46,13 @@ async fn a_task_moves_by_its_transitions_and_its_history_says_who_moved_it() {
     let (code, _, meta) = wire(&refused);
     assert_eq!(
         (code, meta),
-        (WireCode::TaskTransitionConflict, json!({ "state": "new", "possible": ["send"] }))
+        (ErrorCode::TaskTransitionConflict, json!({ "state": "new", "possible": ["send"] }))
     );
     let refused = moved(&world, id, json!({ "transition": "nowhere" })).await.expect_err("unknown");
-    assert_eq!(wire(&refused).0, WireCode::TaskTransitionNotFound);
+    assert_eq!(wire(&refused).0, ErrorCode::TaskTransitionNotFound);
     moved(&world, id, json!({ "transition": "send", "comment": "please" })).await.expect("moved");
     let low = json!({ "transition": "accept", "payload": { "score": 2 } });
-    assert_eq!(wire(&moved(&world, id, low).await.expect_err("too low")).0, WireCode::TaskGuardRejected);
+    assert_eq!(wire(&moved(&world, id, low).await.expect_err("too low")).0, ErrorCode::TaskGuardRejected);
     let long = json!({ "transition": "accept", "payload": { "score": 4 }, "comment": "ü".repeat(4001) });
     let message = "`comment` can have 4000 characters at most";
     assert_eq!(wire(&moved(&world, id, long).await.expect_err("too long")).1, message);
@@ -69,7 +69,7 @@ async fn a_task_moves_by_its_transitions_and_its_history_says_who_moved_it() {
     let (code, _, meta) = wire(&refused);
     assert_eq!(
         (code, meta),
-        (WireCode::TaskTransitionConflict, json!({ "state": "review", "possible": ["accept"] }))
+        (ErrorCode::TaskTransitionConflict, json!({ "state": "review", "possible": ["accept"] }))
     );
     let done = moved(&world, id, json!({ "transition": "accept", "payload": { "score": 4 } })).await;
     let done = done.expect("moved");
@@ -79,7 +79,7 @@ async fn a_task_moves_by_its_transitions_and_its_history_says_who_moved_it() {
     );
     let (code, message, meta) =
         words(&moved(&world, id, json!({ "transition": "accept" })).await.expect_err("closed"));
-    assert_eq!(code, WireCode::TaskTransitionConflict);
+    assert_eq!(code, ErrorCode::TaskTransitionConflict);
     assert_eq!(
         (message, meta),
         (format!("Task '{id}' is closed, in state 'done'."), json!({ "state": "done", "possible": [] }))
@@ -125,15 +125,15 @@ async fn a_payload_is_what_the_workflow_takes_on_every_way_in() {
     let wrong = json!({ "workflow_id": workflow, "payload": { "score": "canary-9" } });
     let refused = world.rest_create("task", wrong).await.expect_err("no integer");
     let (code, message, meta) = wire(&refused);
-    assert_eq!((code, &meta["details"][0]["path"]), (WireCode::TaskPayloadInvalid, &json!("payload/score")));
+    assert_eq!((code, &meta["details"][0]["path"]), (ErrorCode::TaskPayloadInvalid, &json!("payload/score")));
     assert!(!message.contains("canary"), "{message}");
     let task = world.rest_made("task", json!({ "workflow_id": workflow, "payload": { "score": 1 } })).await;
     let id = id_of(&task);
     let change = json!({ "payload": { "more": 1 } });
     let refused = world.rest_update("task", id, change, None).await.expect_err("unknown");
-    assert_eq!(wire(&refused).0, WireCode::TaskPayloadInvalid);
+    assert_eq!(wire(&refused).0, ErrorCode::TaskPayloadInvalid);
     let refused = moved(&world, id, json!({ "transition": "send", "payload": { "score": 1.5 } })).await;
-    assert_eq!(wire(&refused.expect_err("no integer")).0, WireCode::TaskPayloadInvalid);
+    assert_eq!(wire(&refused.expect_err("no integer")).0, ErrorCode::TaskPayloadInvalid);
     let large = json!({ "payload": { "score": 1, "text": "x".repeat(70_000) } });
     let refused = world.rest_update("task", id, large, None).await.expect_err("too large");
     assert!(wire(&refused).1.contains("65536 bytes"), "{}", wire(&refused).1);
@@ -161,7 +161,7 @@ async fn a_task_goes_by_the_version_it_was_made_under() {
     assert!(world.stored("task").await.is_empty());
     assert!(world.stored("task_transition").await.is_empty());
     let refused = world.rest_get("task", id_of(&old)).await.expect_err("gone");
-    assert_eq!(wire(&refused).0, WireCode::TaskNotFound);
+    assert_eq!(wire(&refused).0, ErrorCode::TaskNotFound);
 }
 
 #[test]
@@ -216,7 +216,7 @@ fn what_would_take_long_or_grow_is_refused_of_a_workflow() {
 }
 
 /// What a refusal says, of its own.
-fn words(refused: &PlatformError) -> (WireCode, String, Json) {
+fn words(refused: &PlatformError) -> (ErrorCode, String, Json) {
     let (code, message, meta) = wire(refused);
     (code, message.to_owned(), meta)
 }
@@ -236,7 +236,7 @@ async fn a_guard_that_cannot_be_evaluated_says_why() {
     let id = id_of(&task);
     let refused = async |body: Json| words(&moved(&world, id, body).await.expect_err("refused"));
     let (code, message, _) = refused(json!({ "transition": "send" })).await;
-    assert_eq!(code, WireCode::TaskGuardRejected);
+    assert_eq!(code, ErrorCode::TaskGuardRejected);
     assert!(message.contains("could not be evaluated: it would go through too much data"), "{message}");
     moved(&world, id, json!({ "transition": "send", "payload": { "l": [] } })).await.expect("little data");
     let (_, message, _) = refused(json!({ "transition": "accept", "payload": { "n": ["canary"] } })).await;
@@ -255,7 +255,7 @@ async fn a_payload_that_would_take_long_to_check_is_refused_unchecked() {
     let workflow = world.create("workflow", declared).await;
     let task = |elements: usize| json!({ "workflow_id": workflow, "payload": { "a": vec![0; elements] } });
     let large = words(&world.rest_create("task", task(3000)).await.expect_err("too large"));
-    assert_eq!(large.0, WireCode::TaskPayloadInvalid);
+    assert_eq!(large.0, ErrorCode::TaskPayloadInvalid);
     assert!(large.1.contains("too large to compare"), "{}", large.1);
     let untold = words(&world.rest_create("task", task(300)).await.expect_err("unfit"));
     assert!(untold.1.contains("too large to say where"), "{}", untold.1);
@@ -294,7 +294,7 @@ async fn a_guard_reads_the_task_the_transition_and_the_principal() {
             let sent =
                 moved(&world, id_of(&task), json!({ "transition": "send", "payload": { "score": 4 } })).await;
             let refused = sent.err().map(|error| wire(&error).0);
-            assert_eq!(refused, (!moves).then_some(WireCode::TaskGuardRejected), "{path} {operator}");
+            assert_eq!(refused, (!moves).then_some(ErrorCode::TaskGuardRejected), "{path} {operator}");
         }
     }
 }

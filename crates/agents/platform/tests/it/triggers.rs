@@ -6,7 +6,7 @@ use crate::{
     world::{World, caller, check, refusal, wire},
 };
 use formwork_core_model::{
-    Catalog, Expr, ExprLeaf, ImmutableRule, InstanceKey, Json, Part, Ref, TypeName, WireCode,
+    Catalog, ErrorCode, Expr, ExprLeaf, ImmutableRule, InstanceKey, Json, Part, Ref, TypeName,
 };
 use formwork_platform::{Platform, PlatformError};
 use formwork_plugin::OperationStatus;
@@ -205,7 +205,7 @@ async fn only_triggers_that_are_called_have_a_secret() {
     let id = manual["id"].as_str().expect("an id");
     for path in ["secret", "rotate-secret"] {
         let refused = world.act("trigger", id, path).await.expect_err("none");
-        let expected = (WireCode::ResourceNotFound, format!("Trigger '{id}' has no signing secret"));
+        let expected = (ErrorCode::ResourceNotFound, format!("Trigger '{id}' has no signing secret"));
         assert_eq!((wire(&refused).0, wire(&refused).1.to_owned()), expected);
     }
 }
@@ -239,7 +239,7 @@ async fn under_another_key_a_signing_secret_is_unreadable_but_can_be_rotated() {
     let key = InstanceKey::from_bytes([6; 32]);
     let other = World { platform: Platform::new(Arc::new(world.store.clone()), key.clone()), key, ..world };
     let refused = other.act("webhook", &id, "secret").await.expect_err("sealed under another key");
-    assert_eq!(wire(&refused).0, WireCode::SecretNotDecryptable);
+    assert_eq!(wire(&refused).0, ErrorCode::SecretNotDecryptable);
     let rotated = other.act("webhook", &id, "rotate-secret").await.expect("rotated");
     assert_eq!(other.act("webhook", &id, "secret").await.expect("a secret")["secret"], rotated["secret"]);
 }

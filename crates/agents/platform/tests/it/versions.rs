@@ -1,7 +1,7 @@
 //! Versions: every changing write leaves one, and each can be written again.
 
 use crate::world::{World, caller, provider, wire};
-use formwork_core_model::{Json, Path, WireCode};
+use formwork_core_model::{ErrorCode, Json, Path};
 use formwork_platform::{PlatformError, RestAction, rest_routes};
 use serde_json::json;
 
@@ -89,7 +89,7 @@ async fn a_version_whose_references_are_gone_is_not_restored() {
     world.delete("ai_provider", &old).await;
     let first = text(&world.versions("agent_version").await[0], "id");
     let refused = world.restore("agent_version", &first).await.expect_err("the provider is gone");
-    assert_eq!(wire(&refused).0, WireCode::AiProviderNotFound);
+    assert_eq!(wire(&refused).0, ErrorCode::AiProviderNotFound);
 }
 
 #[tokio::test]

@@ -1,8 +1,8 @@
 //! A store, the platform on it, and short ways to call both.
 
 use formwork_core_model::{
-    ActorId, Catalog, CheckContext, ClientToken, Diagnostics, Expr, InstanceKey, Json, NativeId,
-    OperationErrorCode, Path, ProjectId, Secret, Severity, Timestamp, TypeName, WireCode,
+    ActorId, Catalog, CheckContext, ClientToken, Diagnostics, ErrorCode, Expr, InstanceKey, Json, NativeId,
+    OperationErrorCode, Path, ProjectId, Secret, Severity, Timestamp, TypeName,
 };
 use formwork_platform::{Caller, Platform, PlatformError, RestList, rest_routes};
 use formwork_plugin::{
@@ -320,7 +320,7 @@ pub(crate) fn refusal(answer: &ProgressResult) -> (OperationErrorCode, &str, &st
 }
 
 /// Code, message and facts of a refused request.
-pub(crate) fn wire(error: &PlatformError) -> (WireCode, &str, Json) {
+pub(crate) fn wire(error: &PlatformError) -> (ErrorCode, &str, Json) {
     match error {
         PlatformError::Wire { code, message, meta } => (*code, message, meta.clone().unwrap_or_default()),
         PlatformError::Store(error) => panic!("the store failed: {error}"),

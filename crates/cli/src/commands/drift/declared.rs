@@ -6,7 +6,7 @@ use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::notice::warn;
 use formwork_api::{Client, ClientError, HttpMethod};
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_forma::Forma;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -32,20 +32,20 @@ pub(super) async fn report(
         let alias =
             forma.stacks.iter().find(|stack| *stack.label == *name).and_then(|stack| stack.alias.as_deref());
         let mut answer = of_stack(session, arguments, name, source.as_ref()).await;
-        let has_failed = |answer: &Result<_, ClientError>, code: WireCode| {
+        let has_failed = |answer: &Result<_, ClientError>, code: ErrorCode| {
             answer
                 .as_ref()
                 .is_err_and(|error| error.api().is_some_and(|refusal| refusal.body.code == code.as_str()))
         };
         // Until the rename is applied, the stack has its old name.
         if let Some(alias) = alias
-            && has_failed(&answer, WireCode::ResourceNotFound)
+            && has_failed(&answer, ErrorCode::ResourceNotFound)
         {
             answer = fetch(session, arguments, &stack_path(alias)).await;
         }
-        if has_failed(&answer, WireCode::OperationInProgress) {
+        if has_failed(&answer, ErrorCode::OperationInProgress) {
             busy.push(name);
-        } else if has_failed(&answer, WireCode::ResourceNotFound) {
+        } else if has_failed(&answer, ErrorCode::ResourceNotFound) {
             warn(&format!("the stack `{name}` was not checked, because it has not been applied"));
         } else if whole_stacks.iter().any(|label| **label == *name) {
             stacks.push(answer?);

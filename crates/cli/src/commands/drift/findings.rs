@@ -7,7 +7,7 @@ use formwork_absorb::Drifted;
 use formwork_api::view::decode;
 use formwork_api::{Divergence, LastSync, PlanChange, PlanResult};
 use formwork_client::forma::{Evaluated, live_drift};
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use serde_json::Value;
 
 /// The drift that an apply of a source would overwrite.
@@ -46,7 +46,7 @@ impl Findings {
             Ok(plan) => return Self::of_plan(plan),
             Err(refusal) => refusal,
         };
-        if !matches!(&refusal, CommandError::Refused { error, .. } if error.body.code == WireCode::ValidationFailed.as_str())
+        if !matches!(&refusal, CommandError::Refused { error, .. } if error.body.code == ErrorCode::ValidationFailed.as_str())
         {
             return Err(refusal);
         }

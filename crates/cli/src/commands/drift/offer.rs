@@ -13,7 +13,7 @@ use crate::ui::hint;
 use crate::ui::text::shell_word;
 use formwork_api::FormaMode;
 use formwork_client::context::{Notice, Observer};
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_core_model::group::is_module_call;
 use std::path::Path;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub(in crate::commands) async fn offer_to_absorb(
     failure: &mut CommandError,
 ) {
     let CommandError::Refused { error, .. } = failure else { return };
-    let is_drift = |code: &str| code == WireCode::Drifted.as_str();
+    let is_drift = |code: &str| code == ErrorCode::Drifted.as_str();
     let has_drift =
         is_drift(&error.body.code) || other_refusals(&error.body).any(|other| is_drift(&other.code));
     if !has_drift || !may_try(session, apply) {

@@ -407,7 +407,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
     match (work.run(session, request, Arc::default()).await, kept) {
         // With `--plan-format`, an outdated plan is still shown, as it was saved.
         (Err(CommandError::Refused { error, map }), Some(request))
-            if error.body.code == formwork_core_model::WireCode::PlanOutdated.as_str() =>
+            if error.body.code == formwork_core_model::ErrorCode::PlanOutdated.as_str() =>
         {
             let Ok(shown) =
                 session.client().submit_command_with_query(&request, &[("as_saved", "true")]).await

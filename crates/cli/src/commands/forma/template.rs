@@ -29,7 +29,7 @@ use formwork_api::{
 use formwork_client::forma::request;
 use formwork_client::project::id::Source;
 use formwork_client::session::Planned;
-use formwork_core_model::{SourceFile, SourceMap, WireCode};
+use formwork_core_model::{ErrorCode, SourceFile, SourceMap};
 use formwork_platform::Platform;
 use serde_json::{Map, Value, json};
 use std::path::Path;
@@ -113,7 +113,7 @@ pub(super) async fn apply(
     // With `--yes` nobody has seen the plan, so it is made again if a concurrent command has outdated it or has created
     // the formation.
     let is_unseen = arguments.yes && arguments.review.is_none();
-    let replans = if is_unseen { &[WireCode::PlanOutdated, WireCode::NameConflict] } else { NEVER };
+    let replans = if is_unseen { &[ErrorCode::PlanOutdated, ErrorCode::NameConflict] } else { NEVER };
     lock_wait::retry(session, replans, attempt).await
 }
 
@@ -302,7 +302,7 @@ impl FormationChange {
                         self.name
                     );
                     answer["plan"]["refusals"] =
-                        json!([{ "code": WireCode::NameConflict.as_str(), "message": message }]);
+                        json!([{ "code": ErrorCode::NameConflict.as_str(), "message": message }]);
                 }
                 Ok(answer)
             }

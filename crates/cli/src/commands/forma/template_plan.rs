@@ -261,7 +261,7 @@ fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Va
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_core_model::{Diagnostic, DiagnosticCode};
+    use formwork_core_model::{Diagnostic, ErrorCode};
 
     #[test]
     fn a_change_of_a_drifted_resource_overwrites_its_drift() {
@@ -275,7 +275,7 @@ mod tests {
     #[test]
     fn the_present_warnings_replace_those_that_were_saved() {
         let warning = |message| {
-            Diagnostic::warning(DiagnosticCode::ProtectedResource, formwork_core_model::Path::root(), message)
+            Diagnostic::warning(ErrorCode::ProtectedResource, formwork_core_model::Path::root(), message)
         };
         let sent = |warning: Diagnostic| json!(Detail::from(&warning));
         let [submit, emergency] =

@@ -7,7 +7,7 @@ use crate::commands::request::unreadable;
 use crate::error::CommandError;
 use formwork_api::view::{Change, decode};
 use formwork_api::{ApiError, ErrorDetail, ShownAction};
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_formation::Limits;
 use serde_json::{Map, Value};
 use std::path::Path;
@@ -55,7 +55,7 @@ impl DeclaredResources {
              deleted. Apply the template first, or remove the policy from it.",
             ids.join("`, `")
         );
-        let body = ErrorDetail { code: WireCode::ValidationFailed.as_str().to_owned(), message, meta: None };
+        let body = ErrorDetail { code: ErrorCode::ValidationFailed.as_str().to_owned(), message, meta: None };
         Err(CommandError::Refused { error: Box::new(ApiError { status: 400, body }), map: Arc::default() })
     }
 

@@ -18,7 +18,7 @@ use formwork_api::{ApiError, Detail, ErrorDetail, GraphForma, HttpMethod, Valida
 use formwork_client::forma::all::{CheckedAll, check_all};
 use formwork_client::forma::{self, Checked, Evaluated, FormaInput};
 use formwork_core_model::group::{CallView, is_module_call};
-use formwork_core_model::{Severity, SourceMap, WireCode};
+use formwork_core_model::{ErrorCode, Severity, SourceMap};
 use formwork_diagnostics::clean;
 use formwork_forma::wire::{self, Places};
 use serde_json::{Value, json};
@@ -226,7 +226,7 @@ async fn validate_template(session: &Session, arguments: &Validate, file: &Path)
         return Ok(());
     }
     let body = ErrorDetail {
-        code: WireCode::ValidationFailed.as_str().to_owned(),
+        code: ErrorCode::ValidationFailed.as_str().to_owned(),
         message: format!("`{}` is not valid", source.name),
         meta: Some(json!({ "details": errors })),
     };

@@ -28,7 +28,7 @@ use crate::ui::{declared_values, error, inventory as shown, plan, plan_report, p
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{ErrorDetail, FormaCommand, Operation, ShownAction, TransportError};
 
-use formwork_core_model::{ErrorCode, OperationStatus, Severity, SourceMap, WireCode};
+use formwork_core_model::{ErrorCode, OperationStatus, Severity, SourceMap};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -266,7 +266,7 @@ impl PlanWorkflow<'_> {
         // Nobody is asked about a plan that drift will stop. A saved plan has its own consent, and lists such a refusal.
         if !self.yes && is_attended() && !matches!(self.route, Route::Formation(_)) {
             if request.plan.is_some() {
-                if planned.plan.refusals.iter().any(|refusal| refusal.code == WireCode::Drifted.as_str()) {
+                if planned.plan.refusals.iter().any(|refusal| refusal.code == ErrorCode::Drifted.as_str()) {
                     return Ok(Exit::Drifted);
                 }
             } else if let Some(advice) = self.advice_on_drift(&request, &planned) {
@@ -432,7 +432,7 @@ impl PlanWorkflow<'_> {
     ) -> Option<Exit> {
         let all = &planned.plan.refusals;
         let only_shows = request.plan.is_some() && self.output.plan_format.is_some();
-        if !only_shows || all.iter().any(|refusal| refusal.code != WireCode::Drifted.as_str()) {
+        if !only_shows || all.iter().any(|refusal| refusal.code != ErrorCode::Drifted.as_str()) {
             return refusals::report(all, sources);
         }
         for refusal in all {
@@ -484,7 +484,7 @@ impl PlanWorkflow<'_> {
         // be planned at all.
         let has_decisions =
             !self.options.decisions.adopt.is_empty() || !self.options.decisions.discard.is_empty();
-        if refusal.code != WireCode::ValidationFailed.as_str() || has_decisions {
+        if refusal.code != ErrorCode::ValidationFailed.as_str() || has_decisions {
             self.show(request, &decode(&self.submit(session, request, parked, sources).await?)?, sources)?;
         }
         Err(failure)

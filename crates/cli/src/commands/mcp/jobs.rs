@@ -256,7 +256,7 @@ impl JobContext<'_> {
         let is_template = Language::of(&file, job.formation.is_some()) == Language::Template;
         if is_template && job.destroy {
             let message = "the deletion of a formation cannot be saved as a plan. The person can run `formwork destroy --stack NAME`";
-            let code = formwork_core_model::WireCode::ValidationFailed;
+            let code = formwork_core_model::ErrorCode::ValidationFailed;
             return Err(CommandError::ForPerson { code, message: hint::with_profile(message) });
         }
         let mistake = match (is_template, &job.formation) {

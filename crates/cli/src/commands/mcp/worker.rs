@@ -99,7 +99,7 @@ fn write_reply(outcome: Result<Value, CommandError>, collector: &Collector) -> R
             Err(Failure {
                 errors,
                 warnings,
-                ..Failure::new(formwork_core_model::WireCode::ValidationFailed, message)
+                ..Failure::new(formwork_core_model::ErrorCode::ValidationFailed, message)
             })
         }
         Ok(body) => Ok(Reply { body, warnings }),

@@ -1,6 +1,6 @@
 //! Starts a child process for each job of the MCP server. It gets one line of JSON, and answers with one.
 
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_mcp::{Backend, Failure, Job, Reply};
 use rustix::process::{Pid, Signal, kill_process};
 use std::io::{self, BufRead as _, BufReader, Write as _};
@@ -86,10 +86,10 @@ impl Backend for Workers {
     fn run(&self, client: &str, job: Job) -> Result<Reply, Failure> {
         let request = serde_json::to_vec(&(client, job)).map_err(io::Error::from);
         let line = request.and_then(|request| self.ask(&request)).map_err(|error| {
-            Failure::new(WireCode::InternalError, format!("Cannot run the tool's process: {error}."))
+            Failure::new(ErrorCode::InternalError, format!("Cannot run the tool's process: {error}."))
         })?;
         formwork_core_model::read_stored(&line).unwrap_or_else(|_| {
-            Err(Failure::new(WireCode::InternalError, "The tool's process ended without a result.")
+            Err(Failure::new(ErrorCode::InternalError, "The tool's process ended without a result.")
                 .hint("the server's log may say why. After `apply`, `get_operation` shows whether an operation began"))
         })
     }

@@ -9,7 +9,7 @@ use crate::pkl::{Host, limits, working_directory};
 use crate::project::definition::nearest_project;
 use crate::settings::{Assignment, EvalOptions, ProjectOptions};
 use formwork_absorb::{Absorbed, Change, Drifted, Guard};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, ProjectId, SourceFile};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Json, ProjectId, SourceFile};
 use formwork_forma::variables::{Findings, examples, examples_for_empty, findings};
 use formwork_forma::{Editable, Expander, Forma, FormaError, FormaRequest, Invalid, SourceInputs};
 use formwork_secret::Redactor;
@@ -350,7 +350,7 @@ impl FormaHost {
         if let Some(message) = self.host.roots.failure() {
             let mut diagnostics = Diagnostics::default();
             diagnostics.push(Diagnostic::error(
-                DiagnosticCode::EvaluationFailed,
+                ErrorCode::EvaluationFailed,
                 formwork_core_model::Path::root(),
                 message,
             ));

@@ -7,7 +7,7 @@ use crate::error::{LoadError, UsageError};
 use crate::pkl::Host;
 use crate::project::added_versions;
 use crate::{addresses, context::Notice};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Path};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Path};
 use formwork_forma::extract::write::PackageShapes;
 use formwork_forma::extract::{self, ResourceDescriptor, SchemaPackage};
 use formwork_forma::versions::{self, Narrowing, SchemaManifest};
@@ -67,7 +67,7 @@ fn check(host: &Host, forma: &Forma, package: &OwnPackage<'_>) -> Result<(), Loa
         Err(reason) => {
             let mut found = Diagnostics::default();
             let message = format!("Cannot check the resources against their targets' versions: {reason}");
-            found.push(Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message));
+            found.push(Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), message));
             host.context.notify(Notice::Warnings { diagnostics: &found, map: &forma.drawable() });
             Ok(())
         }

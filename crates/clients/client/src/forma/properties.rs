@@ -4,7 +4,7 @@ use super::host::FormaHost;
 use crate::context::Context;
 use crate::error::{LoadError, UsageError};
 use crate::settings::Assignment;
-use formwork_core_model::DiagnosticCode;
+use formwork_core_model::ErrorCode;
 use formwork_forma::Forma;
 use indexmap::IndexMap;
 use serde_json::Value;
@@ -48,7 +48,7 @@ pub fn parameters_or_syntax_error(context: &Context, file: &Path) -> Result<Vec<
         Err(error) => host.failure(error),
     };
     let LoadError::Invalid { diagnostics, .. } = &error else { return Ok(Vec::new()) };
-    let is_syntax = diagnostics.errors().any(|found| found.code == DiagnosticCode::SyntaxError);
+    let is_syntax = diagnostics.errors().any(|found| found.code == ErrorCode::SyntaxError);
     if is_syntax { Err(error) } else { Ok(Vec::new()) }
 }
 

@@ -8,9 +8,7 @@ use super::{Evaluated, FormaInput, load};
 use crate::context::{Context, Notice, Observer};
 use crate::error::{LoadError, Overrun};
 use crate::lookups::Lookups;
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, Path, Severity, SourceMap,
-};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Path, Severity, SourceMap};
 use formwork_forma::variables::{code_at, is_literal};
 use std::cell::LazyCell;
 use std::sync::Arc;
@@ -85,8 +83,7 @@ pub(super) fn check_with<T>(
 /// The warning that names the lookups which were not performed.
 pub(super) fn unchecked_warning(unchecked: &[String], is_complete: bool) -> Diagnostic {
     let message = format!("Nothing that depends on these lookups was checked: {}", unchecked.join(", "));
-    let mut warning =
-        not_checked(Diagnostic::warning(DiagnosticCode::EvaluationFailed, Path::root(), message));
+    let mut warning = not_checked(Diagnostic::warning(ErrorCode::EvaluationFailed, Path::root(), message));
     if !is_complete {
         warning = warning
             .note("the forma is incomplete without them, so its plugins' rules were not checked either");
@@ -139,12 +136,12 @@ fn is_certain(diagnostic: &Diagnostic, map: &SourceMap) -> bool {
         (_, Some(DiagnosticDetail::ViolatedConstraint | DiagnosticDetail::UnexpectedNull)) => {
             diagnostic.related.is_empty() && code_at(diagnostic, map).is_some_and(|code| is_literal(&code))
         }
-        (DiagnosticCode::EvaluationFailed, None) => {
+        (ErrorCode::EvaluationFailed, None) => {
             code_at(diagnostic, map).is_some_and(|code| is_literal_read(&code))
         }
-        (DiagnosticCode::EvaluationFailed, Some(detail)) => is_independent_of_lookups(detail),
+        (ErrorCode::EvaluationFailed, Some(detail)) => is_independent_of_lookups(detail),
         // The resource, stack, target or element may be declared in a loop that stayed empty.
-        (DiagnosticCode::UnknownReference | DiagnosticCode::MissingProperty, _)
+        (ErrorCode::UnknownReference | ErrorCode::MissingProperty, _)
         | (_, Some(DiagnosticDetail::UntypedEmptyList)) => false,
         _ => true,
     }
@@ -158,7 +155,7 @@ fn is_literal_read(code: &str) -> bool {
 /// The warning in place of an error that a stand-in may have caused.
 fn as_unchecked_warning(diagnostic: &Diagnostic) -> Diagnostic {
     let message = format!("Not checked, because a lookup may change it: {}", diagnostic.message);
-    let mut warning = Diagnostic::warning(DiagnosticCode::EvaluationFailed, Path::root(), message);
+    let mut warning = Diagnostic::warning(ErrorCode::EvaluationFailed, Path::root(), message);
     if diagnostic.is_refusal() {
         warning.detail.clone_from(&diagnostic.detail);
     }

@@ -6,9 +6,7 @@ use super::host::FormaHost;
 use super::var_files::{GivenValue, PREFIX, Variables};
 use crate::error::{EvalError, LoadError};
 use crate::settings::Assignment;
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, Path, Segment, Suggest,
-};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Path, Segment, Suggest};
 use formwork_forma::variables::{Finding, code_at};
 
 /// The sources of a failed evaluation's variables.
@@ -49,7 +47,7 @@ impl VariableSources<'_> {
                 Some(DiagnosticDetail::UndefinedProperty { name }) => undefined.contains(&&**name),
                 // A list or a nullable variable without a value is not undefined, but empty.
                 None | Some(DiagnosticDetail::UnexpectedNull | DiagnosticDetail::ViolatedConstraint) => {
-                    other.code == DiagnosticCode::EvaluationFailed
+                    other.code == ErrorCode::EvaluationFailed
                         && code_at(other, &map).is_some_and(|code| code.contains("properties."))
                 }
                 _ => false,
@@ -172,7 +170,7 @@ fn error(Finding { flag, mistake, is_given, .. }: &Finding, end: &str) -> Diagno
         is_given: *is_given,
         is_missing: mistake.is_missing,
     };
-    Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message).detail(detail)
+    Diagnostic::error(ErrorCode::EvaluationFailed, Path::root(), message).detail(detail)
 }
 
 /// The file or the environment variable that a value comes from.

@@ -12,12 +12,11 @@ use crate::error::{EvalError, FileError, LoadError, UsageError};
 use crate::{files, pipes, sops, variable_text};
 use formwork_api::json::REQUEST_DEPTH;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, DiagnosticDetail, Path as ValuePath, Segment, SourceFile, SourceMap,
-    SourceNode, SourceRange,
+    Diagnostic, DiagnosticDetail, ErrorCode, Path as ValuePath, Segment, SourceFile, SourceMap, SourceNode,
+    SourceRange,
 };
 use formwork_diagnostics::pasted_text_hint;
 use formwork_formation::Limits;
-use pkl_core::ErrorCode;
 use serde_json::{Map, Value, json};
 use std::path::Path;
 use std::sync::Arc;
@@ -223,11 +222,9 @@ fn parsed(text: &str) -> Result<(Value, Arc<SourceMap>), String> {
 fn yaml_problem(error: &Diagnostic) -> String {
     let message = error.message.as_str();
     let problem = match error.code {
-        DiagnosticCode::DuplicateKey => message.to_owned(),
-        DiagnosticCode::WrongType => {
-            "this value cannot be read as it is written; put it in quotes".to_owned()
-        }
-        DiagnosticCode::UnsupportedYaml if error.detail == Some(DiagnosticDetail::YamlTag) => {
+        ErrorCode::DuplicateKey => message.to_owned(),
+        ErrorCode::WrongType => "this value cannot be read as it is written; put it in quotes".to_owned(),
+        ErrorCode::UnsupportedYaml if error.detail == Some(DiagnosticDetail::YamlTag) => {
             "YAML tags are not supported; put a value that begins with `!` in quotes".to_owned()
         }
         _ => {
@@ -319,13 +316,13 @@ fn from_pkl(
 fn pkl_problem(path: &Path, error: &pkl_core::DetailedError) -> String {
     let first = error.message.lines().next().unwrap_or_default().trim_end_matches('.');
     let problem = match error.code {
-        ErrorCode::NotFound
-        | ErrorCode::ConstraintViolated
-        | ErrorCode::UndefinedValue
-        | ErrorCode::LimitExceeded => first,
-        ErrorCode::TypeMismatch => first.split(", but got").next().unwrap_or_default(),
-        ErrorCode::Syntax => "it is not valid Pkl",
-        ErrorCode::UnknownProperty => "a name is not defined; a string needs quotes",
+        pkl_core::ErrorCode::NotFound
+        | pkl_core::ErrorCode::ConstraintViolated
+        | pkl_core::ErrorCode::UndefinedValue
+        | pkl_core::ErrorCode::LimitExceeded => first,
+        pkl_core::ErrorCode::TypeMismatch => first.split(", but got").next().unwrap_or_default(),
+        pkl_core::ErrorCode::Syntax => "it is not valid Pkl",
+        pkl_core::ErrorCode::UnknownProperty => "a name is not defined; a string needs quotes",
         _ => "it cannot be evaluated",
     };
     let is_own = |place: &&pkl_core::SourcePlace| {

@@ -5,9 +5,7 @@
 use super::{AnswerSource, Lookups, Server};
 use crate::error::LoadError;
 use formwork_api::{ClientError, Detail, LookupRequest};
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, Json, Path, Secret,
-};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Json, Path, Secret};
 use formwork_forma::{Forma, Lookup, LookupKind};
 use pkl_core::host::{ReadError, Resource, ResourceReader};
 use pkl_core::reader::percent_decode_strict;
@@ -48,7 +46,7 @@ impl LookupFailure {
 
     fn diagnostic(subject: &str, why: &str, hint: &str) -> Diagnostic {
         let message = format!("Cannot look up {subject}: {why}");
-        let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message);
+        let error = Diagnostic::error(ErrorCode::EvaluationFailed, Path::root(), message);
         error.refined(ErrorCode::LookupFailed).hint(hint)
     }
 
@@ -65,9 +63,9 @@ impl LookupFailure {
 
 /// Converts a detail of the server's error response to a diagnostic.
 pub(crate) fn diagnostic(detail: Detail) -> Diagnostic {
-    let code = detail.code.as_deref().and_then(DiagnosticCode::parse);
+    let code = detail.code.as_deref().and_then(ErrorCode::parse_diagnostic);
     let mut error =
-        Diagnostic::error(code.unwrap_or(DiagnosticCode::EvaluationFailed), Path::root(), detail.message);
+        Diagnostic::error(code.unwrap_or(ErrorCode::EvaluationFailed), Path::root(), detail.message);
     error.hint = detail.hint;
     error.notes = detail.notes;
     error.precise_code = detail.precise_code.as_deref().and_then(ErrorCode::parse);
@@ -124,7 +122,7 @@ impl LookupReader {
             let target = forma.targets.iter().find(|target| target.label.as_str() == label)?;
             let message =
                 format!("Cannot look up {lookup} at the stored target `{label}`: the forma declares it");
-            let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
+            let error = Diagnostic::error(ErrorCode::EvaluationFailed, Path::root(), message)
                 .refined(ErrorCode::LookupFailed)
                 .at(forma.source_map.place(&target.path));
             Some(error.hint("pass the target itself to `lookup.data`, and not its `.res`"))
@@ -138,7 +136,7 @@ impl LookupReader {
         evaluate();
         let (_, lookup) = std::mem::replace(&mut self.log().made, earlier).pop()?;
         let message = format!("Cannot look up {lookup} for the default of a property");
-        let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message);
+        let error = Diagnostic::error(ErrorCode::EvaluationFailed, Path::root(), message);
         let hint = "let the property be null, and write `properties.NAME ?? …` where it is used";
         Some(error.refined(ErrorCode::LookupFailed).hint(hint))
     }

@@ -12,12 +12,12 @@ use crate::error::EvalError;
 use crate::files::normal;
 use crate::settings::effective::Effective;
 use crate::settings::environment;
-use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Json};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, ErrorCode, Json};
 use formwork_forma::expansion::{Expander, Expansion, SourceCall};
 use formwork_forma::library;
 use pkl_core::host::{Listed, ModuleReader, ReadError, Resource, ResourceReader};
 use pkl_core::reader::{FileView, percent_decode};
-use pkl_core::{Detail, ErrorCode, EvaluatorBuilder};
+use pkl_core::{Detail, EvaluatorBuilder};
 use pkl_project::{DeclaredDependency, LOCKFILE, ModulePath, PROJECT_FILE, Project};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
@@ -239,7 +239,7 @@ impl ResourceReader for GuardedReader {
         let is_late = pkl_core::host::deadline().is_some_and(|deadline| std::time::Instant::now() > deadline);
         if is_late || self.confinement.cancellation.is_cancelled() {
             return Err(ReadError::Detailed {
-                code: ErrorCode::LimitExceeded,
+                code: pkl_core::ErrorCode::LimitExceeded,
                 message: "Evaluation timed out.".to_owned(),
                 detail: Box::new(Detail::TimeLimit),
             });
@@ -259,7 +259,7 @@ impl ResourceReader for GuardedReader {
 /// The error for a URI that the confinement does not allow.
 fn refusal(uri: &str, message: String) -> ReadError {
     ReadError::Detailed {
-        code: ErrorCode::NotAllowed,
+        code: pkl_core::ErrorCode::NotAllowed,
         message,
         detail: Box::new(Detail::Refused { uri: uri.into() }),
     }
@@ -344,8 +344,7 @@ impl Expander for PlainSources {
             return self.expander.expand(call);
         };
         let message = format!("The source `{}` is not expanded {REFUSED}, since {reason}", call.label);
-        let error =
-            Diagnostic::error(DiagnosticCode::InvalidValue, formwork_core_model::Path::root(), message);
+        let error = Diagnostic::error(ErrorCode::InvalidValue, formwork_core_model::Path::root(), message);
         Expansion { found: vec![error.detail(DiagnosticDetail::Refused)], ..Expansion::default() }
     }
 }

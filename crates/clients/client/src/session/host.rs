@@ -19,7 +19,7 @@ use formwork_api::Client;
 use formwork_config::{Database, Environment, Risk, Settings};
 use formwork_control::{Control, ControlOptions, CustomTypes, InstalledModules, OutsideTypes, Surroundings};
 use formwork_core_model::provider_work::RUNNING_OPERATIONS;
-use formwork_core_model::{Catalog as _, InstanceKey, OperationId, OwnerId, Secret, WireCode};
+use formwork_core_model::{Catalog as _, ErrorCode, InstanceKey, OperationId, OwnerId, Secret};
 use formwork_engine::{EngineOptions, SystemClock};
 use formwork_platform::Platform;
 use formwork_plugin_host::Plugins;
@@ -499,7 +499,7 @@ async fn prepare_users(control: &Control, settings: &Settings, resident: bool) -
     }
     let Some((username, password)) = &settings.first_admin else { return Ok(()) };
     match control.users().bootstrap(username, password.clone()).await {
-        Err(error) if error.code != WireCode::BootstrapAlreadyCompleted => Err(error.into()),
+        Err(error) if error.code != ErrorCode::BootstrapAlreadyCompleted => Err(error.into()),
         _ => Ok(()),
     }
 }

@@ -4,7 +4,7 @@
 use crate::job_logins::{Issued, JobLogins};
 use formwork_api::{ApiError, Bearer, BearerFuture, Client, ClientError, ErrorDetail, TransportError};
 use formwork_config::{Environment, name};
-use formwork_core_model::{Secret, WireCode};
+use formwork_core_model::{ErrorCode, Secret};
 use formwork_http::header::{ACCEPT, AUTHORIZATION, HeaderValue};
 use formwork_http::{Limits, Method, Proxies, Request, Roots};
 use std::io;
@@ -158,6 +158,6 @@ fn refusal(reason: &str) -> ClientError {
         "Cannot get the job's token from GitHub's runner: {reason}. Give the job the permission `id-token: write`, or set \
          `FORMWORK_TOKEN`."
     );
-    let body = ErrorDetail { code: WireCode::Unauthorized.as_str().to_owned(), message, meta: None };
+    let body = ErrorDetail { code: ErrorCode::Unauthorized.as_str().to_owned(), message, meta: None };
     ApiError { status: 401, body }.into()
 }

@@ -204,7 +204,7 @@ impl Check<'_> {
     fn failure(&self, error: &LoadError) -> Vec<Finding> {
         let diagnostic = |message: String| {
             Diagnostic::error(
-                formwork_core_model::DiagnosticCode::EvaluationFailed,
+                formwork_core_model::ErrorCode::EvaluationFailed,
                 formwork_core_model::Path::root(),
                 message,
             )

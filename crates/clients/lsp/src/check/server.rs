@@ -16,7 +16,7 @@ use formwork_client::error::{ProjectError, SessionError};
 use formwork_client::forma::AppliedStack;
 use formwork_client::project::id::Source;
 use formwork_client::session::{Need, Session};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, SourceRange};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, SourceRange};
 use formwork_forma::{Forma, wire};
 use gen_lsp_types::DiagnosticSeverity;
 use serde::de::DeserializeOwned;
@@ -86,8 +86,8 @@ fn request_failure(error: &ClientError) -> String {
 }
 
 /// Whether an error may only mean that a plugin is missing or unusable on this machine.
-fn is_about_plugin(code: DiagnosticCode) -> bool {
-    matches!(code, DiagnosticCode::UnknownType | DiagnosticCode::TypeUnavailable)
+fn is_about_plugin(code: ErrorCode) -> bool {
+    matches!(code, ErrorCode::UnknownType | ErrorCode::TypeUnavailable)
 }
 
 enum ServerValidation {
@@ -159,11 +159,11 @@ impl Check<'_> {
         let diagnostic = diagnostic(detail);
         let finding = self.places.finding(&diagnostic);
         match diagnostic.code {
-            DiagnosticCode::UnknownReference if refers_outside(forma) => {
+            ErrorCode::UnknownReference if refers_outside(forma) => {
                 let message = format!("Not checked without live state: {}", finding.message);
                 Finding { severity: DiagnosticSeverity::Hint, message, ..finding }
             }
-            DiagnosticCode::UnknownReference => {
+            ErrorCode::UnknownReference => {
                 let message =
                     format!("{}\nonly a patch can refer to it, if the state has it", finding.message);
                 Finding { severity: DiagnosticSeverity::Warning, message, ..finding }
@@ -315,7 +315,8 @@ fn diagnostic(detail: &Detail) -> Diagnostic {
         let end_column = detail.end_column.unwrap_or(column);
         place(&SourcePlace { file: detail.file.clone(), line, column, end_line, end_column })
     });
-    let code = detail.code.as_deref().and_then(DiagnosticCode::parse).unwrap_or(DiagnosticCode::InvalidValue);
+    let code =
+        detail.code.as_deref().and_then(ErrorCode::parse_diagnostic).unwrap_or(ErrorCode::InvalidValue);
     let mut diagnostic = Diagnostic::error(code, Path::root(), detail.message.clone()).at(own);
     diagnostic.hint.clone_from(&detail.hint);
     diagnostic.notes.clone_from(&detail.notes);

@@ -3,7 +3,7 @@
 use super::{Check, Finding, Warnings};
 use formwork_client::error::LoadError;
 use formwork_client::forma::{self, Checked};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Severity};
+use formwork_core_model::{Diagnostic, ErrorCode, Severity};
 use formwork_forma::variables::holds_for_any_value;
 use gen_lsp_types::DiagnosticSeverity;
 use std::sync::Arc;
@@ -68,8 +68,5 @@ impl Check<'_> {
 
 /// Whether an error is about a resource that is missing or is declared twice.
 fn is_about_labels(error: &Diagnostic) -> bool {
-    matches!(
-        error.code,
-        DiagnosticCode::InvalidExpression | DiagnosticCode::UnknownReference | DiagnosticCode::DuplicateKey
-    )
+    matches!(error.code, ErrorCode::InvalidExpression | ErrorCode::UnknownReference | ErrorCode::DuplicateKey)
 }

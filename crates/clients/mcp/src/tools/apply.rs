@@ -7,7 +7,7 @@ use crate::plans::{self, KeptPlan, Stage};
 use crate::{Failure, Get, Job, limit};
 use formwork_api::view::FormaResult;
 use formwork_api::{Client, Review};
-use formwork_model::{ErrorCode, WireCode};
+use formwork_model::ErrorCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -60,7 +60,7 @@ async fn advance(
         let message =
             format!("The plan changes {what}. This server may change only `{}`.", allowed.join("`, `"));
         let hint = plan.command.as_ref().map(|command| format!("the person can run `{command}`"));
-        return Err(Failure::new(WireCode::Forbidden, message).hint_for_person(hint));
+        return Err(Failure::new(ErrorCode::Forbidden, message).hint_for_person(hint));
     }
     if let Some(submission) = &plan.submission {
         let review: Review = call.job(Job::Submit(submission.expose().clone())).await?.decode()?;
@@ -110,7 +110,7 @@ async fn ensure_applicable(call: &Call<'_>, text: &str) -> Result<(), Failure> {
         });
     }
     if plan.warnings.iter().any(|warning| warning.precise_code() == Some(ErrorCode::NeedsApproval.as_str())) {
-        return Err(Failure::new(WireCode::PlanOutdated, "A stack of this plan now requires approval."));
+        return Err(Failure::new(ErrorCode::PlanOutdated, "A stack of this plan now requires approval."));
     }
     Ok(())
 }

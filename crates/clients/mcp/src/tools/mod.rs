@@ -13,7 +13,7 @@ use crate::consent::Consent;
 use crate::plans::Plans;
 use crate::types::{self, Catalogs};
 use crate::{Backend, Failure, Get, Job, Options, Reply, limit};
-use formwork_model::WireCode;
+use formwork_model::ErrorCode;
 use formwork_type_catalog::Catalog;
 use rmcp::RoleServer;
 use rmcp::model::{CallToolRequestParams, InputRequiredResult};
@@ -101,7 +101,7 @@ impl Call<'_> {
         // The semaphore is never closed.
         let _turn = self.state.jobs.acquire().await;
         if self.context.ct.is_cancelled() {
-            return Err(Failure::new(WireCode::RequestTimeout, "The call was cancelled."));
+            return Err(Failure::new(ErrorCode::RequestTimeout, "The call was cancelled."));
         }
         let client =
             self.context.client_info().map(|info| limit::cut(&info.name, 100).replace(char::is_control, " "));
@@ -128,7 +128,7 @@ impl Call<'_> {
 
 /// Runs blocking work on another thread. A panic becomes the tool's failure.
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Failure> {
-    let failed = |_| Failure::new(WireCode::InternalError, "The tool failed. The server's log says why.");
+    let failed = |_| Failure::new(ErrorCode::InternalError, "The tool failed. The server's log says why.");
     tokio::task::spawn_blocking(work).await.map_err(failed)
 }
 

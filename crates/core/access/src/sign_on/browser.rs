@@ -5,7 +5,7 @@
 use super::SignIn;
 use super::providers::{MAX_PROVIDERS, registration};
 use super::unfinished::Stage;
-use formwork_core_model::{Json, Secret, WireCode, name_problem};
+use formwork_core_model::{ErrorCode, Json, Secret, name_problem};
 use formwork_identity::sign_on::{Provider, ProviderDoc, SignedOn};
 use formwork_identity::{IssuedLogin, Person, Role, users};
 use formwork_oidc::{Attempt, RelyingParty};
@@ -154,7 +154,7 @@ impl SignIn {
         }
         if providers.is_empty() {
             return Err(ControlError::new(
-                WireCode::ResourceNotFound,
+                ErrorCode::ResourceNotFound,
                 "This server has no identity provider for people. An admin can add one with `formwork \
                  create-identity-provider`. To use a password, run `formwork login --username NAME`.",
             ));
@@ -273,7 +273,7 @@ fn groups_in_words(names: &[String], total: usize) -> String {
 }
 
 fn no_such_provider() -> ControlError {
-    ControlError::new(WireCode::ResourceNotFound, "There is no such identity provider for people.")
+    ControlError::new(ErrorCode::ResourceNotFound, "There is no such identity provider for people.")
 }
 
 fn unknown_sign_in() -> ControlError {

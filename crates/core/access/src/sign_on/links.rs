@@ -2,7 +2,7 @@
 
 use super::SignIn;
 use super::unfinished::Stage;
-use formwork_core_model::{Secret, WireCode};
+use formwork_core_model::{ErrorCode, Secret};
 use formwork_identity::{IssuedLogin, LoginRecord, Principal, Proof, TokenRecord, tokens};
 use formwork_secret::{hex, random_bytes};
 use formwork_services::error::ControlError;
@@ -52,7 +52,7 @@ impl SignIn {
         origin.ok_or_else(|| {
             let message = "Only a person who is signed in can open the console, not a key, a token or a CI job. Run \
                            `formwork login`.";
-            ControlError::new(WireCode::Forbidden, message)
+            ControlError::new(ErrorCode::Forbidden, message)
         })
     }
 
@@ -90,7 +90,7 @@ impl SignIn {
     pub fn provider_names(&self) -> BoxFuture<'_, Result<Vec<String>, ControlError>> {
         Box::pin(async move {
             match self.providers_of_people().await {
-                Err(error) if error.code == WireCode::ResourceNotFound => Ok(Vec::new()),
+                Err(error) if error.code == ErrorCode::ResourceNotFound => Ok(Vec::new()),
                 found => Ok(found?.into_iter().map(|provider| provider.doc.name).collect()),
             }
         })

@@ -19,7 +19,7 @@ pub use providers::{IdentityProviders, NewProvider, ProviderChange};
 pub use rules::{NewRule, RuleChange, SignOnRules};
 
 use crate::logins::Logins;
-use formwork_core_model::{InstanceKey, Json, WireCode};
+use formwork_core_model::{ErrorCode, InstanceKey, Json};
 use formwork_engine::Clock;
 use formwork_identity::sign_on::name_key;
 use formwork_identity::{Authenticator, IssuedLogin};
@@ -72,7 +72,7 @@ impl SignIn {
     ) -> Result<T, ControlError> {
         self.authenticator.admit_sign_in(account, source, self.clock.now())?;
         attempt.await.inspect_err(|error| {
-            if error.code == WireCode::Unauthorized {
+            if error.code == ErrorCode::Unauthorized {
                 tracing::warn!(source, reason = error.message, "a sign-in was refused");
                 self.authenticator.sign_in_failed(account, source, self.clock.now());
             }

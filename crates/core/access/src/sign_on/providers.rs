@@ -6,7 +6,7 @@ use super::named;
 use crate::Authoriser;
 use crate::authorise::{self, AccessRequest, Permit};
 use crate::users::refused;
-use formwork_core_model::{InstanceKey, Json, Secret, WireCode};
+use formwork_core_model::{ErrorCode, InstanceKey, Json, Secret};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_identity::sign_on::{
@@ -199,7 +199,7 @@ impl IdentityProviders {
                         name.as_ref().unwrap_or(&id),
                         names.join(", "),
                     );
-                    return Err(refused(WireCode::ValidationFailed, message));
+                    return Err(refused(ErrorCode::ValidationFailed, message));
                 }
                 tx.delete(&id)?;
                 tx.audit(record).map(|()| Json::Null)
@@ -250,11 +250,11 @@ impl IdentityProviders {
             let other = tx.find(None, PROVIDER, &key)?.filter(|other| other.id != own_id);
             if let Some(other) = ProviderDoc::decode_found(other)? {
                 let message = format!("The identity provider '{}' already has this issuer.", other.doc.name);
-                return Err(refused(WireCode::NameConflict, message));
+                return Err(refused(ErrorCode::NameConflict, message));
             }
             if original.is_none() && tx.list(&ProviderDoc::query().page(1, 0))?.total >= MAX_PROVIDERS {
                 let message = format!("There can be at most {MAX_PROVIDERS} identity providers.");
-                return Err(refused(WireCode::ValidationFailed, message));
+                return Err(refused(ErrorCode::ValidationFailed, message));
             }
             doc.write(&own_id, None, original.as_ref()).apply(tx)?;
             tx.audit(record).map(|()| Json::Null)
@@ -311,7 +311,7 @@ pub(super) fn registration(
             "The client secret of the identity provider '{}' cannot be decrypted. An admin must set it again.",
             provider.doc.name
         );
-        ControlError::new(WireCode::SecretNotDecryptable, message)
+        ControlError::new(ErrorCode::SecretNotDecryptable, message)
     })?;
     Ok(Registration {
         issuer: provider.doc.issuer.clone(),

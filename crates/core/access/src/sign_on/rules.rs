@@ -8,7 +8,7 @@ use super::providers::provider;
 use crate::authorise::{self, AccessRequest, Permit, check_project_exists};
 use crate::users::{MAX_POLICIES, check_policy_exists, refused};
 use crate::{Authoriser, names};
-use formwork_core_model::{Json, ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId};
 use formwork_iam::Srn;
 use formwork_identity::sign_on::{Audience, Conditions, MOST_RULES, Provider, RULE, Rule, RuleDoc, rules_of};
 use formwork_identity::{Principal, Role, logins};
@@ -215,11 +215,11 @@ impl SignOnRules {
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             if tx.get(&doc.provider)?.is_none() {
                 let message = format!("Identity provider '{}' not found.", doc.provider);
-                return Err(refused(WireCode::ResourceNotFound, message));
+                return Err(refused(ErrorCode::ResourceNotFound, message));
             }
             if original.is_none() && tx.list(&rules_of(&doc.provider, 1))?.total >= MOST_RULES {
                 let message = format!("An identity provider can have at most {MOST_RULES} rules.");
-                return Err(refused(WireCode::ValidationFailed, message));
+                return Err(refused(ErrorCode::ValidationFailed, message));
             }
             new_policies.iter().try_for_each(|policy| check_policy_exists(tx, policy))?;
             new_project.iter().try_for_each(|project| check_project_exists(tx, project))?;

@@ -4,7 +4,7 @@
 //! to it.
 
 use super::{Destination, LINK_SECONDS};
-use formwork_core_model::{ActorId, InstanceKey, Json, Timestamp, WireCode};
+use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, Timestamp};
 use formwork_engine::Clock;
 use formwork_identity::Person;
 use formwork_secret::hex;
@@ -166,7 +166,7 @@ fn make_room(tx: &mut dyn DomainTx, source: &str, now: Timestamp) -> Result<(), 
     if let Some(oldest) = prune(tx, &of_source, now, MAX_PER_SOURCE)? {
         let seconds = (oldest.expires_at.0 - now.0).div_euclid(1_000) + 1;
         return Err(DomainError::Refused {
-            code: WireCode::RateLimited.as_str().to_owned(),
+            code: ErrorCode::RateLimited.as_str().to_owned(),
             message: format!(
                 "Too many unfinished sign-ins from this address. Try again in {seconds} seconds."
             ),

@@ -17,7 +17,7 @@ use crate::forma::{AppliedForma, ApplyForma, DestroyForma, PlannedForma};
 use formwork_access::stacks::{APPLY, DESTROY};
 use formwork_core_model::{
     ErrorCode, Json, Mode, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Sealed, Secret,
-    SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes, read_stored, sha256_hex,
+    SecretSlots, SlotId, StackId, Timestamp, canonical_bytes, read_stored, sha256_hex,
 };
 use formwork_deploy::assess::guards::modules::ModuleDecisions;
 use formwork_deploy::assess::saved_plan::{Saved, SavedInputs};
@@ -399,7 +399,7 @@ impl Formae {
         let edited = || refused("it was damaged or edited; plan again");
         let instance: KeyId = serde_json::from_value(document["instance"].clone()).map_err(|_| edited())?;
         if instance != self.key.id() {
-            return Err(ControlError::of(
+            return Err(ControlError::new(
                 ErrorCode::PlanFromAnotherInstance,
                 "The plan file was made by another instance: only the instance that made a plan can apply \
                  it. If the instance key was rotated, plan again.",
@@ -446,7 +446,7 @@ fn of_another_version() -> ControlError {
 }
 
 fn unwritable() -> ControlError {
-    ControlError::new(WireCode::InternalError, "The plan can't be written.")
+    ControlError::new(ErrorCode::InternalError, "The plan can't be written.")
 }
 
 /// The associated data of an encrypted part: the digest of the file as written before it, and the part's name.

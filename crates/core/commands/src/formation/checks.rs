@@ -4,7 +4,7 @@ use super::Formations;
 use super::deploy::name_conflict;
 use super::record::{FormationRecord, TYPE};
 use async_trait::async_trait;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_deploy::assess::{FrontEndChecks, GuardContext};
 use formwork_services::error::ControlError;
@@ -58,7 +58,7 @@ impl FrontEndChecks for DeleteChecks<'_> {
         assessment: &mut Assessment,
     ) -> Result<(), ControlError> {
         match self.formations.preflight(context.clearance, self.record, context.prepared).await {
-            Err(blocked) if blocked.code == WireCode::FormationDeleteFailed => {
+            Err(blocked) if blocked.code == ErrorCode::FormationDeleteFailed => {
                 assessment.refuse(RefusalKind::Blocked, blocked);
                 Ok(())
             }

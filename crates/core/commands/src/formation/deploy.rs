@@ -9,7 +9,7 @@ use crate::formation_owner::claim;
 use formwork_access::authorise::AccessRequest;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{
-    Json, OnFailure, OperationId, OperationKind, ProjectId, StackId, StackKey, WireCode,
+    ErrorCode, Json, OnFailure, OperationId, OperationKind, ProjectId, StackId, StackKey,
 };
 use formwork_deploy::assess::{AssessRequest, FrontEndChecks};
 use formwork_deploy::authorise::{Clearance, Purpose};
@@ -248,7 +248,7 @@ impl Formations {
 }
 
 pub(super) fn name_conflict(name: &str) -> ControlError {
-    ControlError::new(WireCode::NameConflict, format!("A formation with the name '{name}' already exists."))
+    ControlError::new(ErrorCode::NameConflict, format!("A formation with the name '{name}' already exists."))
 }
 
 /// The error for a write to a formation's record that the store rejected.

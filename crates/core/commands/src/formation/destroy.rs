@@ -9,8 +9,8 @@ use crate::formation_owner::{check_deletes, claim};
 use crate::operations::name_failures;
 use crate::planning::{plan_deletion, request_from_rows};
 use formwork_core_model::{
-    Action, Catalog as _, Desired, Diagnostics, Json, Matching, NativeId, OperationId, OperationKind,
-    Ownership, Path, Row, StackDesired, StackId, StackKey, TypeName, WireCode,
+    Action, Catalog as _, Desired, Diagnostics, ErrorCode, Json, Matching, NativeId, OperationId,
+    OperationKind, Ownership, Path, Row, StackDesired, StackId, StackKey, TypeName,
 };
 use formwork_deploy::assess::{AssessRequest, ShownPlan};
 use formwork_deploy::authorise::Purpose;
@@ -160,7 +160,7 @@ impl Formations {
             .platform
             .delete_blockers(&context, &to_delete)
             .await
-            .map_err(|error| ControlError::new(WireCode::PluginUnavailable, error.to_string()))?;
+            .map_err(|error| ControlError::new(ErrorCode::PluginUnavailable, error.to_string()))?;
         if blockers.is_empty() {
             return Ok(());
         }
@@ -209,7 +209,7 @@ fn not_deleted(record: &FormationRecord, failures: &[Json]) -> ControlError {
         name_failures(failures),
         record.doc.status.as_str(),
     );
-    ControlError::new(WireCode::FormationDeleteFailed, message)
+    ControlError::new(ErrorCode::FormationDeleteFailed, message)
         .with_meta(serde_json::json!({ "failures": failures }))
 }
 

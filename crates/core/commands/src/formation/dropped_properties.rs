@@ -8,7 +8,7 @@
 
 use super::declared_properties::DeclaredProperties;
 use formwork_core_model::{
-    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Observation, Ownership, Path,
+    Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, Json, Observation, Ownership, Path,
     ResourceDesired, Row, RowId,
 };
 use formwork_deploy::shared::secrets::kept_write_only::{keep_present, undeclared_write_only};
@@ -72,7 +72,7 @@ pub(super) fn keep_write_only(
             let message =
                 format!("The secret `{}.{name}` is not removed: it keeps its present value", resource.label);
             let warning =
-                Diagnostic::warning(DiagnosticCode::SecretUnavailable, resource.path.clone(), message);
+                Diagnostic::warning(ErrorCode::SecretUnavailableDiagnostic, resource.path.clone(), message);
             kept.warnings.push(warning.hint("to remove it, deploy a template without it"));
             kept.names.entry(row.id.clone()).or_default().insert(name.to_string());
         }
@@ -103,15 +103,11 @@ pub(super) fn mark_for_removal(
                     "Cannot remove `{dropped}` from `{}` without `{staying}`, which is omitted too",
                     resource.label
                 );
-                let error = Diagnostic::error(
-                    DiagnosticCode::MissingProperty,
-                    resource.path.clone(),
-                    message,
-                )
-                .at(desired.source_map.place(&resource.path))
-                .hint(format!(
-                    "declare `{dropped}` with the value that it should have, or declare `{staying}` again"
-                ));
+                let error = Diagnostic::error(ErrorCode::MissingProperty, resource.path.clone(), message)
+                    .at(desired.source_map.place(&resource.path))
+                    .hint(format!(
+                        "declare `{dropped}` with the value that it should have, or declare `{staying}` again"
+                    ));
                 found.push(error);
             }
         }

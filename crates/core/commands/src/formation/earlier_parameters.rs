@@ -5,7 +5,7 @@ use super::Formations;
 use super::history::{RecordedParameter, kept};
 use super::notes::NO_ECHO;
 use super::record::FormationRecord;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path, WireCode};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Path};
 use formwork_formation::{Supplied, Template};
 use formwork_services::error::ControlError;
 
@@ -53,7 +53,7 @@ impl Formations {
             "Missing required parameters: {}. A revision does not keep the values of secrets. Pass them again.",
             missing.join(", ")
         );
-        Err(ControlError::new(WireCode::FormationMissingParameters, message))
+        Err(ControlError::new(ErrorCode::FormationMissingParameters, message))
     }
 
     /// A warning for each parameter whose default takes the place of a value that was passed before. None quotes a value.
@@ -88,7 +88,7 @@ impl Formations {
                 format!("Parameter '{name}' gets its default, in place of {replaced} that was passed before");
             let path = Path::of(["parameters", name]);
             let place = template.source().key_place(&path);
-            let warning = Diagnostic::warning(DiagnosticCode::MissingParameter, path, message).at(place);
+            let warning = Diagnostic::warning(ErrorCode::MissingParameter, path, message).at(place);
             warnings.push(warning.hint("to keep a value, pass it in every deploy"));
         }
         warnings

@@ -8,7 +8,7 @@ use super::returns::Lineage;
 use super::revision_secrets::mask_later_secrets;
 use super::{FormationRecords, FormationViews};
 use formwork_access::authorise;
-use formwork_core_model::{ActorId, Json, OperationId, ProjectId, Sealed, StackId, Timestamp, WireCode};
+use formwork_core_model::{ActorId, ErrorCode, Json, OperationId, ProjectId, Sealed, StackId, Timestamp};
 use formwork_deploy::shared::secrets::later_secrets::{Moment, SecretHistory};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -266,7 +266,7 @@ impl FormationRecords {
         let revision = RevisionDoc::load(&*self.reader, &object_id(&record.id, number)).await?;
         let missing = || {
             let message = format!("Formation '{}' has no revision {number}.", record.id);
-            ControlError::new(WireCode::ResourceNotFound, message)
+            ControlError::new(ErrorCode::ResourceNotFound, message)
         };
         Ok(revision.ok_or_else(missing)?.doc)
     }

@@ -4,7 +4,7 @@
 use super::dropped_properties::EarlierDeclarations;
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
-    Action, Catalog as _, Condition, Desired, Diagnostic, DiagnosticCode, ExprLeaf, Json, Path, Plan, Row,
+    Action, Catalog as _, Condition, Desired, Diagnostic, ErrorCode, ExprLeaf, Json, Path, Plan, Row,
     Segment, TypeRules,
 };
 use formwork_deploy::shared::omitted::{cleared_value, has_value, ignores_all_of};
@@ -70,7 +70,7 @@ pub(super) fn warnings(
                 None => "it cannot be `null`; to change it, declare it again".to_owned(),
             };
             let path = resource.properties_path.key(Arc::clone(name));
-            let warning = Diagnostic::warning(DiagnosticCode::MissingProperty, path, message);
+            let warning = Diagnostic::warning(ErrorCode::MissingProperty, path, message);
             let list = if keeps_all { &mut warnings.omitted } else { &mut warnings.defaults };
             list.push(warning.at(desired.source_map.key_place(&resource.path)).hint(hint));
         }
@@ -103,7 +103,7 @@ pub(super) fn lost_secrets(
                     format!("The secret `{}.{path}` has no previous value, so it is not set", resource.label);
                 let path = resource.properties_path.join(path);
                 let place = desired.source_map.place(&path);
-                let warning = Diagnostic::warning(DiagnosticCode::SecretUnavailable, path, message);
+                let warning = Diagnostic::warning(ErrorCode::SecretUnavailableDiagnostic, path, message);
                 warnings.push(warning.at(place).hint("pass its parameter"));
             }
         });
@@ -129,7 +129,7 @@ pub(super) fn kept_texts(desired: &Desired, template: &Json, earlier: &Json) -> 
                     resource.label
                 );
                 let place = desired.source_map.place(&full);
-                let warning = Diagnostic::warning(DiagnosticCode::MissingParameter, full, message);
+                let warning = Diagnostic::warning(ErrorCode::MissingParameter, full, message);
                 warnings.push(warning.at(place).hint("pass all of its parameters"));
             }
         });

@@ -3,7 +3,7 @@
 //! Deploying a revision is a rollback.
 
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Object, Path, Plan, Row, Step,
+    Action, Condition, DeletionPolicy, Diagnostic, ErrorCode, Object, Path, Plan, Row, Step,
 };
 use formwork_deploy::shared::history::{EarlierRows, HistorySubject, read_entry};
 use formwork_deploy::shared::takeover::Takeover;
@@ -93,7 +93,7 @@ async fn was_imported(reader: &dyn Reader, row: &Row) -> Result<bool, ControlErr
 fn refusal(row: &Row, reason: &str) -> Diagnostic {
     let label = row.label.as_str();
     let message = format!("Cannot roll back `{label}`: {reason}");
-    Diagnostic::error(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message)
+    Diagnostic::error(ErrorCode::InvalidValue, Path::of(["resources", label]), message)
         .refined(ErrorCode::CannotRollBack)
         .hint(
             "to keep the object, first deploy it with `deletion_policy: retain`. To delete it, deploy a template \

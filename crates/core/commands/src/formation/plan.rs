@@ -9,7 +9,7 @@ use crate::formation_owner::claim;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Failure, OnFailure, Plan, PlanHash, ProjectId, StackId, StackKey,
+    Diagnostic, ErrorCode, Failure, OnFailure, Plan, PlanHash, ProjectId, StackId, StackKey,
 };
 use formwork_deploy::assess::{AssessRequest, ShownPlan};
 use formwork_deploy::authorise::{Clearance, DeniedAction, Effect, Purpose};
@@ -277,7 +277,7 @@ impl Formations {
         let mut prepared = self.planner.prepare_formation(&mut checked, &plan_input).await?;
         prepared.lists_failed_reads = purpose == PlanUse::Preview;
         // This warning belongs to validation. A plan either has the parameter or reports it as missing.
-        prepared.warnings.retain(|warning| warning.code != DiagnosticCode::ParameterWithoutDefault);
+        prepared.warnings.retain(|warning| warning.code != ErrorCode::ParameterWithoutDefault);
         // The plan is saved with the placeholder name, but needs the approvals of its real one.
         let unnamed = Arc::clone(&prepared.plan);
         if let Some(name) = new_name {

@@ -2,7 +2,7 @@
 
 use super::Templates;
 use formwork_core_model::{
-    Desired, Diagnostic, Diagnostics, EdgeKind, Json, Label, StackId, StackKey, WireCode,
+    Desired, Diagnostic, Diagnostics, EdgeKind, ErrorCode, Json, Label, StackId, StackKey,
 };
 use formwork_formation::{
     LowerRequest, Supplied, Template, check, invalid_parameters, lower, missing_parameters,
@@ -101,7 +101,7 @@ fn check_required_parameters(template: &Template, supplied: &Supplied) -> Result
         })
         .collect();
     let message = format!("Missing required parameters: {}", names.join(", "));
-    Err(ControlError::new(WireCode::FormationMissingParameters, message).with_diagnostics(missing))
+    Err(ControlError::new(ErrorCode::FormationMissingParameters, message).with_diagnostics(missing))
 }
 
 /// The order of creation, or the cycles that prevent one.

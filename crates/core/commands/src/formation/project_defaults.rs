@@ -3,7 +3,7 @@
 
 use super::Formations;
 use formwork_core_model::{
-    Action, Desired, Diagnostic, DiagnosticCode, Json, Path, Plan, ProjectId, Step, Tree, TypeName,
+    Action, Desired, Diagnostic, ErrorCode, Json, Path, Plan, ProjectId, Step, Tree, TypeName,
 };
 use formwork_platform::Platform;
 use formwork_services::error::ControlError;
@@ -29,7 +29,7 @@ impl Formations {
                 "name one, or set the project's `default_model_route_id` (update-project --project-id {project})"
             );
             let path = Path::of(["resources", step.label.as_str(), "properties"]);
-            let warning = Diagnostic::warning(DiagnosticCode::MissingProperty, path, message);
+            let warning = Diagnostic::warning(ErrorCode::MissingProperty, path, message);
             Diagnostic { place: step.place.clone(), hint: Some(hint), ..warning }
         });
         Ok(lacking.collect())
@@ -47,7 +47,7 @@ pub(crate) fn inherited_model_warnings(desired: &Desired) -> Vec<Diagnostic> {
             resource.label,
             bindings(&resource.type_name)
         );
-        Diagnostic::warning(DiagnosticCode::MissingProperty, resource.properties_path.clone(), message)
+        Diagnostic::warning(ErrorCode::MissingProperty, resource.properties_path.clone(), message)
     });
     taken.collect()
 }

@@ -6,7 +6,7 @@ use super::Formations;
 use super::record::{FormationDoc, FormationRecord};
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::FORMATION_SRN_TYPE;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, StackId};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Json, Path, StackId};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -113,7 +113,7 @@ pub(super) fn credential_outputs(found: &Diagnostics, kept: &Json) -> BTreeSet<S
     if found.left_out() > 0 {
         return kept.cloned().collect();
     }
-    let is_exposed = |found: &&Diagnostic| found.code == DiagnosticCode::ExposedCredential;
+    let is_exposed = |found: &&Diagnostic| found.code == ErrorCode::ExposedCredential;
     let exposed: BTreeSet<_> =
         found.errors().filter(is_exposed).filter_map(|found| output_at(&found.path)).collect();
     kept.filter(|name| exposed.contains(*name)).cloned().collect()
@@ -156,7 +156,7 @@ mod tests {
     fn found(count: usize) -> Diagnostics {
         let exposed = |number: usize| {
             let path = Path::of(["outputs", &format!("Out{number}")]);
-            Diagnostic::error(DiagnosticCode::ExposedCredential, path, "exposed")
+            Diagnostic::error(ErrorCode::ExposedCredential, path, "exposed")
         };
         let mut found = Diagnostics::default();
         found.extend((0..count).map(exposed));

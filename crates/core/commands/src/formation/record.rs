@@ -7,7 +7,7 @@ use super::retry::FailedDeploy;
 use formwork_access::authorise::AccessRequest;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{
-    Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, RowId, Sealed, StackId, WireCode,
+    ErrorCode, Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, RowId, Sealed, StackId,
 };
 use formwork_deploy::shared::history::TemplateOrigin;
 use formwork_deploy::shared::history::interrupted_renames::InterruptedRenames;
@@ -245,7 +245,7 @@ pub(crate) fn seal_template(key: &InstanceKey, id: &StackId, template: &Json) ->
 pub(crate) fn open_template(key: &InstanceKey, id: &StackId, sealed: &Sealed) -> Result<Json, ControlError> {
     let refused = || {
         ControlError::new(
-            WireCode::SecretNotDecryptable,
+            ErrorCode::SecretNotDecryptable,
             format!("The template of formation '{id}' cannot be decrypted with this instance key."),
         )
     };

@@ -2,7 +2,7 @@
 
 use super::notes::NO_ECHO;
 use super::record::PendingDeploy;
-use formwork_core_model::{Certainty, Json, PlannedLeaf, Sealed, Step, Stored, WireCode};
+use formwork_core_model::{Certainty, ErrorCode, Json, PlannedLeaf, Sealed, Step, Stored};
 use formwork_deploy::shared::history::TemplateOrigin;
 use formwork_engine::Ending;
 use formwork_formation::Supplied;
@@ -33,7 +33,7 @@ impl FailedDeploy {
         };
         parameters.retain(|name, _| origin.parameters.contains(name));
         let has_unsent_secret = ending.plan.steps.iter().any(|step| has_unsent_secret(step, ending));
-        let was_canceled = ending.failure.is_some_and(|failure| failure.code == WireCode::Canceled.as_str());
+        let was_canceled = ending.failure.is_some_and(|failure| failure.code == ErrorCode::Canceled.as_str());
         Some(Self { template: pending.template?, origin, parameters, has_unsent_secret, was_canceled })
     }
 
@@ -65,7 +65,7 @@ impl FailedDeploy {
             "Missing required parameters: {}. The failed deploy was passed these secrets, which are not stored. Pass them again.",
             lost.join(", ")
         );
-        Err(ControlError::new(WireCode::FormationMissingParameters, message))
+        Err(ControlError::new(ErrorCode::FormationMissingParameters, message))
     }
 }
 

@@ -14,7 +14,7 @@ use super::kept_properties::rules_if_keeping;
 use super::prepare::CheckedTemplate;
 use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, ErrorCode, Guard, Json, Label, Path, PropertySchema, Row, RowId, Step,
+    Action, Diagnostic, ErrorCode, Guard, Json, Label, Path, PropertySchema, Row, RowId, Step,
 };
 use formwork_deploy::shared::omitted::{cleared_value, has_value, ignores_part_of};
 use formwork_engine::Ending;
@@ -259,7 +259,7 @@ fn refusal(property: &LaterProperty<'_>, reason: &str) -> Diagnostic {
     let LaterProperty { label, name, .. } = property;
     let message = format!("Cannot reset `{label}.{name}`, which a later deploy has declared: {reason}");
     let path = Path::of(["resources", label, "properties", name]);
-    Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
+    Diagnostic::error(ErrorCode::InvalidValue, path, message)
         .refined(ErrorCode::CannotRollBack)
         .hint(format!("deploy the revision's template as a file, and declare `{name}` in it with the value that it should have"))
 }

@@ -12,7 +12,7 @@ use formwork_access::authorise::{self, Permit};
 use formwork_core_model::reserved::OBSERVED_SLOT;
 use formwork_core_model::{
     Diagnostic, Digest, ErrorCode, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, Sealed,
-    Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of, read_stored,
+    Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, digest_of, read_stored,
 };
 use formwork_deploy::assess::saved_plan::{Saved, SavedInputs};
 use formwork_deploy::assess::{AssessRequest, SavedFindings};
@@ -228,7 +228,7 @@ impl Formations {
             Err(error)
                 if matches!(
                     error.code,
-                    WireCode::PlanOutdated | WireCode::OperationInProgress | WireCode::ResourceNotFound
+                    ErrorCode::PlanOutdated | ErrorCode::OperationInProgress | ErrorCode::ResourceNotFound
                 ) =>
             {
                 Ok(SavedFindings { refusals: vec![error.into()], ..SavedFindings::default() })
@@ -250,7 +250,7 @@ impl Formations {
             && base != self.template_digest(&existing)?
         {
             return Err(ControlError::new(
-                WireCode::PlanOutdated,
+                ErrorCode::PlanOutdated,
                 "The formation was deployed with another template since the plan was made. Plan again.",
             ));
         }
@@ -266,7 +266,7 @@ impl Formations {
             };
         let message =
             format!("Another {owner} has taken over the formation since the plan was made. Plan again.");
-        Err(ControlError::new(WireCode::PlanOutdated, message))
+        Err(ControlError::new(ErrorCode::PlanOutdated, message))
     }
 
     /// Applies a saved plan exactly as it was planned. `name` is for a new formation.
@@ -303,7 +303,7 @@ impl Formations {
     ) -> BoxFuture<'a, Result<[Json; 2], ControlError>> {
         Box::pin(async move {
             let inputs = ApplyInputs::deserialize(inputs)
-                .map_err(|_| ControlError::new(WireCode::InternalError, "The saved plan cannot be read."))?;
+                .map_err(|_| ControlError::new(ErrorCode::InternalError, "The saved plan cannot be read."))?;
             let old = match &inputs.formation {
                 Some(id) => self.formation_records.get(principal, id).await?.template(&self.key)?,
                 None => Json::Null,
@@ -474,7 +474,7 @@ impl Formations {
     ) -> Result<Secret<Json>, ControlError> {
         let refused = || {
             ControlError::new(
-                WireCode::SecretNotDecryptable,
+                ErrorCode::SecretNotDecryptable,
                 "The plan's secrets cannot be decrypted with this instance key.",
             )
         };

@@ -5,7 +5,7 @@ use super::plan::{PLACEHOLDER_ID, UNNAMED};
 use super::prepare::CheckedTemplate;
 use super::project_defaults::inherited_model_warnings;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
-use formwork_core_model::{Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Path, StackKey, WireCode};
+use formwork_core_model::{Catalog as _, Diagnostic, Diagnostics, ErrorCode, Path, StackKey};
 use formwork_formation::{Supplied, Template, invalid_parameters, missing_parameters, unknown_parameters};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -65,7 +65,7 @@ impl Templates {
     ) -> BoxFuture<'a, Result<Validation, ControlError>> {
         Box::pin(async move {
             let validation = self.validate_with(principal, request, Handlers::Asked).await?;
-            if validation.found.errors().any(|error| error.code == DiagnosticCode::ExposedCredential) {
+            if validation.found.errors().any(|error| error.code == ErrorCode::ExposedCredential) {
                 return Err(ControlError::invalid_template(&validation.found));
             }
             Ok(validation)
@@ -96,7 +96,7 @@ impl Templates {
         Box::pin(async move {
             if !self.may_call_handlers(principal).await? {
                 let message = "Starting providers requires `formations:ValidateFormation` in a project.";
-                return Err(ControlError::new(WireCode::Forbidden, message));
+                return Err(ControlError::new(ErrorCode::Forbidden, message));
             }
             self.validate_with(principal, request, Handlers::OnlyProviders).await
         })
@@ -161,7 +161,7 @@ impl Templates {
                 && rules.is_some_and(|rules| rules.capabilities().validate)
         });
         if takes_handlers && !self.may_call_handlers(principal).await? {
-            found.push(Diagnostic::warning(DiagnosticCode::HandlerNotAsked, Path::root(), NOT_ASKED));
+            found.push(Diagnostic::warning(ErrorCode::HandlerNotAsked, Path::root(), NOT_ASKED));
             return Ok(());
         }
         found.extend(

@@ -7,7 +7,7 @@ use formwork_access::actors::source;
 use formwork_access::authorise;
 use formwork_core_model::{
     Action, Entry, ErrorCode, Event, EventAction, EventStatus, NativeId, OperationId, OperationKind,
-    OperationRecord, OperationStatus, Plan, ProjectId, Step, StepId, Timestamp, TypeName, WireCode,
+    OperationRecord, OperationStatus, Plan, ProjectId, Step, StepId, Timestamp, TypeName,
 };
 use formwork_deploy::shared::history::state_edit::StateEdit;
 use formwork_identity::Principal;
@@ -127,7 +127,7 @@ impl CommandState {
 
     /// The state that a record shows. It does not show whether a running command was asked to stop.
     pub fn of(record: &OperationRecord) -> Self {
-        let canceled = WireCode::Canceled.as_str();
+        let canceled = ErrorCode::Canceled.as_str();
         match (record.status, &record.failure) {
             (OperationStatus::Pending, _) => Self::NotStarted,
             (OperationStatus::Running, _) => Self::InProgress,
@@ -340,7 +340,7 @@ impl Operations {
         check_operation_environment(&*self.reader, principal, &record).await?;
         if record.status.is_final() && !self.awaits_restore(&record).await? {
             let message = format!("Command '{id}' is not in progress any more.");
-            return Err(ControlError::of(ErrorCode::CommandAlreadyEnded, message));
+            return Err(ControlError::new(ErrorCode::CommandAlreadyEnded, message));
         }
         Ok(vec![record])
     }
@@ -373,7 +373,7 @@ impl Operations {
                 Some(selection) => format!("{message} in the environment `{}`.", selection.environment),
                 None => format!("{message}."),
             };
-            return Err(ControlError::new(WireCode::ResourceNotFound, message));
+            return Err(ControlError::new(ErrorCode::ResourceNotFound, message));
         }
         Ok(running)
     }

@@ -3,7 +3,7 @@
 use formwork_access::operations::{follows, stacks_of};
 use formwork_commands::operations::command_name;
 use formwork_core_model::restore::restored_apply;
-use formwork_core_model::{Json, OperationStatus, WireCode};
+use formwork_core_model::{ErrorCode, Json, OperationStatus};
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_engine::Ending;
 use formwork_platform::work::Event;
@@ -21,7 +21,7 @@ pub(crate) async fn announce_end(
     let code = ending.failure.map(|failure| failure.code.as_str());
     let (name, outcome) = match ending.status {
         OperationStatus::Succeeded => ("stacks.operation.succeeded", "Succeeded"),
-        _ if code == Some(WireCode::Canceled.as_str()) => ("stacks.operation.failed", "Canceled"),
+        _ if code == Some(ErrorCode::Canceled.as_str()) => ("stacks.operation.failed", "Canceled"),
         _ => ("stacks.operation.failed", "Failed"),
     };
     let event =

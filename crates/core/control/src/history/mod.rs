@@ -16,7 +16,7 @@ use formwork_access::operations::may_see_values;
 use formwork_commands::forma::{FormaStacks, PlannedForma};
 use formwork_commands::formation::FormationRecords;
 use formwork_commands::operations::Operations;
-use formwork_core_model::{OperationId, OperationRecord, WireCode};
+use formwork_core_model::{ErrorCode, OperationId, OperationRecord};
 use formwork_deploy::describe::changes::StoredSettings;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
@@ -131,7 +131,7 @@ impl History {
             let record = self.operations.record(principal, id).await?;
             if !may_see_values(principal, &record) {
                 let message = "Forbidden: the values in a plan need the permission to plan its stacks.";
-                return Err(ControlError::new(WireCode::Forbidden, message));
+                return Err(ControlError::new(ErrorCode::Forbidden, message));
             }
             let mut plan =
                 self.reader.plan(id).await?.ok_or_else(|| ControlError::not_found("Plan", id.as_str()))?;

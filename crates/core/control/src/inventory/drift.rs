@@ -8,7 +8,7 @@ use formwork_commands::forma::upstream::{ChangedUpstream, Upstreams};
 use formwork_commands::forma::{FormaPlanner, FormaStacks, Formae};
 use formwork_commands::formation::FormationRecords;
 use formwork_core_model::{
-    Action, Observation, OperationStatus, ProjectId, Row, RowId, StackId, WireCode, target_stack,
+    Action, ErrorCode, Observation, OperationStatus, ProjectId, Row, RowId, StackId, target_stack,
 };
 use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose};
 use formwork_deploy::observe::drift::patches::{add_patches, patches_of};
@@ -225,7 +225,7 @@ impl DriftReports {
             for stack in stacks {
                 match self.drift_of(clearance, &project, &stack.id, &stack.name, None).await {
                     Ok(drift) => all.stacks.push(drift),
-                    Err(error) if error.code == WireCode::OperationInProgress => all.busy.push(stack.name),
+                    Err(error) if error.code == ErrorCode::OperationInProgress => all.busy.push(stack.name),
                     Err(error) => return Err(error),
                 }
             }
@@ -278,7 +278,7 @@ impl DriftReports {
         // Formwork's own changes are not drift. A concurrent sync does not raise revisions, so it passes.
         if !self.idle_rows(clearance, id).await?.iter().map(revision).eq(revisions) {
             let message = format!("'{name}' was changed during the drift check. Try again.");
-            return Err(ControlError::new(WireCode::OperationInProgress, message));
+            return Err(ControlError::new(ErrorCode::OperationInProgress, message));
         }
         if is_forma_stack(id) {
             rows.sort_by(|left, right| (&left.type_name, &left.label).cmp(&(&right.type_name, &right.label)));

@@ -5,7 +5,7 @@
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::projects::{Project, ProjectDoc, ProjectRecords, TYPE, all, missing};
 use formwork_access::{Authoriser, membership};
-use formwork_core_model::{Catalog as _, ErrorCode, Json, ProjectId, WireCode};
+use formwork_core_model::{Catalog as _, ErrorCode, Json, ProjectId};
 use formwork_engine::Clock;
 use formwork_iam::{Context, Srn};
 use formwork_identity::Principal;
@@ -199,7 +199,7 @@ impl Projects {
                 .await?;
             let name = self.records.get(id).await?.name;
             if self.default_project == *id {
-                return Err(ControlError::of(
+                return Err(ControlError::new(
                     ErrorCode::DefaultProjectProtected,
                     "The default project cannot be deleted: it serves requests that name no project.",
                 ));
@@ -288,7 +288,7 @@ pub(crate) async fn default_project(store: &dyn Store) -> Result<Project, Contro
     }
     match insert_project(store, named(DEFAULT), None).await {
         // Another process created it concurrently.
-        Err(error) if error.code == WireCode::NameConflict => store
+        Err(error) if error.code == ErrorCode::NameConflict => store
             .reader()
             .find_object(None, TYPE, &key)
             .await?
@@ -322,7 +322,7 @@ fn check_has_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -
         return Ok(());
     }
     Err(DomainError::Refused {
-        code: WireCode::ProjectHasDependents.as_str().to_owned(),
+        code: ErrorCode::ProjectHasDependents.as_str().to_owned(),
         message: format!("Project '{project}' still has {total} resource(s) of type '{type_name}'."),
         meta: Some(serde_json::json!({ "resource_type": type_name, "count": total })),
     })

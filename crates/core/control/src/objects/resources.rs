@@ -6,7 +6,7 @@ use super::Resources;
 use formwork_access::actions::{Access, Target, Verb};
 use formwork_access::authorise::{self, AccessRequest, Permit, forbidden};
 use formwork_access::write_check::{CheckedObject, WriteCheck};
-use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_platform::{
@@ -518,7 +518,7 @@ impl Resources {
             Ok(done) => return Ok(done),
             Err(error) => ControlError::from(error),
         };
-        if error.code == WireCode::Forbidden {
+        if error.code == ErrorCode::Forbidden {
             self.store.audit(AuditRecord { allowed: false, ..record }).await?;
         }
         Err(error)
@@ -550,7 +550,7 @@ impl Attempts {
 
     /// Returns whether to retry. If so, it first waits for the back-off.
     async fn should_retry(&mut self, error: &ControlError) -> bool {
-        if error.code != WireCode::VersionConflict || self.began.elapsed() >= RETRY_TIMEOUT {
+        if error.code != ErrorCode::VersionConflict || self.began.elapsed() >= RETRY_TIMEOUT {
             return false;
         }
         let longest = BACKOFF.delay_millis(self.count);
@@ -563,13 +563,13 @@ impl Attempts {
 
     /// The final error. The caller specified no version, so a version conflict is reported as contention.
     fn outcome(error: ControlError, id: &str) -> ControlError {
-        if error.code != WireCode::VersionConflict {
+        if error.code != ErrorCode::VersionConflict {
             return error;
         }
         let message = format!(
             "Nothing was changed: other requests kept changing '{id}' at the same time. Try again later."
         );
-        ControlError::of(ErrorCode::WriteContended, message)
+        ControlError::new(ErrorCode::WriteContended, message)
     }
 }
 

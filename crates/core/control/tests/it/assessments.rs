@@ -7,8 +7,7 @@ use formwork_control::{
     Review, RollBack, Submission, TemplateInput, UpdateFormation,
 };
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Failure, Json, NativeId, OnFailure, OperationId, PlanHash,
-    StackId, WireCode,
+    Diagnostic, ErrorCode, Failure, Json, NativeId, OnFailure, OperationId, PlanHash, StackId,
 };
 use formwork_plugin::Scope;
 use proptest::prelude::*;
@@ -370,11 +369,11 @@ async fn play(case: &Case) -> &'static str {
     };
 
     let has_dependents =
-        preview.warnings.iter().any(|warning| warning.code == DiagnosticCode::DependentNotDeclared);
+        preview.warnings.iter().any(|warning| warning.code == ErrorCode::DependentNotDeclared);
     let missing_flag = if has_dependents && !case.cascade {
-        Some((WireCode::StillReferenced, "dependents"))
+        Some((ErrorCode::StillReferenced, "dependents"))
     } else if preview.has_drift && !case.force {
-        Some((WireCode::Drifted, "drift"))
+        Some((ErrorCode::Drifted, "drift"))
     } else {
         None
     };
@@ -400,7 +399,7 @@ async fn play(case: &Case) -> &'static str {
         None
     };
     if preview.warnings.iter().any(is_about_approval) {
-        assert_eq!(ran.unwrap_err().registered, Some(ErrorCode::ApprovalRequired));
+        assert_eq!(ran.unwrap_err().precise_code, Some(ErrorCode::ApprovalRequired));
         let Some(review) = review else { return "takeover without a change" };
         scene.approve_and_apply(&review).await;
         return if case.leads_elsewhere && case.take_over { "approved takeover" } else { "approved" };
@@ -466,11 +465,11 @@ async fn a_takeover_without_another_change_can_be_reviewed() {
 async fn a_review_that_could_never_be_applied_is_refused_at_its_submission() {
     let destroy = plain(Command::Destroy("db"));
     let scene = Scene::of(&destroy).await;
-    assert_eq!(scene.submit(&destroy).await.unwrap_err().code, WireCode::StillReferenced);
+    assert_eq!(scene.submit(&destroy).await.unwrap_err().code, ErrorCode::StillReferenced);
 
     let plan = planning(None, "other", RequestOptions::default());
     let proposal = Proposal::Deploy { plan, name: Some("bot".to_owned()) };
     let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
     let refused = scene.world.control.reviews().submit(&scene.world.admin, submission, rendered).await;
-    assert_eq!(refused.unwrap_err().code, WireCode::NameConflict);
+    assert_eq!(refused.unwrap_err().code, ErrorCode::NameConflict);
 }

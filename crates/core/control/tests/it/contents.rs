@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ControlError, DestroyForma, DestroySelector, RequestOptions};
-use formwork_core_model::{Json, Subject, WireCode};
+use formwork_core_model::{ErrorCode, Json, Subject};
 use formwork_plugin::{Contents, ContentsRequest, Fate, ManagedObject, PluginError};
 use serde_json::json;
 
@@ -17,7 +17,7 @@ fn contents(request: &ContentsRequest) -> Result<Vec<Contents>, PluginError> {
     for (index, deleted) in request.with_fate(Fate::Deleted) {
         if is_named(deleted, "sealed") && is_revoked {
             let message = "forbidden".to_owned();
-            return Err(PluginError::Failed { code: WireCode::RequestRejected, message, meta: Json::Null });
+            return Err(PluginError::Failed { code: ErrorCode::RequestRejected, message, meta: Json::Null });
         }
         if is_named(deleted, "box") {
             let mut contents = Contents::of(index);
@@ -164,7 +164,7 @@ async fn a_refused_preview_lists_its_other_obstacles() {
         world.control.formae().plan(&world.admin, &world.request(edited.clone())).await.unwrap_err();
     assert_eq!(only_error(&refused).0, "declared-contents");
     let [drift, rule] = &refused.other_refusals[..] else { panic!("two more: {refused:?}") };
-    assert_eq!(drift.code, WireCode::Drifted.as_str());
+    assert_eq!(drift.code, ErrorCode::Drifted.as_str());
     assert_eq!(rule.message, "The rule `private` rejects `public`: forbidden");
 
     let of_run = world.apply(edited).await.unwrap_err();

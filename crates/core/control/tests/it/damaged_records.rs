@@ -8,7 +8,7 @@ use formwork_control::{
     ApplyForma, ControlError, DestroySelector, InventoryQuery, NewToken, PolicyTimers, Principal,
     RequestOptions, Requirement, Role,
 };
-use formwork_core_model::{Digest, Json, Secret, WireCode};
+use formwork_core_model::{Digest, ErrorCode, Json, Secret};
 use formwork_plugin::Scope;
 use formwork_store::{
     DomainTx, Link, ListQuery, MemOptions, MemStore, ObjectChange, Store, StoredObject, UniqueKey,
@@ -91,7 +91,7 @@ fn keys_and_links(object: &StoredObject) -> (Vec<UniqueKey>, Vec<Link>) {
 #[track_caller]
 fn assert_names<T>(outcome: Result<T, ControlError>, id: &str) {
     let error = outcome.err().expect("it is refused");
-    assert_eq!(error.code, WireCode::InternalError, "{error:?}");
+    assert_eq!(error.code, ErrorCode::InternalError, "{error:?}");
     assert!(error.message.contains(&format!("record `{id}` cannot be read")), "{error:?}");
 }
 
@@ -175,7 +175,7 @@ async fn a_damaged_token_or_user_authenticates_nobody_and_can_be_deleted() {
             assert_names(control.users().list(admin, 10, 0).await, &id);
             control.users().delete(admin, &id).await.unwrap();
         }
-        assert_eq!(bench.authenticate(&token).await.unwrap_err().code, WireCode::Unauthorized);
+        assert_eq!(bench.authenticate(&token).await.unwrap_err().code, ErrorCode::Unauthorized);
     }
 }
 

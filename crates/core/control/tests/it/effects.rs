@@ -5,7 +5,7 @@ use formwork_control::{
     ApplyPlanFile, ControlError, DestroyForma, DestroySelector, HostAccess, InventoryQuery, Principal,
     RequestOptions, Role,
 };
-use formwork_core_model::{Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
 use formwork_store::{MemOptions, MemStore};
 use serde_json::json;
@@ -50,7 +50,7 @@ pub(crate) fn allow(action: &str, resource: &str) -> Json {
 /// The missing permissions of a refusal, as `action type:name`.
 pub(crate) fn missing<T>(result: Result<T, ControlError>) -> Vec<String> {
     let error = result.err().expect("it is refused");
-    assert_eq!(error.code, WireCode::Forbidden, "{error:?}");
+    assert_eq!(error.code, ErrorCode::Forbidden, "{error:?}");
     let words = |denied: &Json| {
         let action = denied["action"].as_str().unwrap();
         let resource = denied["resource"].as_str().unwrap();
@@ -342,7 +342,7 @@ async fn a_request_that_is_cut_off_while_it_plans_starts_nothing() {
     let world = World::with_prod().await;
     let dev = world.developer(&[]);
     dev.via.cutoff.set();
-    assert_eq!(world.apply_for(&dev, site("a-dev")).await.unwrap_err().code, WireCode::Unauthorized);
+    assert_eq!(world.apply_for(&dev, site("a-dev")).await.unwrap_err().code, ErrorCode::Unauthorized);
     assert_eq!(world.provider.names(), ["prod0"]);
 }
 

@@ -6,7 +6,7 @@ use crate::world::{Cloud, World};
 use formwork_control::{
     ApplyForma, ClientReport, EmergencyReason, Principal, Proposal, RequestOptions, Requirement, Submission,
 };
-use formwork_core_model::{ErrorCode, Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_store::{ListQuery, MemOptions, MemStore, Store as _};
 use serde_json::json;
 use std::sync::Arc;
@@ -76,7 +76,7 @@ async fn only_a_person_whom_a_statement_names_skips_an_approval() {
     for caller in &refused {
         let preview = formae.plan(caller, &urgent(&world, hotfix("fixed"))).await.unwrap();
         let error = formae.apply(caller, urgent(&world, hotfix("fixed"))).await.unwrap_err();
-        assert_eq!(error.code, WireCode::Forbidden, "{error}");
+        assert_eq!(error.code, ErrorCode::Forbidden, "{error}");
         assert_eq!(preview.refusals[0].message, error.message);
         let plain = world.apply_for(caller, hotfix("fixed")).await.unwrap_err();
         assert!(!plain.message.contains("--emergency"), "{plain}");
@@ -116,7 +116,7 @@ async fn an_emergency_lifts_no_rule_and_no_requirement() {
     let ada = responder(&world, "*");
     world.control.rules().store(&world.admin, None, "stored", "public".to_owned()).await.unwrap();
     let error = formae.apply(&ada, urgent(&world, hotfix("public"))).await.unwrap_err();
-    assert_eq!(error.code, WireCode::ValidationFailed, "{error}");
+    assert_eq!(error.code, ErrorCode::ValidationFailed, "{error}");
     assert!(audited(&world).await.is_empty());
 
     let renamed = |value| {
@@ -127,7 +127,7 @@ async fn an_emergency_lifts_no_rule_and_no_requirement() {
         .succeeds(&formae.apply(&ada, urgent(&world, renamed("declared"))).await.unwrap().operation.unwrap())
         .await;
     let error = world.apply(renamed("later")).await.unwrap_err();
-    assert_eq!(error.registered, Some(ErrorCode::ApprovalRequired), "{error}");
+    assert_eq!(error.precise_code, Some(ErrorCode::ApprovalRequired), "{error}");
     assert!(error.message.contains("`live`"), "{error}");
 }
 

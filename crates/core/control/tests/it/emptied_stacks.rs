@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ApplyForma, ControlError, PlannedForma, RequestOptions, RequestSource, Requirement};
-use formwork_core_model::{DiagnosticCode, ErrorCode, Json};
+use formwork_core_model::{ErrorCode, Json};
 use serde_json::json;
 
 async fn apply_from(world: &World, file: &str, forma: Json) -> Result<PlannedForma, ControlError> {
@@ -41,7 +41,7 @@ async fn a_file_with_only_settings_never_deletes() {
         assert!(planned.warnings.iter().any(|warning| warning.precise_code == Some(ErrorCode::EmptyStack)));
     }
     let in_doubt = apply_from(&world, "main.pkl", forma("a", 0)).await.unwrap_err();
-    assert_eq!(in_doubt.diagnostics[0].code, DiagnosticCode::BlockedDeletion);
+    assert_eq!(in_doubt.diagnostics[0].code, ErrorCode::BlockedDeletion);
     assert_eq!(world.cloud().objects.len(), 1);
 }
 

@@ -4,8 +4,8 @@ use crate::Paused;
 use crate::world::{Cloud, World, open};
 use formwork_control::{ApplyForma, ControlError, PluginTypes, PolicyTimers};
 use formwork_core_model::{
-    Catalog, FieldHint, Json, Kind, Mode, NestedHints, PropertySchema, Schema, TypeCapabilities, TypeName,
-    TypeRules, WireCode,
+    Catalog, ErrorCode, FieldHint, Json, Kind, Mode, NestedHints, PropertySchema, Schema, TypeCapabilities,
+    TypeName, TypeRules,
 };
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::{How, ScriptedPlugin};
@@ -187,9 +187,9 @@ async fn a_value_that_appears_in_an_omitted_property_is_drift() {
 
     set(&world, "readers", json!(["everyone"]));
     assert_eq!(world.sync().await.changed, 1);
-    assert_eq!(world.apply(declared()).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(world.apply(declared()).await.unwrap_err().code, ErrorCode::Drifted);
     let other = forma(json!({ "tags": { "a": "1" }, "readers": ["ada"] }));
-    assert_eq!(world.apply(other).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(world.apply(other).await.unwrap_err().code, ErrorCode::Drifted);
     set(&world, "tags", json!({ "a": "1", "b": "2" }));
     world.apply(forcing(declared())).await.unwrap();
     assert_eq!(removed(&world), json!(["/readers", "/tags/b"]));
@@ -226,7 +226,7 @@ async fn only_the_element_that_another_resource_manages_is_exempt_and_stays() {
         for _ in 0..2 {
             set(&world, "readers", mixed.clone());
             assert_eq!(world.sync().await.changed, 1, "{mixed}");
-            assert_eq!(world.apply(with_reader(json!({}))).await.unwrap_err().code, WireCode::Drifted);
+            assert_eq!(world.apply(with_reader(json!({}))).await.unwrap_err().code, ErrorCode::Drifted);
             world.apply(forcing(with_reader(json!({})))).await.unwrap();
             assert_eq!(live(&world)["readers"], managed);
             assert_eq!(world.sync().await.changed, 0);

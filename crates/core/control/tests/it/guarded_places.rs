@@ -72,7 +72,7 @@ async fn lift(world: &World, stack: &str) {
 #[track_caller]
 fn assert_refused<T: std::fmt::Debug>(outcome: Result<T, ControlError>, stacks: &str) {
     let error = outcome.unwrap_err();
-    assert_eq!(error.registered, Some(ErrorCode::ApprovalRequired), "{error:?}");
+    assert_eq!(error.precise_code, Some(ErrorCode::ApprovalRequired), "{error:?}");
     assert!(error.message.starts_with(&format!("Approval is required to change {stacks}.")), "{error}");
 }
 
@@ -225,7 +225,7 @@ async fn a_requirement_names_the_stacks_at_its_place_until_its_approvers_narrow_
 
     let narrow = covering(Coverage::Objects);
     let refusal = world.control.reviews().require(&world.admin, None, "prod", narrow).await.unwrap_err();
-    assert_eq!(refusal.registered, Some(ErrorCode::ApprovalRequired));
+    assert_eq!(refusal.precise_code, Some(ErrorCode::ApprovalRequired));
     pass(&world, Proposal::Lift { project_id: None, stack: "prod".to_owned(), remaining: Some(narrow) })
         .await;
     // A request without a coverage keeps the present one.

@@ -3,7 +3,7 @@
 use crate::effects::{referring, site, with};
 use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{ApplyPlanFile, DestroySelector, ForgetResources, RequestOptions};
-use formwork_core_model::{DiagnosticCode, Json, OperationErrorCode, WireCode};
+use formwork_core_model::{ErrorCode, Json, OperationErrorCode};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
 use serde_json::json;
@@ -95,7 +95,7 @@ async fn only_and_exclude_follow_dependencies() {
 #[tokio::test(start_paused = true)]
 async fn an_unknown_dependency_and_a_cycle_are_refused() {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
-    for (label, code) in [("a9", DiagnosticCode::UnknownReference), ("a0", DiagnosticCode::DependencyCycle)] {
+    for (label, code) in [("a9", ErrorCode::UnknownReference), ("a0", ErrorCode::DependencyCycle)] {
         let refused = world.apply(with(chain(), "/Resources/2/DependsOn", on("a", label))).await.unwrap_err();
         assert_eq!(refused.diagnostics[0].code, code);
     }
@@ -108,7 +108,7 @@ async fn a_dependency_in_another_stack_is_authorised_and_holds_its_resource() {
     let world = World::with(Cloud::default(), site("prod")).await;
     let dependent = with(site("a-dev"), "/Resources/0/DependsOn", on("prod", "prod0"));
     let refused = world.apply_for(&world.developer(&[]), dependent.clone()).await.unwrap_err();
-    assert_eq!(refused.code, WireCode::Forbidden);
+    assert_eq!(refused.code, ErrorCode::Forbidden);
     world.apply(dependent).await.unwrap();
 
     // The dependent takes no value from it, so neither a rename nor a replacement needs its declaration.
@@ -119,7 +119,7 @@ async fn a_dependency_in_another_stack_is_authorised_and_holds_its_resource() {
     let other = json!({ "name": "other", "value": "declared" });
     let without =
         with(with(site("prod"), "/Resources/0/Label", "other".into()), "/Resources/0/Properties", other);
-    assert_eq!(world.apply(without).await.unwrap_err().code, WireCode::StillReferenced);
+    assert_eq!(world.apply(without).await.unwrap_err().code, ErrorCode::StillReferenced);
 }
 
 #[tokio::test(start_paused = true)]
@@ -195,7 +195,7 @@ async fn a_path_counts_from_the_apply_that_adds_it_until_it_is_removed() {
     let world = World::with(Cloud::default(), plain("one")).await;
     world.set_first("outside");
     assert_eq!(world.sync().await.changed, 1);
-    assert_eq!(world.apply(plain("two")).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(world.apply(plain("two")).await.unwrap_err().code, ErrorCode::Drifted);
 
     world.apply(ignoring("declared", "one")).await.unwrap();
     assert_eq!((world.provider.calls(Operation::Update), world.sync().await.changed), (0, 0));

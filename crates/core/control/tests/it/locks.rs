@@ -4,7 +4,7 @@ use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, Principal, RequestOptions, Role,
 };
-use formwork_core_model::{Json, OnFailure, OperationId, WireCode};
+use formwork_core_model::{ErrorCode, Json, OnFailure, OperationId};
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
@@ -32,7 +32,7 @@ fn with_policy(mut declared: Json, label: &str) -> Json {
 #[track_caller]
 fn assert_locked(outcome: Result<(), ControlError>, start: &str) {
     let error = outcome.unwrap_err();
-    assert!(error.code == WireCode::OperationInProgress && error.message.starts_with(start), "{error:?}");
+    assert!(error.code == ErrorCode::OperationInProgress && error.message.starts_with(start), "{error:?}");
 }
 
 impl World {
@@ -102,7 +102,7 @@ async fn a_target_in_use_is_shared_and_neither_changed_nor_deleted() {
     let running = world.stalled_at("a0", world.request(on("a", 1, "eu", "old"))).await;
     assert_locked(world.apply(on("b", 1, "eu", "new")).await, "The target `eu` is in use by operation");
     let deleted = world.destroys(on("b", 0, "eu", "old")).await;
-    assert_eq!(deleted.unwrap_err().code, WireCode::OperationInProgress);
+    assert_eq!(deleted.unwrap_err().code, ErrorCode::OperationInProgress);
     world.apply(on("b", 1, "eu", "old")).await.unwrap();
     world.apply(on("c", 1, "us", "new")).await.unwrap();
     world.lets_go(&running).await;
@@ -133,7 +133,7 @@ async fn a_saved_plan_is_outdated_only_by_its_own_target() {
     world.apply(on("a", 1, "eu", "new")).await.unwrap();
     world.apply(on("d", 1, "asia", "t")).await.unwrap();
     world.applies_saved(first).await.unwrap();
-    assert_eq!(world.applies_saved(second).await.unwrap_err().code, WireCode::PlanOutdated);
+    assert_eq!(world.applies_saved(second).await.unwrap_err().code, ErrorCode::PlanOutdated);
 }
 
 #[tokio::test(start_paused = true)]

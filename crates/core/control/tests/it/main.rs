@@ -64,7 +64,7 @@ use formwork_control::{
     Cadence, Clock, DestroyForma, DestroySelector, DiscoveryTimers, HealthState, InventoryQuery,
     PolicyTimers, RequestOptions, SyncTimers,
 };
-use formwork_core_model::{Json, OperationErrorCode, Timestamp, WireCode};
+use formwork_core_model::{ErrorCode, Json, OperationErrorCode, Timestamp};
 use formwork_store::{MemOptions, MemStore};
 use serde_json::json;
 use std::sync::Arc;
@@ -241,7 +241,7 @@ async fn a_reaped_target_is_left_alone_until_it_is_declared_again() {
     assert_eq!(world.control.inventory().stats(&world.admin, None).await.unwrap().reaped, 2);
     let mut referring = declared.clone();
     referring["Targets"] = json!([]);
-    assert_eq!(world.apply(referring).await.unwrap_err().code, WireCode::TargetReaped);
+    assert_eq!(world.apply(referring).await.unwrap_err().code, ErrorCode::TargetReaped);
     assert_eq!(world.cloud().calls, 0);
 
     world.apply(declared).await.unwrap();
@@ -257,7 +257,7 @@ async fn what_is_at_a_reaped_target_is_forgotten_by_a_person_without_a_call_and_
     assert_eq!(world.refusing(DOWN, 25).await, HealthState::Reaped);
     world.cloud().calls = 0;
     let expired = world.control.stack_policies().check_ttl(&world.admin, None).await.unwrap().remove(0);
-    assert_eq!(expired.outcome.unwrap_err().code, WireCode::TargetReaped);
+    assert_eq!(expired.outcome.unwrap_err().code, ErrorCode::TargetReaped);
     world.destroy(DestroySelector::Found("target:here".to_owned())).await;
     assert_eq!(world.control.inventory().stats(&world.admin, None).await.unwrap().reaped, 0);
     assert_eq!(world.cloud().calls, 0);
@@ -280,7 +280,7 @@ async fn a_target_is_not_reaped_that_refuses_or_was_written_to_or_says_never() {
 async fn a_project_is_not_deleted_from_under_its_stacks() {
     let world = World::with(Cloud::default(), forma("a", 1)).await;
     let refused = world.control.projects().delete(&world.admin, &world.project).await.unwrap_err();
-    assert_eq!(refused.code, WireCode::ProjectHasDependents);
+    assert_eq!(refused.code, ErrorCode::ProjectHasDependents);
     world.destroy(DestroySelector::Stack("a".to_owned())).await;
     world.control.projects().delete(&world.admin, &world.project).await.unwrap();
 }

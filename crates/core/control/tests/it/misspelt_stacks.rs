@@ -3,7 +3,7 @@
 use crate::effects::{allow, referring, site, with};
 use crate::world::{Cloud, World};
 use formwork_control::Principal;
-use formwork_core_model::{DiagnosticCode, Json};
+use formwork_core_model::{ErrorCode, Json};
 use serde_json::json;
 
 const HINT: &str = "did you mean the stack `production`?";
@@ -13,7 +13,7 @@ async fn hint(world: &World, principal: &Principal, forma: Json) -> Option<Strin
     let error = world.apply_for(principal, forma).await.unwrap_err();
     assert_eq!(
         error.diagnostics.first().map(|diagnostic| diagnostic.code),
-        Some(DiagnosticCode::UnknownReference),
+        Some(ErrorCode::UnknownReference),
         "{error:?}"
     );
     error.diagnostics[0].hint.clone()

@@ -15,8 +15,8 @@ use formwork_control::{
     PluginTypes, Principal, Refresh, RequestOptions, RestoreStatus, Role,
 };
 use formwork_core_model::{
-    Catalog, Json, Kind, NativeId, OperationId, Path, ProjectId, PropertySchema, Schema, Secret,
-    TypeAbilities, TypeCapabilities, TypeName, TypeRules, WireCode,
+    Catalog, ErrorCode, Json, Kind, NativeId, OperationId, Path, ProjectId, PropertySchema, Schema, Secret,
+    TypeAbilities, TypeCapabilities, TypeName, TypeRules,
 };
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
 use formwork_model::module_call::{ACTION, DECIDED, MODULE_TYPE, NAMESPACE, RESOURCES, UNSAVED};
@@ -365,7 +365,7 @@ async fn a_limited_caller_runs_no_module_unless_the_operator_allows_it() {
             server.destroy(&dev, &[]).await,
         ] {
             let error = result.unwrap_err();
-            assert_eq!(error.code, WireCode::Forbidden, "{error}");
+            assert_eq!(error.code, ErrorCode::Forbidden, "{error}");
             assert!(error.message.contains("would run a Terraform module"), "{error}");
         }
         assert_eq!(server.runner.calls().runs.len(), 0);
@@ -387,7 +387,7 @@ async fn every_group_of_a_request_needs_the_operators_permission() {
 
     let request = server.request_of(forma);
     let error = server.control.formae().plan(&server.developer(), &request).await.map(drop).unwrap_err();
-    assert_eq!(error.code, WireCode::Forbidden, "{error}");
+    assert_eq!(error.code, ErrorCode::Forbidden, "{error}");
     assert!(error.message.contains("add `ACME` to"), "{error}");
 }
 
@@ -457,17 +457,17 @@ async fn unsaved_objects_stop_every_run_until_each_has_a_decision() {
             "{refusal}"
         );
         for (result, code) in [
-            (server.destroy(admin, &[]).await, WireCode::OutcomeUnknown),
-            (server.destroy(admin, &[adopt, ("a", None)]).await, WireCode::ValidationFailed),
+            (server.destroy(admin, &[]).await, ErrorCode::OutcomeUnknown),
+            (server.destroy(admin, &[adopt, ("a", None)]).await, ErrorCode::ValidationFailed),
         ] {
             assert_eq!(result.unwrap_err().code, code);
         }
 
         for (decided, code) in [
-            (&[][..], WireCode::OutcomeUnknown),
-            (&[adopt], WireCode::OutcomeUnknown),
-            (&[("a", Some("logs"))], WireCode::ValidationFailed),
-            (&[("a/cloud_bucket.other", Some("logs")), ("a", None)], WireCode::ValidationFailed),
+            (&[][..], ErrorCode::OutcomeUnknown),
+            (&[adopt], ErrorCode::OutcomeUnknown),
+            (&[("a", Some("logs"))], ErrorCode::ValidationFailed),
+            (&[("a/cloud_bucket.other", Some("logs")), ("a", None)], ErrorCode::ValidationFailed),
         ] {
             assert_eq!(server.apply(admin, call, decided).await.unwrap_err().code, code, "{decided:?}");
         }

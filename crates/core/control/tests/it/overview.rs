@@ -6,7 +6,7 @@ use formwork_control::{
     DestroySelector, DriftFound, EnvironmentName, GraphQuery, Principal, ResourceFilter, StackFilter,
     StackStatus,
 };
-use formwork_core_model::{Json, OperationErrorCode, Secret, WireCode};
+use formwork_core_model::{ErrorCode, Json, OperationErrorCode, Secret};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
 use formwork_store::{ListQuery, MemOptions, MemStore, Store};
@@ -142,7 +142,7 @@ async fn a_graph_has_200_nodes_or_all_and_none_of_a_hidden_stack() {
     assert_eq!(shape(&of_app, "app", Some("app0")).await, (2, 1, 0, 1));
     assert_eq!(shape(&of_web, "web", Some("web0")).await, (200, 199, 3, 1));
     let whole = GraphQuery { stack: "web", all: true, ..GraphQuery::default() };
-    assert_eq!(overview.graph(&of_app, whole).await.unwrap_err().code, WireCode::ResourceNotFound);
+    assert_eq!(overview.graph(&of_app, whole).await.unwrap_err().code, ErrorCode::ResourceNotFound);
     let graph = overview.graph(&of_web, whole).await.unwrap();
     assert_eq!((graph.nodes.len(), graph.edges.len(), graph.omitted), (203, 202, 0));
 }
@@ -157,7 +157,7 @@ async fn a_link_works_for_a_minute() {
     sleep(MINUTE * 59 / 60).await;
     sign_in.redeem_link(&first, "here").await.unwrap();
     sleep(MINUTE / 60).await;
-    assert_eq!(sign_in.redeem_link(&second, "here").await.unwrap_err().code, WireCode::Unauthorized);
+    assert_eq!(sign_in.redeem_link(&second, "here").await.unwrap_err().code, ErrorCode::Unauthorized);
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ApplyForma, ControlError, Refresh, RequestOptions};
-use formwork_core_model::{DiagnosticCode, Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use serde_json::json;
 
 fn selecting(forma: &Json, selection: Json) -> Json {
@@ -54,7 +54,7 @@ async fn a_named_force_overwrites_only_the_drift_that_it_names() {
     world.edit("a2", "x");
     let forcing = |names| selecting(&forma("a", 2), json!({ "Force": names }));
     let refused = world.refusal(forcing(json!(["a1"]))).await;
-    assert_eq!(refused.code, WireCode::Drifted);
+    assert_eq!(refused.code, ErrorCode::Drifted);
     assert!(refused.message.ends_with("overwrite them with --force=a2."), "{}", refused.message);
     assert!(world.refusal(forcing(json!(["a9"]))).await.message.contains("no resource `a9`"));
     world.apply(forcing(json!(["a0", "a1", "a/a2"]))).await.unwrap();
@@ -76,7 +76,7 @@ async fn force_is_not_needed_where_nothing_is_lost() {
     assert!(planned.drift.is_empty(), "{:?}", planned.drift);
 
     world.cloud().objects.retain(|id, _| id.as_str() != "a1");
-    assert_eq!(world.refusal(declared).await.code, WireCode::Drifted);
+    assert_eq!(world.refusal(declared).await.code, ErrorCode::Drifted);
     world.apply(replacing).await.unwrap();
     assert_eq!(world.values(), "a0=declared a1=x a2=x");
 }
@@ -102,7 +102,7 @@ async fn an_object_is_adopted_by_its_label_only_as_it_is() {
         let options = RequestOptions { force: true, ..RequestOptions::default() };
         let forced = ApplyForma { options, ..world.request(declared("ours")) };
         let refused = world.control.formae().plan(&world.admin, &forced).await.unwrap_err();
-        assert_eq!(refused.diagnostics[0].code, DiagnosticCode::ImportRefused);
+        assert_eq!(refused.diagnostics[0].code, ErrorCode::ImportRefused);
         world.refusal(declared("ours")).await;
         world.apply(allowed).await.unwrap();
         assert_eq!(world.values(), format!("a0=declared x={value}"));
@@ -118,7 +118,7 @@ async fn an_import_id_is_ignored_once_its_object_is_gone() {
     declared["Resources"][1]["ImportId"] = "x".into();
     world.apply(declared.clone()).await.unwrap();
     world.cloud().objects.retain(|id, _| id.as_str() != "x");
-    assert_eq!(world.refusal(declared.clone()).await.code, WireCode::Drifted);
+    assert_eq!(world.refusal(declared.clone()).await.code, ErrorCode::Drifted);
     declared["Resources"][1]["Properties"]["name"] = "y".into();
     world.apply(selecting(&declared, json!({ "Force": ["found"] }))).await.unwrap();
     world.apply(declared.clone()).await.unwrap();
@@ -229,7 +229,7 @@ async fn a_deleted_object_is_not_kept_deleted_if_a_new_resource_refers_to_it() {
     let world = World::with(Cloud::default(), forma("a", 1)).await;
     world.cloud().objects.clear();
     let keeping = selecting(&forma("a", 2), json!({ "KeepDrift": true }));
-    assert_eq!(world.refusal(keeping).await.code, WireCode::Drifted);
+    assert_eq!(world.refusal(keeping).await.code, ErrorCode::Drifted);
 }
 
 #[tokio::test(start_paused = true)]
@@ -238,5 +238,5 @@ async fn drift_is_not_kept_in_a_value_that_a_new_resource_refers_to() {
     world.edit("a0", "x");
     let mut keeping = selecting(&forma("a", 2), json!({ "KeepDrift": true }));
     keeping["Resources"][1]["Properties"]["uses"]["$property"] = "value".into();
-    assert_eq!(world.refusal(keeping).await.code, WireCode::Drifted);
+    assert_eq!(world.refusal(keeping).await.code, ErrorCode::Drifted);
 }

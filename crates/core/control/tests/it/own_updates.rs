@@ -8,7 +8,7 @@ use formwork_control::{
     ControlError, DestroyForma, DestroySelector, Principal, Proposal, RequestOptions, Requirement, Review,
     Submission,
 };
-use formwork_core_model::{ErrorCode, Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_store::{DomainTx, ListQuery, MemOptions, MemStore, ObjectChange, Store};
 use serde_json::json;
 use std::sync::Arc;
@@ -65,7 +65,7 @@ impl Teams {
     /// The message with which that fails.
     async fn refusal(&self, forma: Json) -> String {
         let error = self.approve(forma).await.unwrap_err();
-        assert_eq!(error.code, WireCode::Forbidden, "{error}");
+        assert_eq!(error.code, ErrorCode::Forbidden, "{error}");
         error.message
     }
 
@@ -135,7 +135,7 @@ async fn the_requirement_of_an_earlier_release_covers_updates_until_its_approver
     let relaxed = Requirement { allow_own_updates: Some(true), ..Requirement::default() };
     reviews.require(&teams.world.admin, None, "api", Requirement::default()).await.unwrap();
     let weakening = reviews.require(&teams.world.admin, None, "api", relaxed).await.unwrap_err();
-    assert_eq!(weakening.registered, Some(ErrorCode::ApprovalRequired));
+    assert_eq!(weakening.precise_code, Some(ErrorCode::ApprovalRequired));
     let refusal = teams.refusal(updated_web()).await;
     assert!(refusal.contains("on `api`") && refusal.contains("--allow-own-updates"), "{refusal}");
 

@@ -6,7 +6,7 @@ use formwork_control::{
     ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, PlannedForma, Proposal, Provenance,
     RequestOptions, RequestSource, Requirement, Review, Submission,
 };
-use formwork_core_model::{ErrorCode, Json, WireCode, mask};
+use formwork_core_model::{ErrorCode, Json, mask};
 use formwork_forma_model::{Forma, Waiting, wire};
 use serde_json::json;
 
@@ -290,7 +290,7 @@ async fn a_team_reads_only_its_part_of_a_review_and_learns_that_there_is_more() 
         ]
     );
     let refused = reviews.apply(&ann, &id, &RequestOptions::default()).await.unwrap_err();
-    assert_eq!(refused.code, WireCode::Forbidden);
+    assert_eq!(refused.code, ErrorCode::Forbidden);
     let bob = member(&world, "bob", "approver:b*").await;
     let own = reviews.approve(&bob, &id, Some("6432 is fine".to_owned()), None).await.unwrap();
     assert!(own.approvals[0].comment.is_some());

@@ -5,7 +5,7 @@ use crate::world::{Cloud, World, forma};
 use formwork_control::{
     ApplyForma, Migration, PlannedForma, Proposal, RequestOptions, ResourceDrift, RollBack, Submission,
 };
-use formwork_core_model::{ErrorCode, InstanceKey, Json, Mode, NativeId, OperationRecord, WireCode};
+use formwork_core_model::{ErrorCode, InstanceKey, Json, Mode, NativeId, OperationRecord};
 use formwork_planner::PatchMark;
 use formwork_store::backend::{Backend as _, RowPlacement, StoreResult, Tables, Write};
 use formwork_store::{Conversion as _, ListQuery, MemOptions, MemStore, STACK_TYPE};
@@ -62,7 +62,7 @@ async fn a_patch_is_drift_until_the_applied_source_has_it() {
     let world = patched(valued(1, "urgent")).await;
     let origin = drift(&world).await.remove(0).patch.unwrap();
     assert_eq!((&*origin.properties[0], origin.applied.len()), ("value", 1));
-    assert_eq!(world.apply(forma("a", 1)).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(world.apply(forma("a", 1)).await.unwrap_err().code, ErrorCode::Drifted);
 
     world.apply(valued(1, "urgent")).await.unwrap();
     assert!(drift(&world).await.is_empty());
@@ -163,7 +163,7 @@ async fn a_patch_edits_the_element_that_it_names() {
     let elements = live(&world, "a0");
     assert_eq!(elements[0], json!({ "name": "x", "size": 2, "on": true }));
     assert_eq!([&elements[1]["path"], &elements[2]["path"]], ["/a", "/b"]);
-    assert_eq!(world.apply(source).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(world.apply(source).await.unwrap_err().code, ErrorCode::Drifted);
     world.apply(listing(elements)).await.unwrap();
 }
 
@@ -206,7 +206,7 @@ async fn a_manual_change_that_a_patch_keeps_is_not_attributed_to_it() {
     declared["Resources"][0]["Properties"] = json!({ "name": "a0", "uses": "urgent" });
     patch(&world, declared).await;
     assert_eq!(drift(&world).await.remove(0).patch.unwrap().properties.join(","), "uses");
-    assert_eq!(world.apply(forma("a", 1)).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(world.apply(forma("a", 1)).await.unwrap_err().code, ErrorCode::Drifted);
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{CreateFormation, ObservePolicy, PlanFormation, RequestOptions, TemplateInput};
-use formwork_core_model::{DiagnosticCode, Json, NativeId, OnFailure};
+use formwork_core_model::{ErrorCode, Json, NativeId, OnFailure};
 use serde_json::json;
 
 fn secret(value: &Json) -> Json {
@@ -35,7 +35,7 @@ fn live(world: &World) -> Json {
 async fn assert_rejected(world: &World, value: Json, path: &str) {
     let error = world.apply(with_value(value)).await.unwrap_err();
     let [only] = &error.diagnostics[..] else { panic!("one diagnostic: {error:?}") };
-    assert_eq!(only.code, DiagnosticCode::SecretUnavailable);
+    assert_eq!(only.code, ErrorCode::SecretUnavailableDiagnostic);
     assert_eq!(only.message, format!("`a0.{path}` keeps its stored value, but none was found"));
 }
 

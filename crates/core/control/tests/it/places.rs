@@ -4,7 +4,7 @@ use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, ForgetResources, RequestOptions,
 };
-use formwork_core_model::{Json, OperationId, OperationStatus, WireCode};
+use formwork_core_model::{ErrorCode, Json, OperationId, OperationStatus};
 use formwork_plugin::{Operation, PluginError, Scope};
 use formwork_scripted_plugin::How;
 use serde_json::json;
@@ -159,7 +159,7 @@ async fn credentials_that_may_not_ask_for_the_scope_work_until_one_is_recorded()
     let world = World::in_place(forma("a", 0)).await;
     let deny = || {
         let denied =
-            || PluginError::Failed { code: WireCode::Forbidden, message: "denied".into(), meta: Json::Null };
+            || PluginError::Failed { code: ErrorCode::Forbidden, message: "denied".into(), meta: Json::Null };
         world.cloud().on_scope = Some(Box::new(move |_| Err(denied())));
     };
     deny();

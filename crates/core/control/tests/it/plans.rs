@@ -4,7 +4,7 @@ use crate::world::{Cloud, Sealed as _, World, approving, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, PlannedForma, RequestOptions,
 };
-use formwork_core_model::{Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_plugin::{Review, ReviewRequest};
 use serde_json::json;
 
@@ -83,7 +83,7 @@ async fn a_rejected_change_fails_the_whole_plan_before_any_effect() {
     let mut forma = with_value(json!("rejected"));
     forma["Resources"][0]["Properties"]["value"] = json!("fine");
     let error = world.apply(forma).await.unwrap_err();
-    assert_eq!(error.code, WireCode::ValidationFailed);
+    assert_eq!(error.code, ErrorCode::ValidationFailed);
     assert_eq!(error.diagnostics[0].message, "Cannot update `app1`: it would lose data");
     assert!(world.cloud().objects.values().all(|object| object["value"] == "declared"));
 }
@@ -120,7 +120,7 @@ async fn every_setting_counts_as_a_change_and_for_the_hash() {
 
         let approved_another = ApplyForma { options: approving(unchanged.hash), ..world.request(edited) };
         let error = world.control.formae().apply(&world.admin, approved_another).await.unwrap_err();
-        assert_eq!(error.code, WireCode::PlanOutdated);
+        assert_eq!(error.code, ErrorCode::PlanOutdated);
     }
 }
 
@@ -192,7 +192,7 @@ async fn a_forma_in_json_that_declares_something_twice_is_rejected() {
         let again = twice[list][0].clone();
         twice[list].as_array_mut().unwrap().push(again);
         let error = world.apply(twice).await.unwrap_err();
-        assert_eq!(error.code, WireCode::ValidationFailed);
+        assert_eq!(error.code, ErrorCode::ValidationFailed);
         assert!(error.diagnostics[0].message.ends_with("is declared more than once"), "{error:?}");
     }
     assert_eq!(world.cloud().calls, 0);

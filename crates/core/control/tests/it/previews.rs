@@ -3,7 +3,7 @@
 use crate::MINUTE;
 use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{ApplyForma, Decisions, DestroyForma, DestroySelector, PlannedForma, RequestOptions};
-use formwork_core_model::{DiagnosticCode, ErrorCode, Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
 use tokio::time::sleep;
@@ -67,13 +67,13 @@ async fn a_create_of_unknown_outcome_fails_a_preview_until_it_is_decided() {
     for planned in
         [world.previewed(forma("a", 2), &Decisions::new()).await, world.destroy_previewed("a").await]
     {
-        assert_eq!(codes(&planned), [WireCode::OutcomeUnknown.as_str()]);
+        assert_eq!(codes(&planned), [ErrorCode::OutcomeUnknown.as_str()]);
         let message = &planned.refusals[0].message;
         assert!(message.contains("--adopt a1=ID") && message.contains("--discard a1"), "{message}");
     }
     // A plan file gets its decisions when it is applied.
     let (saved, _) = formae.seal_plan(&world.admin, &world.request(forma("a", 2))).await.sealed();
-    assert_eq!((codes(&saved).len(), saved.warnings[0].code), (0, DiagnosticCode::OutcomeUnknown));
+    assert_eq!((codes(&saved).len(), saved.warnings[0].code), (0, ErrorCode::OutcomeUnknownDiagnostic));
 
     let wrong = adopting("nothing");
     let refused = formae.apply(&world.admin, world.deciding(forma("a", 2), &wrong)).await.unwrap_err();

@@ -6,7 +6,7 @@ use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, CreateFormation, ObservePolicy, PlanFormation, PlannedForma,
     Proposal, Refresh, RequestOptions, Submission, TemplateInput, UpdateFormation,
 };
-use formwork_core_model::{Json, Mode, NativeId, OnFailure, OperationErrorCode, Path, WireCode};
+use formwork_core_model::{ErrorCode, Json, Mode, NativeId, OnFailure, OperationErrorCode, Path};
 use formwork_plugin::{Operation, Scope};
 use formwork_scripted_plugin::How;
 use serde_json::json;
@@ -83,12 +83,12 @@ async fn drift_stops_an_apply_only_in_an_object_that_it_reads() {
         let world = applied().await;
         drift(&world, name);
         let refused = run(&world, request(&world, valued("new"), Refresh::Changed)).await.unwrap_err();
-        assert_eq!(refused.code, WireCode::Drifted, "{name}");
+        assert_eq!(refused.code, ErrorCode::Drifted, "{name}");
     }
     let world = applied().await;
     drift(&world, "a3");
     let refused = run(&world, request(&world, forma("a", 3), Refresh::Changed)).await.unwrap_err();
-    assert_eq!(refused.code, WireCode::Drifted);
+    assert_eq!(refused.code, ErrorCode::Drifted);
     run(&world, request(&world, valued("new"), Refresh::Changed)).await.unwrap();
     assert_eq!([live(&world, "a1"), live(&world, "a3")], ["new", "by hand"]);
 }
@@ -135,7 +135,7 @@ async fn a_new_setting_of_an_unread_resource_does_not_accept_its_drift() {
     let mut protected = forma("a", 4);
     protected["Resources"][2]["Protect"] = true.into();
     run(&world, request(&world, protected.clone(), Refresh::Changed)).await.unwrap();
-    assert_eq!(run(&world, world.request(protected)).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(run(&world, world.request(protected)).await.unwrap_err().code, ErrorCode::Drifted);
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,7 +3,7 @@
 use crate::world::{Cloud, World, forma};
 use crate::{DOWN, MINUTE, Paused};
 use formwork_control::{HealthState, PolicyTimers, Principal, RestoreDecision};
-use formwork_core_model::{Json, Timestamp, WireCode};
+use formwork_core_model::{ErrorCode, Json, Timestamp};
 use formwork_store::{DomainTx, MemOptions, MemStore, NewObject, RestoreRecord, RestoreStage, Store};
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -96,13 +96,13 @@ async fn restored_policies_act_only_after_an_admin_has_resumed_them() {
     let confined = Principal { scope: Some(world.project.clone()), ..admin.clone() };
     assert_eq!(
         work.decide(&confined, RestoreDecision::Resume, None).await.unwrap_err().code,
-        WireCode::Forbidden
+        ErrorCode::Forbidden
     );
     let kept = work.paused().await.unwrap().remove(1).id;
     let with_typo = Some(BTreeSet::from([kept.clone(), "typo".to_owned()]));
     assert_eq!(
         work.decide(admin, RestoreDecision::Resume, with_typo).await.unwrap_err().code,
-        WireCode::ResourceNotFound
+        ErrorCode::ResourceNotFound
     );
     work.decide(admin, RestoreDecision::Discard, Some(BTreeSet::from([kept]))).await.unwrap();
     assert_eq!(work.decide(admin, RestoreDecision::Resume, None).await.unwrap().len(), 1);

@@ -6,7 +6,7 @@ use formwork_control::{
     Principal, Proposal, RequestOptions, Requirement, Review, ReviewFilter, ReviewOutcome, ReviewStatus,
     RollBack, Submission, Synchronize, TemplateInput,
 };
-use formwork_core_model::{Json, OnFailure, OperationErrorCode, WireCode};
+use formwork_core_model::{ErrorCode, Json, OnFailure, OperationErrorCode};
 use formwork_plugin::{Operation, Scope};
 use formwork_scripted_plugin::How;
 use futures_util::future::join_all;
@@ -72,7 +72,7 @@ const PENDING: ReviewFilter<'_> =
 /// Asserts that an approved review becomes outdated at its apply, without a change of any object.
 async fn assert_stopped(world: &World, review: &Review) {
     let objects = world.cloud().objects.clone();
-    assert_eq!(apply(world, review).await.unwrap_err().code, WireCode::PlanOutdated);
+    assert_eq!(apply(world, review).await.unwrap_err().code, ErrorCode::PlanOutdated);
     let review = read(world, review).await;
     assert_eq!((review.status, review.operation), (ReviewStatus::Outdated, None));
     assert_eq!(world.cloud().objects, objects);
@@ -136,7 +136,7 @@ async fn a_plan_without_changes_outdates_the_review_that_it_reverts() {
 
     let second = approved(&world, change(&world, "mistake")).await;
     let refused = reviews.submit(&world.admin, reverted(), |_| Json::Null).await.unwrap_err();
-    assert_eq!(refused.code, WireCode::ValidationFailed);
+    assert_eq!(refused.code, ErrorCode::ValidationFailed);
     assert_stopped(&world, &second).await;
 }
 
@@ -150,10 +150,10 @@ async fn absorbed_drift_of_a_guarded_stack_is_recorded_through_a_review() {
     world.cloud().objects.insert("a2".into(), object);
     let recording = || submission(Proposal::Apply(world.request(absorbed.clone())), "");
     let unguarded = reviews.submit(&world.admin, recording(), |_| Json::Null).await.unwrap_err();
-    assert_eq!(unguarded.code, WireCode::ValidationFailed);
+    assert_eq!(unguarded.code, ErrorCode::ValidationFailed);
 
     reviews.require(&world.admin, None, "a", Requirement::default()).await.unwrap();
-    assert_eq!(world.apply(absorbed.clone()).await.unwrap_err().code, WireCode::Forbidden);
+    assert_eq!(world.apply(absorbed.clone()).await.unwrap_err().code, ErrorCode::Forbidden);
     let render = |planned: formwork_control::PlannedForma| {
         planned.warnings.into_iter().map(|warning| warning.message).collect::<Json>()
     };
@@ -290,7 +290,7 @@ async fn a_review_whose_objects_cannot_be_read_stays_approved() {
     let world = world().await;
     let review = approved(&world, change(&world, "new")).await;
     world.cloud().refusal = Some(OperationErrorCode::AccessDenied);
-    assert_eq!(apply(&world, &review).await.unwrap_err().code, WireCode::PluginUnavailable);
+    assert_eq!(apply(&world, &review).await.unwrap_err().code, ErrorCode::PluginUnavailable);
     world.cloud().refusal = None;
     world.succeeds(&apply(&world, &review).await.unwrap().operation.unwrap()).await;
 }
@@ -382,6 +382,6 @@ async fn a_misspelt_project_is_not_taken_for_an_empty_one() {
         control.rules().list(lost, None).await.err(),
     ];
     for error in errors {
-        assert_eq!(error.unwrap().code, WireCode::ResourceNotFound);
+        assert_eq!(error.unwrap().code, ErrorCode::ResourceNotFound);
     }
 }

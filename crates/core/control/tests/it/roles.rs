@@ -6,7 +6,7 @@ use formwork_control::{
     ClientReport, ControlError, DestroyForma, DestroySelector, ForgetResources, HostAccess, MoveResource,
     Principal, Proposal, PullRequest, RequestOptions, Requirement, Review, ReviewStatus, Role, Submission,
 };
-use formwork_core_model::{Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_iam::{Layer, Policy, Subject};
 use formwork_plugin::{PluginError, Scope};
 use formwork_store::{MemOptions, MemStore};
@@ -96,7 +96,7 @@ async fn whoever_may_apply_a_review_may_cancel_its_operation() {
     for role in ["developer", "ci-plan"] {
         let other = member(&world, role, role).await;
         let refused = operations.cancel(&other, &operation, false).await;
-        assert_eq!(refused.unwrap_err().code, WireCode::Forbidden);
+        assert_eq!(refused.unwrap_err().code, ErrorCode::Forbidden);
     }
     for caller in [&ada, &bob] {
         operations.cancel(caller, &operation, false).await.unwrap();
@@ -158,7 +158,7 @@ async fn a_name_that_a_policy_shares_with_a_role_is_refused() {
         world.control.users().attach_policies(&world.admin, "bob", vec![name.to_owned()]).await
     };
     assert!(attach("developer").await.unwrap_err().message.contains("role:developer, pol_"));
-    assert_eq!(attach("developper").await.unwrap_err().code, WireCode::PolicyNotFound);
+    assert_eq!(attach("developper").await.unwrap_err().code, ErrorCode::PolicyNotFound);
     attach("role:developer").await.unwrap();
 }
 
@@ -182,7 +182,7 @@ async fn the_merge_job_withdraws_only_the_review_of_a_pull_request() {
     let merge = member(&world, "merge", "ci").await;
     let bob = member(&world, "bob", "developer").await;
     let by_hand = approved(&world, &bob, &ada, changed("prod")).await;
-    assert_eq!(reviews.reject(&merge, &by_hand, None).await.unwrap_err().code, WireCode::Forbidden);
+    assert_eq!(reviews.reject(&merge, &by_hand, None).await.unwrap_err().code, ErrorCode::Forbidden);
 
     let mut job = member(&world, "job", "ci-plan").await;
     let pull_request = Some(Box::new(PullRequest {
@@ -192,7 +192,7 @@ async fn the_merge_job_withdraws_only_the_review_of_a_pull_request() {
     }));
     job.via.report = Some(Arc::new(ClientReport { pull_request, ..ClientReport::default() }));
     let id = approved(&world, &job, &ada, changed("prod")).await;
-    assert_eq!(reviews.reject(&bob, &id, None).await.unwrap_err().code, WireCode::Forbidden);
+    assert_eq!(reviews.reject(&bob, &id, None).await.unwrap_err().code, ErrorCode::Forbidden);
     assert_eq!(reviews.reject(&merge, &id, None).await.unwrap().status, ReviewStatus::Outdated);
     assert!(apply(&world, &ada, &id).await.unwrap_err().message.contains("withdrawn"));
 }
@@ -261,7 +261,7 @@ async fn a_developer_destroys_and_edits_the_state_through_a_review() {
     {
         let world = guarded_prod().await;
         let viewer = member(&world, "vic", "viewer").await;
-        assert_eq!(submit(&world, &viewer, proposal.clone()).await.unwrap_err().code, WireCode::Forbidden);
+        assert_eq!(submit(&world, &viewer, proposal.clone()).await.unwrap_err().code, ErrorCode::Forbidden);
         let bob = member(&world, "bob", "developer").await;
         let id = submit(&world, &bob, proposal).await.unwrap().id;
         apply(&world, &bob, &id).await.unwrap_err();

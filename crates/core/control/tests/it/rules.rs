@@ -7,7 +7,7 @@ use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, Principal, Proposal,
     RequestOptions, RuleChecks, Submission,
 };
-use formwork_core_model::{ErrorCode, Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_store::{MemOptions, MemStore, Store as _};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -134,8 +134,8 @@ async fn a_rule_that_no_longer_loads_stops_plans_until_an_admin_removes_it() {
     let rules = world.control.rules();
     let user = world.developer(&[allow("rules:*", "rule:*")]);
     assert_eq!(rules.list(&user, None).await.unwrap().len(), 1);
-    assert_eq!(rules.remove(&user, None, "old").await.unwrap_err().code, WireCode::Forbidden);
-    assert_eq!(rules.store(&user, None, "old", "x".to_owned()).await.unwrap_err().code, WireCode::Forbidden);
+    assert_eq!(rules.remove(&user, None, "old").await.unwrap_err().code, ErrorCode::Forbidden);
+    assert_eq!(rules.store(&user, None, "old", "x".to_owned()).await.unwrap_err().code, ErrorCode::Forbidden);
     rules.remove(&world.admin, None, "old").await.unwrap();
     world.apply(valued("a", "new")).await.unwrap();
 }
@@ -155,7 +155,7 @@ async fn a_replay_counts_only_the_operations_whose_plans_the_caller_may_see() {
     assert_eq!(replay(&world.admin, 2).await.unwrap(), (1, 2, true, "prod".to_owned()));
     let user = world.developer(&[allow("rules:TestRule", "rule:*"), allow("stacks:ListStacks", "stack:*")]);
     assert_eq!(replay(&user, 2).await.unwrap(), (1, 2, false, "a-dev".to_owned()));
-    assert_eq!(replay(&world.developer(&[]), 9).await.unwrap_err().code, WireCode::Forbidden);
+    assert_eq!(replay(&world.developer(&[]), 9).await.unwrap_err().code, ErrorCode::Forbidden);
 }
 
 #[tokio::test(start_paused = true)]
@@ -167,13 +167,13 @@ async fn rules_belong_to_their_project_and_are_deleted_with_it() {
     let admin = &world.admin;
     let other = world.control.projects().create(admin, "other").await.unwrap().id;
     let store = async |name| rules.store(admin, Some(&other), name, "public".to_owned()).await;
-    assert_eq!(store("a b").await.unwrap_err().code, WireCode::ValidationFailed);
+    assert_eq!(store("a b").await.unwrap_err().code, ErrorCode::ValidationFailed);
     store("private").await.unwrap();
     world.apply(valued("a", "public")).await.unwrap();
     let id = format!("rules_{other}");
     assert!(records.reader().object(&id).await.unwrap().is_some());
     world.control.projects().delete(admin, &other).await.unwrap();
     assert!(records.reader().object(&id).await.unwrap().is_none());
-    assert_eq!(rules.list(admin, Some(&other)).await.unwrap_err().code, WireCode::ResourceNotFound);
-    assert_eq!(store("private").await.unwrap_err().code, WireCode::ResourceNotFound);
+    assert_eq!(rules.list(admin, Some(&other)).await.unwrap_err().code, ErrorCode::ResourceNotFound);
+    assert_eq!(store("private").await.unwrap_err().code, ErrorCode::ResourceNotFound);
 }

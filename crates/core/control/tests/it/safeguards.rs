@@ -8,9 +8,9 @@ use formwork_control::{
     PluginTypes, RequestOptions, RollBack, TemplateInput, UpdateFormation,
 };
 use formwork_core_model::{
-    Catalog, DiagnosticCode, ErrorCode, ImmutableRule, Json, Kind, LookupRule, Mode, OnFailure,
-    OperationErrorCode, OperationId, OperationStatus, Path, PluginHints, PropertySchema, Replacement, Schema,
-    StackId, TypeCapabilities, TypeName, TypeRules, WireCode,
+    Catalog, ErrorCode, ImmutableRule, Json, Kind, LookupRule, Mode, OnFailure, OperationErrorCode,
+    OperationId, OperationStatus, Path, PluginHints, PropertySchema, Replacement, Schema, StackId,
+    TypeCapabilities, TypeName, TypeRules,
 };
 use formwork_plugin::{Operation, Review, ReviewRequest};
 use formwork_scripted_plugin::{How, ScriptedPlugin};
@@ -132,7 +132,7 @@ pub(crate) fn table(properties: Json) -> Json {
 }
 
 fn assert_protected(error: &ControlError) {
-    assert_eq!(error.diagnostics[0].code, DiagnosticCode::ProtectedResource, "{error:?}");
+    assert_eq!(error.diagnostics[0].code, ErrorCode::ProtectedResource, "{error:?}");
 }
 
 impl World {
@@ -258,7 +258,7 @@ async fn an_excluded_resource_gains_the_protection_of_its_stack_and_keeps_its_dr
     let protected = flagged(shop("a=a b=b"), "Protect");
     world.applied(with(protected.clone(), "/Selection", json!({ "Exclude": ["b"] }))).await;
     assert_protected(&world.destroyed(DestroySelector::Found("label:b".to_owned())).await.unwrap_err());
-    assert_eq!(world.apply(protected).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(world.apply(protected).await.unwrap_err().code, ErrorCode::Drifted);
 }
 
 #[tokio::test(start_paused = true)]
@@ -337,7 +337,7 @@ async fn a_rollback_excludes_or_forces_single_resources_whether_or_not_they_have
     world.alter("b", "comment", "kept".into());
     world.alter("c", "comment", "lost".into());
     let excluding = RollBack { exclude: vec!["b".to_owned()], ..back_to(&second) };
-    assert_eq!(world.rolled_back(excluding.clone()).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(world.rolled_back(excluding.clone()).await.unwrap_err().code, ErrorCode::Drifted);
     world.rolled_back(RollBack { force: vec!["c".to_owned()], ..excluding }).await.unwrap();
     assert_eq!(world.tables("name"), json!(["a", "b", "c"]));
     assert_eq!(world.tables("comment"), json!(["declared", "kept", "declared"]));

@@ -5,7 +5,7 @@ use formwork_control::{
     ApplyForma, ControlError, EnvironmentName, ObservePolicy, PlanFormation, Proposal, RequestOptions,
     Review, ReviewStatus, Submission, TemplateInput,
 };
-use formwork_core_model::{Json, OnFailure, WireCode};
+use formwork_core_model::{ErrorCode, Json, OnFailure};
 use serde_json::json;
 
 fn secret(value: &str) -> Json {
@@ -27,7 +27,7 @@ async fn apply(world: &World, id: &str, source: Proposal) -> Result<Review, Cont
 #[track_caller]
 fn assert_differs(result: Result<Review, ControlError>, difference: &str) {
     let error = result.unwrap_err();
-    assert!(error.code == WireCode::PlanOutdated && error.message.contains(difference), "{}", error.message);
+    assert!(error.code == ErrorCode::PlanOutdated && error.message.contains(difference), "{}", error.message);
     assert!(!error.message.contains("hush"), "{}", error.message);
 }
 
@@ -107,7 +107,7 @@ async fn a_template_is_compared_with_its_name_and_outputs() {
     assert_differs(apply(&world, &id, deploy("bot", "other", "one")).await, "changes `Notes`");
     assert_differs(apply(&world, &id, deploy("bot", "notes", "two")).await, "other outputs");
     let of_forma = apply(&world, &id, Proposal::Apply(world.request(forma("a", 1)))).await;
-    assert_eq!(of_forma.unwrap_err().code, WireCode::ValidationFailed);
+    assert_eq!(of_forma.unwrap_err().code, ErrorCode::ValidationFailed);
     world
         .succeeds(&apply(&world, &id, deploy("bot", "notes", "one")).await.unwrap().operation.unwrap())
         .await;

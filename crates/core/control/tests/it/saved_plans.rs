@@ -6,7 +6,7 @@ use formwork_control::{
     LookUp, ObservePolicy, PlanFormation, Proposal, RequestOptions, ReviewStatus, Submission, TemplateInput,
     UpdateFormation,
 };
-use formwork_core_model::{ErrorCode, Json, Mode, OnFailure, OperationErrorCode, Secret, WireCode};
+use formwork_core_model::{ErrorCode, Json, Mode, OnFailure, OperationErrorCode, Secret};
 use formwork_forma_model::{Lookup, LookupKind};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
@@ -48,7 +48,7 @@ async fn apply_saved(world: &World, text: &str, simulate: bool) -> Result<Applie
 
 async fn assert_outdated(world: &World, text: &str) {
     for simulate in [true, false] {
-        assert_eq!(apply_saved(world, text, simulate).await.unwrap_err().code, WireCode::PlanOutdated);
+        assert_eq!(apply_saved(world, text, simulate).await.unwrap_err().code, ErrorCode::PlanOutdated);
     }
 }
 
@@ -211,10 +211,10 @@ async fn a_saved_template_is_outdated_by_a_deploy_of_the_old_one() {
     let again =
         formations.update(&world.admin, &created.formation, UpdateFormation::default()).await.unwrap();
     world.succeeds(&again.operation).await;
-    assert_eq!(refusals().await[0].code, WireCode::PlanOutdated.as_str());
+    assert_eq!(refusals().await[0].code, ErrorCode::PlanOutdated.as_str());
     let refused =
         formations.apply_plan(&world.admin, hash, None, &RequestOptions::default()).await.unwrap_err();
-    assert_eq!(refused.code, WireCode::PlanOutdated);
+    assert_eq!(refused.code, ErrorCode::PlanOutdated);
 }
 
 #[tokio::test(start_paused = true)]
@@ -225,7 +225,7 @@ async fn the_dry_run_of_a_plan_file_finds_what_was_changed_since() {
     assert!(apply_saved(&world, &update, true).await.unwrap().planned.refusals.is_empty());
     world.put("a1", "by hand");
     let refusals = apply_saved(&world, &update, true).await.unwrap().planned.refusals;
-    assert_eq!(refusals[0].code, WireCode::Drifted.as_str());
+    assert_eq!(refusals[0].code, ErrorCode::Drifted.as_str());
     assert!(refusals[0].message.contains("`a1`") && refusals[0].message.contains("`value`"), "{refusals:?}");
 }
 
@@ -248,9 +248,12 @@ async fn the_dry_run_of_a_review_fails_as_its_run_would_and_changes_nothing() {
         project_rules: std::sync::Arc::new([("rule".to_owned(), NEW.to_owned())].into()),
         ..dry.clone()
     };
-    assert_eq!(reviews.apply(&approver, &id, &with_rule).await.unwrap_err().code, WireCode::ValidationFailed);
+    assert_eq!(
+        reviews.apply(&approver, &id, &with_rule).await.unwrap_err().code,
+        ErrorCode::ValidationFailed
+    );
     world.put("a1", "by hand");
-    assert_eq!(reviews.apply(&approver, &id, &dry).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(reviews.apply(&approver, &id, &dry).await.unwrap_err().code, ErrorCode::Drifted);
     assert_eq!(reviews.get(&approver, &id).await.unwrap().status, ReviewStatus::Approved);
 }
 

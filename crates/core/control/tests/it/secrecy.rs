@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{DestroySelector, ForgetResources, PlannedForma, RequestOptions, RollBack};
-use formwork_core_model::{DiagnosticCode, Json, NativeId, OperationId, WireCode, mask};
+use formwork_core_model::{ErrorCode, Json, NativeId, OperationId, mask};
 use serde_json::json;
 
 pub(crate) const TOKEN: &str = "live-token-4711";
@@ -49,7 +49,7 @@ async fn a_secret_that_was_removed_by_hand_is_drift() {
     let world = World::with(Cloud::default(), declared.clone()).await;
     world.cloud().objects.get_mut(&NativeId::from("a0")).unwrap()["value"] = json!({ "user": "ada" });
     assert_eq!(world.sync().await.changed, 1);
-    assert_eq!(world.apply(declared).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(world.apply(declared).await.unwrap_err().code, ErrorCode::Drifted);
 }
 
 #[tokio::test(start_paused = true)]
@@ -157,5 +157,8 @@ async fn a_rotated_secret_keeps_its_value_while_the_rest_is_rolling_back() {
     world.applying(declared(TOKEN, "bob")).await;
     let warnings = world.rolling_back(first).await.warnings;
     assert_eq!(world.live("a0")["value"], json!({ "user": "ada", "token": TOKEN }));
-    assert!(warnings.iter().any(|warning| warning.code == DiagnosticCode::SecretUnavailable), "{warnings:?}");
+    assert!(
+        warnings.iter().any(|warning| warning.code == ErrorCode::SecretUnavailableDiagnostic),
+        "{warnings:?}"
+    );
 }

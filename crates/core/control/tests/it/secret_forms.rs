@@ -1,7 +1,7 @@
 //! A secret stays secret, and causes no drift, when a back end quotes a part of it, respells it or has it elsewhere (INV-39).
 
 use crate::world::{Cloud, World, forma};
-use formwork_core_model::{Json, NativeId, OperationErrorCode, WireCode, mask};
+use formwork_core_model::{ErrorCode, Json, NativeId, OperationErrorCode, mask};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
 use serde_json::json;
@@ -68,7 +68,7 @@ async fn a_secret_that_reads_return_in_a_normal_form_is_no_drift_until_it_is_cha
     world.apply(declared.clone()).await.unwrap();
 
     set_value(&world, &json!("'by hand'::text"));
-    assert_eq!(world.apply(declared).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(world.apply(declared).await.unwrap_err().code, ErrorCode::Drifted);
 }
 
 #[tokio::test(start_paused = true)]
@@ -77,7 +77,7 @@ async fn a_secret_that_has_moved_in_its_list_stays_concealed_and_can_be_restored
     let world = World::with(Cloud::default(), declared.clone()).await;
     set_value(&world, &json!([{ "note": TOKEN }]));
     let error = world.apply(declared.clone()).await.unwrap_err();
-    assert_eq!(error.code, WireCode::Drifted);
+    assert_eq!(error.code, ErrorCode::Drifted);
     assert!(!format!("{error:?}").contains(TOKEN), "{error:?}");
 
     let mut request = world.request(declared);

@@ -6,7 +6,7 @@ use formwork_control::{
     AppliedForma, ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, LookUp, Principal,
     RequestOptions,
 };
-use formwork_core_model::{Json, OperationErrorCode, OperationStatus, Secret, WireCode};
+use formwork_core_model::{ErrorCode, Json, OperationErrorCode, OperationStatus, Secret};
 use formwork_forma_model::{Forma, Lookup, LookupKind, wire};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
@@ -158,7 +158,7 @@ async fn an_unchanged_stack_outdates_a_saved_plan_only_by_the_output_that_it_use
     let files = vec![(database("larger", "1"), &[][..]), (application("new", "v1", "1"), &[][..])];
     let text = saved(&world, &merged(&world, files)).await;
     world.apply(database("larger", "2")).await.unwrap();
-    assert_eq!(apply_file(&world, &world.admin, text).await.unwrap_err().code, WireCode::PlanOutdated);
+    assert_eq!(apply_file(&world, &world.admin, text).await.unwrap_err().code, ErrorCode::PlanOutdated);
 }
 
 #[tokio::test(start_paused = true)]
@@ -171,7 +171,7 @@ async fn an_output_that_cannot_be_looked_up_does_not_hide_the_change_of_another(
     consumer["Lookups"][0]["Values"]["large"] = json!({ "$unknown": 0 });
     let text = saved(&world, &merged(&world, vec![(large("1"), &[][..]), (consumer, &[][..])])).await;
     world.apply(large("2")).await.unwrap();
-    assert_eq!(apply_file(&world, &world.admin, text).await.unwrap_err().code, WireCode::PlanOutdated);
+    assert_eq!(apply_file(&world, &world.admin, text).await.unwrap_err().code, ErrorCode::PlanOutdated);
 }
 
 #[tokio::test(start_paused = true)]
@@ -187,7 +187,7 @@ async fn an_apply_without_any_change_outdates_an_older_saved_plan() {
     let world = applied_estate().await;
     let text = saved(&world, &estate(&world, "1", "v2")).await;
     world.control.formae().apply(&world.admin, estate(&world, "1", "v1")).await.unwrap();
-    assert_eq!(apply_file(&world, &world.admin, text).await.unwrap_err().code, WireCode::PlanOutdated);
+    assert_eq!(apply_file(&world, &world.admin, text).await.unwrap_err().code, ErrorCode::PlanOutdated);
 }
 
 #[tokio::test(start_paused = true)]

@@ -5,7 +5,7 @@ use formwork_control::{
     AppliedForma, ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, ForgetResources,
     MoveResource, RequestOptions, RequestSource,
 };
-use formwork_core_model::{Json, Mode, WireCode};
+use formwork_core_model::{ErrorCode, Json, Mode};
 use serde_json::json;
 
 type Outcome = Result<AppliedForma, ControlError>;
@@ -111,13 +111,13 @@ async fn a_move_needs_a_source_a_free_destination_and_the_approved_plan() {
     let other = MoveResource { simulate: true, ..moving("a0", "other") };
     let other = world.control.state().move_resource(&world.admin, &other).await.unwrap().planned.hash;
     for (request, code, text) in [
-        (moving("a9", "new"), WireCode::ValidationFailed, "There is no resource `a9`"),
-        (moving("a0", "a1"), WireCode::NameConflict, "`a/MEM::Test::Thing/a1` is already in the state"),
-        (moving("a0", "a/"), WireCode::ValidationFailed, "to itself"),
-        (moving("a0", "a/MEM::Test::Other/x"), WireCode::ValidationFailed, "cannot change the type"),
+        (moving("a9", "new"), ErrorCode::ValidationFailed, "There is no resource `a9`"),
+        (moving("a0", "a1"), ErrorCode::NameConflict, "`a/MEM::Test::Thing/a1` is already in the state"),
+        (moving("a0", "a/"), ErrorCode::ValidationFailed, "to itself"),
+        (moving("a0", "a/MEM::Test::Other/x"), ErrorCode::ValidationFailed, "cannot change the type"),
         (
             MoveResource { options: approving(other), ..moving("a0", "new") },
-            WireCode::PlanOutdated,
+            ErrorCode::PlanOutdated,
             "approved",
         ),
     ] {
@@ -133,7 +133,7 @@ async fn nothing_moves_into_or_out_of_a_stack_while_an_operation_runs_on_it() {
     world.apply(forma("b", 1)).await.unwrap();
     let running = world.control.formae().apply(&world.admin, world.request(forma("b", 20))).await;
     for request in [moving("a0", "b/"), moving("b0", "a/")] {
-        assert_eq!(world.moved(request).await.unwrap_err().code, WireCode::OperationInProgress);
+        assert_eq!(world.moved(request).await.unwrap_err().code, ErrorCode::OperationInProgress);
     }
     world.finished(running).await.unwrap();
     world.moved(moving("a0", "b/")).await.unwrap();
@@ -146,7 +146,7 @@ async fn a_resource_whose_create_has_an_unknown_outcome_does_not_move() {
     world.provider.next(formwork_plugin::Operation::Create, "a1", formwork_scripted_plugin::How::Hang);
     let applied = world.control.formae().apply(&world.admin, world.request(declared)).await.unwrap();
     world.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
-    assert_eq!(world.moved(moving("a1", "new")).await.unwrap_err().code, WireCode::OutcomeUnknown);
+    assert_eq!(world.moved(moving("a1", "new")).await.unwrap_err().code, ErrorCode::OutcomeUnknown);
     world.moved(moving("a0", "new")).await.unwrap();
 }
 
@@ -223,6 +223,6 @@ async fn a_plan_file_is_outdated_once_another_project_has_taken_its_stack_over()
     let without_id = file(RequestOptions::default()).await;
     world.applied_from(from("two", true), Mode::Reconcile, forma("a", 2)).await.unwrap();
     let error = world.control.formae().apply_plan_file(&world.admin, of_one).await.unwrap_err();
-    assert!(error.code == WireCode::PlanOutdated && error.message.contains("taken over"), "{error:?}");
+    assert!(error.code == ErrorCode::PlanOutdated && error.message.contains("taken over"), "{error:?}");
     world.finished(world.control.formae().apply_plan_file(&world.admin, without_id).await).await.unwrap();
 }

@@ -3,7 +3,7 @@
 use crate::DOWN;
 use crate::world::{Cloud, World, forma};
 use formwork_control::{DestroySelector, DriftFound};
-use formwork_core_model::{DiagnosticCode, Json, OperationErrorCode, OperationStatus};
+use formwork_core_model::{ErrorCode, Json, OperationErrorCode, OperationStatus};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
 use serde_json::json;
@@ -47,7 +47,7 @@ async fn one_unread_object_stops_a_plan_but_not_a_destroy() {
     let found: Vec<_> =
         refused.diagnostics.iter().map(|diagnostic| (diagnostic.code, diagnostic.message.as_str())).collect();
     let message = "`a1` on the target `here` could not be read: not yours";
-    assert_eq!(found, [(DiagnosticCode::UnreadableResource, message)]);
+    assert_eq!(found, [(ErrorCode::UnreadableResource, message)]);
     assert_eq!(world.provider.names(), ["a0", "a1"]);
 
     world.cloud().refusal = Some(OperationErrorCode::AccessDenied);
@@ -62,7 +62,7 @@ async fn auto_reconcile_restores_the_readable_objects_and_never_calls_the_others
     let world = World::with(Cloud::default(), declared).await;
     let reconcile = || world.control.stack_policies().reconcile(&world.admin, None, "a");
     world.deny_next_read("a1");
-    assert_eq!(reconcile().await.unwrap_err().diagnostics[0].code, DiagnosticCode::UnreadableResource);
+    assert_eq!(reconcile().await.unwrap_err().diagnostics[0].code, ErrorCode::UnreadableResource);
 
     world.put("a0", "by hand");
     world.deny_next_read("a1");
@@ -127,7 +127,7 @@ async fn a_fix_by_hand_after_a_failed_rollout_is_drift_and_the_rollout_is_not() 
     }
     world.cloud().objects.values_mut().for_each(|object| object["value"] = json!("by hand"));
     let refused = world.apply(valued("four")).await.unwrap_err();
-    assert_eq!(refused.code, formwork_core_model::WireCode::Drifted);
+    assert_eq!(refused.code, formwork_core_model::ErrorCode::Drifted);
     world.apply(valued("by hand")).await.unwrap();
 }
 
@@ -146,7 +146,7 @@ async fn a_zero_of_a_failed_rollout_that_the_read_omits_is_no_drift() {
     for by_hand in [json!({ "image": "two", "wait": 7 }), json!({ "wait": 0 })] {
         set(by_hand);
         let refused = world.apply(rollout("one", 4)).await.unwrap_err();
-        assert_eq!(refused.code, formwork_core_model::WireCode::Drifted);
+        assert_eq!(refused.code, formwork_core_model::ErrorCode::Drifted);
     }
     set(json!({ "image": "two" }));
     world.apply(rollout("one", 4)).await.unwrap();

@@ -1,7 +1,7 @@
 //! A plan that creates the first resources at a target warns if that cannot be reached.
 
 use crate::world::{Cloud, World, forma};
-use formwork_core_model::{ErrorCode, Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_plugin::PluginError;
 use serde_json::json;
 
@@ -12,7 +12,7 @@ async fn world() -> World {
             return Ok(formwork_plugin::Scope::default());
         }
         let message = "connection refused".to_owned();
-        Err(PluginError::Failed { code: WireCode::PluginUnavailable, message, meta: Json::Null })
+        Err(PluginError::Failed { code: ErrorCode::PluginUnavailable, message, meta: Json::Null })
     };
     World::with(Cloud { on_scope: Some(Box::new(scope)), ..Cloud::default() }, forma("a", 0)).await
 }

@@ -1,7 +1,7 @@
 //! The stored form of a diagnostic.
 
 use crate::released::round_trip;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, SourceRange, read_stored};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, SourceRange, read_stored};
 use serde_json::json;
 
 fn place() -> SourceRange {
@@ -9,7 +9,7 @@ fn place() -> SourceRange {
 }
 
 fn plain() -> Diagnostic {
-    Diagnostic::warning(DiagnosticCode::AmbiguousName, Path::of(["a"]), "elsewhere")
+    Diagnostic::warning(ErrorCode::AmbiguousName, Path::of(["a"]), "elsewhere")
         .at(Some(place()))
         .hint("a hint")
         .note("a fact")
@@ -41,7 +41,7 @@ fn a_precise_code_is_stored_as_the_last_note() {
 #[test]
 fn empty_members_are_not_stored() {
     let stored = json!({ "severity": "error", "code": "drifted", "message": "m", "path": Path::root() });
-    let expected = Diagnostic::error(DiagnosticCode::Drifted, Path::root(), "m");
+    let expected = Diagnostic::error(ErrorCode::DriftedDiagnostic, Path::root(), "m");
     assert_eq!(round_trip::<Diagnostic>(&stored.to_string()), expected);
 }
 

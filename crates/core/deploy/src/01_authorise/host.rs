@@ -11,8 +11,8 @@ use crate::shared::targets::is_target_named;
 use async_trait::async_trait;
 use formwork_core_model::target_config::Config;
 use formwork_core_model::{
-    Desired, InstanceKey, Json, OperationId, Plan, PluginHints, ProjectId, ResourceDesired, Row, RowRef,
-    StackDesired, StackId, Step, Stored, TargetName, TypeName, WireCode, is_target_stack,
+    Desired, ErrorCode, InstanceKey, Json, OperationId, Plan, PluginHints, ProjectId, ResourceDesired, Row,
+    RowRef, StackDesired, StackId, Step, Stored, TargetName, TypeName, is_target_stack,
 };
 use formwork_engine::{Clock, Ending};
 use formwork_identity::Principal;
@@ -283,7 +283,7 @@ impl HostChecker {
             detail: serde_json::json!({ "by": refusal.setting.unwrap_or("the server's own files") }),
         };
         self.store.audit(record).await?;
-        Err(ControlError::new(WireCode::Forbidden, message(label, &refusal)).with_meta(meta))
+        Err(ControlError::new(ErrorCode::Forbidden, message(label, &refusal)).with_meta(meta))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The error for targets that lead to another place than the one that has their resources.
 
 use super::places::{PlaceFinding, Places};
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path};
+use formwork_core_model::{Diagnostic, ErrorCode, Path};
 use formwork_engine::Misplaced;
 use formwork_services::error::ControlError;
 
@@ -36,7 +36,7 @@ pub(crate) fn check_none_redirected(places: &Places) -> Result<(), ControlError>
                 .to_owned()
         };
         let message = format!("The target `{name}` {}", Misplaced::words(now));
-        let mut error = Diagnostic::error(DiagnosticCode::AmbiguousName, Path::root(), message).hint(hint);
+        let mut error = Diagnostic::error(ErrorCode::AmbiguousName, Path::root(), message).hint(hint);
         if recorded.is_empty() {
             error.notes.push(ADDRESS_NOTE.to_owned());
         } else {

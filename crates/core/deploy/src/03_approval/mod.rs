@@ -183,7 +183,7 @@ pub(crate) fn approval_required<'a>(
         "Approval is required to change {}. Nothing was changed. {advice}",
         stacks_in_words(principal, project, names)
     );
-    ControlError::of(ErrorCode::ApprovalRequired, message)
+    ControlError::new(ErrorCode::ApprovalRequired, message)
 }
 
 /// Whether a principal may learn that a stack exists.

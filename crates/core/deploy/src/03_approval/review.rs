@@ -5,7 +5,7 @@
 use super::Triggerer;
 use crate::shared::history::confirmations::{LatestConfirmations, PartsByStack};
 use formwork_core_model::{
-    ActorId, Digest, OperationId, PlanHash, ProjectId, RowId, StackId, Timestamp, WireCode,
+    ActorId, Digest, ErrorCode, OperationId, PlanHash, ProjectId, RowId, StackId, Timestamp,
 };
 use formwork_identity::ClientReport;
 use formwork_services::error::ControlError;
@@ -223,7 +223,7 @@ impl ReviewRecord {
             _ => String::new(),
         };
         match doc.status {
-            ReviewStatus::Pending => ControlError::of(
+            ReviewStatus::Pending => ControlError::new(
                 formwork_core_model::ErrorCode::ApprovalRequired,
                 format!(
                     "The review is not approved yet{count}. An approver can run `formwork review approve {id}`."
@@ -255,6 +255,6 @@ impl ReviewRecord {
         if let Some(operation) = &self.doc.operation {
             meta["operation_id"] = serde_json::json!(operation);
         }
-        ControlError::new(WireCode::PlanOutdated, message).with_meta(meta)
+        ControlError::new(ErrorCode::PlanOutdated, message).with_meta(meta)
     }
 }

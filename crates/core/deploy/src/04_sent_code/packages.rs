@@ -147,7 +147,7 @@ impl SentCode {
                 let message = format!(
                     "The stored module {checksum} is damaged. Run `formwork module install` on the server."
                 );
-                ControlError::new(formwork_core_model::WireCode::SecretNotDecryptable, message)
+                ControlError::new(formwork_core_model::ErrorCode::SecretNotDecryptable, message)
             })
         })
     }

@@ -12,7 +12,7 @@ use crate::sent_code::SentCode;
 use crate::shared::targets::is_target_named;
 use formwork_access::authorise::{AccessRequest, Permit, audit_record, forbidden_all};
 use formwork_access::stacks::TARGET_SRN_TYPE;
-use formwork_core_model::{Expr, Place, ProjectId, Row, WireCode};
+use formwork_core_model::{ErrorCode, Expr, Place, ProjectId, Row};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -143,7 +143,7 @@ impl SentCode {
             if !at_target.filter_map(root_checksum).any(|stored| stored == checksum) {
                 let message = "This version of the root module is installed on the server, and would run with the server's \
                                credentials. Have an admin apply it to this stack first.";
-                return Err(ControlError::new(WireCode::Forbidden, message));
+                return Err(ControlError::new(ErrorCode::Forbidden, message));
             }
         }
         Ok(())
@@ -159,7 +159,7 @@ impl SentCode {
                     "The server has not installed the module with the checksum {checksum:.64}. Ask its operator to run \
                      `formwork module install` there, in a checkout that has this version."
                 );
-                return Err(ControlError::new(WireCode::Forbidden, message));
+                return Err(ControlError::new(ErrorCode::Forbidden, message));
             }
         }
         Ok(())
@@ -199,7 +199,7 @@ impl SentCode {
             "The server refuses code that is sent, because {reason}. Otherwise its operator must run `formwork module \
              install` there."
         );
-        Err(ControlError::new(WireCode::Forbidden, message))
+        Err(ControlError::new(ErrorCode::Forbidden, message))
     }
 
     /// Whether a call is in a stack that requires approval, or at a place of one. A target that such a stack shares with

@@ -10,9 +10,9 @@ use crate::locate::scopes::{ACTOR, recorded};
 use crate::observe::Observer;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
 use formwork_core_model::{
-    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Evidence, Json, Observation,
-    OperationKind, Place, ProjectId, ResourceDesired, Row, RowId, Sameness, StackId, TargetAddress,
-    TargetName, is_target_stack, same,
+    Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, Evidence, Json, Observation, OperationKind,
+    Place, ProjectId, ResourceDesired, Row, RowId, Sameness, StackId, TargetAddress, TargetName,
+    is_target_stack, same,
 };
 use formwork_engine::progress::{self, Phase};
 use formwork_engine::{Endpoint, FreshPrivate, ScopeRecord, Share, Standing};
@@ -485,8 +485,7 @@ impl RelocationCheck<'_> {
     ) -> ControlError {
         let path = target.map(|target| target.path.clone()).unwrap_or_default();
         let place = self.endpoints.desired.source_map.place(&path);
-        let mut error =
-            Diagnostic::error(DiagnosticCode::UnreadableResource, path, message).at(place).hint(hint);
+        let mut error = Diagnostic::error(ErrorCode::UnreadableResource, path, message).at(place).hint(hint);
         error.notes = notes;
         let mut found = Diagnostics::default();
         found.push(error.refined(ErrorCode::MoveNotVerified));

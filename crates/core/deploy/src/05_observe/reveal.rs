@@ -4,7 +4,7 @@
 
 use crate::authorise::Clearance;
 use crate::observe::Observer;
-use formwork_core_model::{Json, ProjectId, Ref, Row, Secret, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId, Ref, Row, Secret};
 use formwork_engine::OpenedRow;
 use formwork_services::error::ControlError;
 
@@ -21,7 +21,7 @@ impl Observer {
         reference: &Ref,
     ) -> Result<Secret<Json>, ControlError> {
         let found = self.engine.secret(project, &clearance.actor, &row.id, reference).await;
-        found.map_err(|failure| ControlError::new(WireCode::SecretUnavailable, failure.message))
+        found.map_err(|failure| ControlError::new(ErrorCode::SecretUnavailable, failure.message))
     }
 
     /// All secrets and private bytes of `row`. The clearance must cover them, and have been audited.
@@ -31,7 +31,7 @@ impl Observer {
     pub async fn open_row(&self, _: &Clearance, row: &Row) -> Result<OpenedRow, ControlError> {
         self.engine.open_row(row).await.map_err(|failure| {
             let message = format!("Cannot read `{}`: {}.", row.label, failure.message);
-            ControlError::new(WireCode::SecretUnavailable, message)
+            ControlError::new(ErrorCode::SecretUnavailable, message)
         })
     }
 }

@@ -6,8 +6,8 @@ use crate::import::Importer;
 use crate::shared::stand_ins::stand_in;
 use formwork_core_model::group::module_call_type;
 use formwork_core_model::{
-    Failure, Json, Observation, ProjectId, Row, Secret, SecretSlots, SlotId, Stored, StoredLeaf, TargetName,
-    WireCode, digest_of, read_stored,
+    ErrorCode, Failure, Json, Observation, ProjectId, Row, Secret, SecretSlots, SlotId, Stored, StoredLeaf,
+    TargetName, digest_of, read_stored,
 };
 use formwork_engine::{EditAnswer, EditQuestion, FreshPrivate, ImportQuestion, Share};
 use formwork_plugin::{ImportSource, Private};
@@ -80,7 +80,7 @@ impl Importer {
         instance: &Secret<Json>,
     ) -> Result<Result<ConvertedObject, Failure>, ControlError> {
         let EditContext { clearance, project, targets } = context;
-        let failure = |message: &str| Failure::new(WireCode::ValidationFailed, message);
+        let failure = |message: &str| Failure::new(ErrorCode::ValidationFailed, message);
         let gone = || failure("it no longer exists. Apply its call, or remove it from the state");
         // Import the Terraform instance as a plain resource, and have its plugin write a declaration.
         let instance = instance.expose().as_str().and_then(|text| read_stored::<Json>(text).ok());

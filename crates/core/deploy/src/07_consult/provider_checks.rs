@@ -3,8 +3,8 @@
 use crate::consult::Consultant;
 use crate::shared::handler_limits::RequestSlot;
 use formwork_core_model::{
-    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path,
-    ResourceDesired, Schema, Secret, Segment, SourceMap, Subject, WireCode,
+    Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, Expr, ExprLeaf, Json, Path, ResourceDesired,
+    Schema, Secret, Segment, SourceMap, Subject,
 };
 use formwork_engine::PartRedactor;
 use formwork_engine::progress::{self, Phase};
@@ -175,7 +175,7 @@ impl<'r> Validation<'r> {
         let subject = if lacks_subject { format!("`{}` ", problem.path) } else { String::new() };
         let message = display_message(&format!("{subject}{}", problem.message), &self.redactor);
         let hint = self.quoting_hint(problem, &path, source);
-        Diagnostic { hint, ..Diagnostic::error(DiagnosticCode::InvalidValue, path, message) }
+        Diagnostic { hint, ..Diagnostic::error(ErrorCode::InvalidValue, path, message) }
     }
 
     /// The hint for a number or Boolean where a string is required. Clients mask the values of types that they do
@@ -212,7 +212,7 @@ pub(crate) fn failed(
     let message = display_message(&error.to_string(), redactor);
     let (code, mut meta) = match error {
         PluginError::Failed { code, meta, .. } => (code, meta),
-        _ => (WireCode::PluginUnavailable, serde_json::json!({})),
+        _ => (ErrorCode::PluginUnavailable, serde_json::json!({})),
     };
     if let Some(facts) = meta.as_object_mut() {
         facts.insert("logical_id".to_owned(), resource.label.as_str().into());

@@ -4,8 +4,8 @@ use super::provider_checks::{PARALLEL, display_message, failed, secrets_of};
 use crate::consult::Consultant;
 use formwork_core_model::target::config_path;
 use formwork_core_model::{
-    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path,
-    ResourceDesired, Secret, Tree,
+    Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, Expr, ExprLeaf, Json, Path, ResourceDesired,
+    Secret, Tree,
 };
 use formwork_identity::Principal;
 use formwork_plugin::{PropertyProblem, ResourcePlugin, ValidateRequest};
@@ -76,7 +76,7 @@ impl Consultant {
             let subject = if path.is_root() { label.to_string() } else { format!("{label}.{path}") };
             let message = display_message(&format!("`{subject}`: {message}"), &redactor);
             let path = resource.properties_path.join(&base).join(&path);
-            Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
+            Diagnostic::error(ErrorCode::InvalidValue, path, message)
         };
         Ok(problems.into_iter().map(diagnostic).collect())
     }

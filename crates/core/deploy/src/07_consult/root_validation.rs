@@ -5,8 +5,7 @@ use crate::consult::Consultant;
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::reserved::{PROVIDERS, TARGET, WARNING};
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json, Path, ResourceDesired, Secret,
-    TargetName,
+    Desired, Diagnostic, Diagnostics, ErrorCode, Expr, Json, Path, ResourceDesired, Secret, TargetName,
 };
 use formwork_engine::versions::VersionChoice;
 use formwork_plugin::ValidateRequest;
@@ -39,7 +38,7 @@ impl Consultant {
                 display_message(&format!("`{}`: {text}", root.label), &MessageRedactor::default())
             };
             let warning =
-                |text: &str| Diagnostic::warning(DiagnosticCode::InvalidValue, path.clone(), about(text));
+                |text: &str| Diagnostic::warning(ErrorCode::InvalidValue, path.clone(), about(text));
             let answer = match self.registry.plugin(&root.type_name) {
                 Some(plugin) => {
                     plugin.validate(request(root, desired)).await.map_err(|error| error.to_string())
@@ -49,7 +48,7 @@ impl Consultant {
             let problems = answer.unwrap_or_else(|reason| {
                 result.unchecked.push(root.label.to_string());
                 let message = about(&format!("it was not validated: {reason}"));
-                let failed = Diagnostic::warning(DiagnosticCode::UnreadableResource, path.clone(), message);
+                let failed = Diagnostic::warning(ErrorCode::UnreadableResource, path.clone(), message);
                 result.found.push(failed.refined(ErrorCode::CheckFailed));
                 Vec::new()
             });
@@ -57,7 +56,7 @@ impl Consultant {
                 result.found.push(if problem.path == Path::of([WARNING]) {
                     warning(&problem.message).refined(ErrorCode::PluginWarning)
                 } else {
-                    Diagnostic::error(DiagnosticCode::InvalidValue, path.clone(), about(&problem.message))
+                    Diagnostic::error(ErrorCode::InvalidValue, path.clone(), about(&problem.message))
                 });
             }
         }

@@ -24,8 +24,8 @@ use crate::shared::history::state_edit::StateEdit;
 use crate::shared::request::AskedQuestions;
 use crate::shared::steps::ResourceKey;
 use formwork_core_model::{
-    Action, Diagnostic, Handover, InputLeaf, InputPart, InstanceKey, Json, Label, Observation, Plan,
-    PlanHash, Row, RowId, RowRef, Secret, SecretSlots, SlotId, StackId, WireCode,
+    Action, Diagnostic, ErrorCode, Handover, InputLeaf, InputPart, InstanceKey, Json, Label, Observation,
+    Plan, PlanHash, Row, RowId, RowRef, Secret, SecretSlots, SlotId, StackId,
 };
 use formwork_planner::{PartialText, PlanOutput, PluginFindings, ProviderValue, Report};
 use formwork_services::error::ControlError;
@@ -240,7 +240,7 @@ pub(crate) fn open_row_slot(
 ) -> Result<Secret<Json>, ControlError> {
     let refused = || {
         ControlError::new(
-            WireCode::SecretNotDecryptable,
+            ErrorCode::SecretNotDecryptable,
             "A stored secret cannot be decrypted with this instance key.",
         )
     };

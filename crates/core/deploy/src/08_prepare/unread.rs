@@ -8,7 +8,7 @@ use crate::prepare::{PreparedPlan, Preparer};
 use crate::shared::request::Refresh;
 use crate::shared::steps::stack_name;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Label, Path, Plan, Row, Timestamp, TypeName, is_target_stack,
+    Diagnostic, ErrorCode, Label, Path, Plan, Row, Timestamp, TypeName, is_target_stack,
 };
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
@@ -59,7 +59,7 @@ impl RefreshReport {
             let more = self.known_drift.len() - MAX_WARNINGS;
             let message =
                 format!("The last sync found drift in {more} more resource(s) that this plan does not read");
-            let warning = Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["resources"]), message);
+            let warning = Diagnostic::warning(ErrorCode::DriftedDiagnostic, Path::of(["resources"]), message);
             warnings.push(warning.hint("`formwork drift` lists them"));
         }
         warnings
@@ -96,7 +96,7 @@ impl KnownChange {
             "`--refresh all` compares it with the source, `--force={}` overwrites it, `formwork sync` checks it again",
             shell_word(&name)
         );
-        Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["resources", label]), message).hint(hint)
+        Diagnostic::warning(ErrorCode::DriftedDiagnostic, Path::of(["resources", label]), message).hint(hint)
     }
 }
 

@@ -15,7 +15,7 @@ use crate::observe::drift::ResourceDrift;
 use crate::shared::request::Intent;
 use crate::shared::stack_users::StackUser;
 use formwork_core_model::group::Decided;
-use formwork_core_model::{Diagnostic, Diagnostics, Failure, NativeId, Overwrites, RowId, StepId, WireCode};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Failure, NativeId, Overwrites, RowId, StepId};
 use formwork_engine::ClosedScopes;
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -168,12 +168,12 @@ impl Assessment {
     }
 
     /// The codes of the refusals so far, in order.
-    pub(crate) fn refusal_codes(&self) -> impl Iterator<Item = WireCode> {
+    pub(crate) fn refusal_codes(&self) -> impl Iterator<Item = ErrorCode> {
         self.refusals.iter().map(|refusal| refusal.error.code)
     }
 
     /// Whether an earlier guard has refused the plan with this code.
-    pub(crate) fn has_refusal(&self, code: WireCode) -> bool {
+    pub(crate) fn has_refusal(&self, code: ErrorCode) -> bool {
         self.refusals.iter().any(|refusal| refusal.error.code == code)
     }
 
@@ -182,7 +182,7 @@ impl Assessment {
         self.refusals.iter().any(|refusal| match refusal.kind {
             RefusalKind::Invalid | RefusalKind::Blocked => true,
             // A rehearsal calls no plugin.
-            RefusalKind::Foreseen => refusal.error.code != WireCode::PluginUnavailable,
+            RefusalKind::Foreseen => refusal.error.code != ErrorCode::PluginUnavailable,
             RefusalKind::Rejected | RefusalKind::NeedsFlag | RefusalKind::NeedsApproval => false,
         })
     }
@@ -252,7 +252,7 @@ fn with_diagnostics(mut error: ControlError) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_core_model::{DiagnosticCode, Path};
+    use formwork_core_model::{ErrorCode, Path};
 
     fn refused_for(kinds: &[RefusalKind]) -> Assessment {
         let mut assessment = Assessment::default();
@@ -282,7 +282,7 @@ mod tests {
 
     #[test]
     fn a_run_leaves_out_the_advice_about_starting_it() {
-        let warning = |message| Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message);
+        let warning = |message| Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), message);
         let mut assessment = Assessment::default();
         assessment.warn_before_start(warning("before"));
         assessment.warn([warning("always")]);

@@ -10,7 +10,7 @@ use crate::shared::request::Intent;
 use crate::shared::request::emergency::EmergencyReason;
 use formwork_access::authorise::{self, audit_record};
 use formwork_access::stacks::{EMERGENCY, stack_request};
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, ProjectId, Timestamp, WireCode};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, ProjectId, Timestamp};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_store_core::AuditRecord;
@@ -56,7 +56,7 @@ impl Emergency {
                 "This emergency changes {} without approval. It is audited and announced",
                 stacks_in_words(principal, project, self.stacks.iter())
             );
-            let warning = Diagnostic::warning(DiagnosticCode::ProtectedResource, Path::root(), message);
+            let warning = Diagnostic::warning(ErrorCode::ProtectedResource, Path::root(), message);
             assessment.warn([warning.refined(ErrorCode::NeedsApproval)]);
             assessment.facts.emergency = Some(self);
             return Ok(());
@@ -84,7 +84,7 @@ impl Emergency {
                 .to_owned()
         };
         let message = format!("Forbidden: {problem}. To request a review, pass `--submit` instead.");
-        assessment.refuse(RefusalKind::Blocked, ControlError::new(WireCode::Forbidden, message));
+        assessment.refuse(RefusalKind::Blocked, ControlError::new(ErrorCode::Forbidden, message));
         Ok(())
     }
 

@@ -3,7 +3,7 @@
 use crate::shared::history::interrupted::InterruptedOperation;
 use formwork_access::operations::{is_of_formae, may_know};
 use formwork_core_model::{
-    ActorId, ErrorCode, Json, OperationKind, OperationRecord, Plan, Row, StackId, WireCode, target_stack,
+    ActorId, ErrorCode, Json, OperationKind, OperationRecord, Plan, Row, StackId, target_stack,
 };
 use formwork_engine::{BeginError, Clock, Engine, server_of};
 use formwork_identity::Principal;
@@ -100,7 +100,7 @@ impl LockChecker {
         ) {
             let state = if is_gone { ", whose process is gone" } else { "" };
             let message = format!("{sentence} another operation{state}. Try again when it has ended.");
-            return ControlError::new(WireCode::OperationInProgress, message).with_meta(meta);
+            return ControlError::new(ErrorCode::OperationInProgress, message).with_meta(meta);
         }
         let server = server_of(&holder.owner);
         let mut details = String::new();
@@ -119,7 +119,7 @@ impl LockChecker {
         let (state, advice) =
             if is_gone { (". That process is gone", RESUMED_BY) } else { ("", "Wait for it or cancel it.") };
         let message = format!("{sentence} operation '{}'{details}{state}. {advice}", holder.operation);
-        ControlError::new(WireCode::OperationInProgress, message).with_meta(meta)
+        ControlError::new(ErrorCode::OperationInProgress, message).with_meta(meta)
     }
 
     /// The error for a plan that the engine does not begin.
@@ -138,12 +138,12 @@ impl LockChecker {
                 ControlError::not_adoptable(step, plan, failure.as_ref())
             }
             BeginError::Moved(step) => ControlError::moved(step, plan),
-            BeginError::TooMany { running } => ControlError::of(
+            BeginError::TooMany { running } => ControlError::new(
                 ErrorCode::TooManyOperations,
                 format!("{running} operations are already in progress, which is the limit. Try again later."),
             ),
             BeginError::ShuttingDown => ControlError::new(
-                WireCode::ShuttingDown,
+                ErrorCode::ShuttingDown,
                 "The server is shutting down; nothing was started. Try again later.",
             ),
             BeginError::Store(error) => error.into(),

@@ -41,9 +41,7 @@ use crate::shared::restore::ReportDoc;
 use crate::shared::stack_users::StackUser;
 use crate::shared::versions::VersionKeeper;
 use async_trait::async_trait;
-use formwork_core_model::{
-    Diagnostic, ErrorCode, Failure, InstanceKey, OperationId, Plan, PlanHash, RowId, WireCode,
-};
+use formwork_core_model::{Diagnostic, ErrorCode, Failure, InstanceKey, OperationId, Plan, PlanHash, RowId};
 use formwork_engine::{Clock, Engine, Registry};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -102,7 +100,7 @@ pub trait FrontEndChecks: Sync {
     /// The error for drift that the request may not overwrite. Only the front end knows the source and the flags.
     fn drift_error(&self, _: &GuardContext<'_>, _: &[&Overwrite]) -> ControlError {
         ControlError::new(
-            WireCode::Drifted,
+            ErrorCode::Drifted,
             "The plan would overwrite drift. Run `formwork drift` to see it.",
         )
     }

@@ -9,8 +9,8 @@ use crate::shared::history::Notes;
 use crate::shared::history::confirmations::{LatestConfirmations, PartsByStack};
 use crate::shared::request::options::{RequestOptions, SavedAt};
 use formwork_core_model::{
-    Handover, Json, Observation, Plan, PlanHash, ProjectId, Row, RowId, RowRef, RowState, SecretSlots,
-    StackId, Timestamp, WireCode, is_target_stack,
+    ErrorCode, Handover, Json, Observation, Plan, PlanHash, ProjectId, Row, RowId, RowRef, RowState,
+    SecretSlots, StackId, Timestamp, is_target_stack,
 };
 use formwork_engine::versions::SavedVersions;
 use formwork_planner::{PartialText, ProviderValue};
@@ -203,7 +203,7 @@ impl SavedInputs {
                 let label = row.map_or(id.as_str(), |row| row.label.as_str());
                 let message =
                     format!("`{label}`, which the plan uses, changed since the plan was made. Plan again.");
-                return Err(ControlError::new(WireCode::PlanOutdated, message));
+                return Err(ControlError::new(ErrorCode::PlanOutdated, message));
             }
         }
         Ok(())

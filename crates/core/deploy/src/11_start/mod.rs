@@ -21,7 +21,7 @@ use crate::shared::versions::VersionKeeper;
 use crate::start::read_log::Beginning;
 use formwork_core_model::group::is_state_only;
 use formwork_core_model::{
-    Diagnostic, ErrorCode, Json, OperationId, OperationKind, Plan, PlanHash, RowRef, StackId, WireCode,
+    Diagnostic, ErrorCode, Json, OperationId, OperationKind, Plan, PlanHash, RowRef, StackId,
 };
 use formwork_engine::progress::{self, Phase};
 use formwork_engine::{BeginError, BeginRequest, Clock, Engine};
@@ -100,7 +100,7 @@ impl Starter {
         let AssessedPlan { mut prepared, request, mut assessment } = assessed;
         let clearance = request.clearance;
         if request.intent != Intent::Run || !clearance.is_for_change() {
-            return Err(ControlError::new(WireCode::InternalError, "A preview cannot start an operation."));
+            return Err(ControlError::new(ErrorCode::InternalError, "A preview cannot start an operation."));
         }
         let shown = ShownPlan::take(&prepared, &mut assessment, Intent::Run);
         if request.options.dry_run {
@@ -124,7 +124,7 @@ impl Starter {
         if clearance.via.cutoff.is_set() {
             let message =
                 "The credential ended or lost permissions while the plan was made. Nothing was started.";
-            return Err(ControlError::new(WireCode::Unauthorized, message));
+            return Err(ControlError::new(ErrorCode::Unauthorized, message));
         }
         match self.engine.begin(begin).await {
             Ok(_) => Ok(Started { operation: Some(operation.id), shown }),
@@ -287,7 +287,7 @@ pub async fn retry_if_outdated<T, F: Future<Output = Result<T, ControlError>>>(
     if approved.is_none() {
         for round in 0..ATTEMPTS - 1 {
             match attempt().await {
-                Err(error) if error.code == WireCode::PlanOutdated => {}
+                Err(error) if error.code == ErrorCode::PlanOutdated => {}
                 Err(error) if crate::assess::locks::is_for_creation(&error) => {
                     tokio::time::sleep(CREATION.delay(round)).await;
                 }
@@ -306,7 +306,7 @@ mod tests {
 
     /// Fails with `code` the first `failures` times. Returns whether the result is a success, and the number of
     /// attempts.
-    async fn run(approved: Option<PlanHash>, code: WireCode, failures: u32) -> (bool, u32) {
+    async fn run(approved: Option<PlanHash>, code: ErrorCode, failures: u32) -> (bool, u32) {
         let attempts = Cell::new(0);
         let attempt = || {
             attempts.set(attempts.get() + 1);
@@ -318,10 +318,10 @@ mod tests {
 
     #[tokio::test]
     async fn only_an_outdated_plan_that_nobody_approved_is_made_again() {
-        assert_eq!(run(None, WireCode::PlanOutdated, 2).await, (true, 3));
-        assert_eq!(run(None, WireCode::PlanOutdated, 9).await, (false, ATTEMPTS));
-        assert_eq!(run(None, WireCode::Forbidden, 1).await, (false, 1));
+        assert_eq!(run(None, ErrorCode::PlanOutdated, 2).await, (true, 3));
+        assert_eq!(run(None, ErrorCode::PlanOutdated, 9).await, (false, ATTEMPTS));
+        assert_eq!(run(None, ErrorCode::Forbidden, 1).await, (false, 1));
         let hash = "ab".repeat(32).parse().expect("a plan hash");
-        assert_eq!(run(Some(hash), WireCode::PlanOutdated, 1).await, (false, 1));
+        assert_eq!(run(Some(hash), ErrorCode::PlanOutdated, 1).await, (false, 1));
     }
 }

@@ -64,7 +64,7 @@ impl HandlerLimits {
             requests: 0,
         });
         if caller.requests >= MAX_REQUESTS_PER_CALLER {
-            return Err(ControlError::of(
+            return Err(ControlError::new(
                 ErrorCode::HandlersBusy,
                 format!(
                     "{MAX_REQUESTS_PER_CALLER} of your requests are already waiting for handlers. Try again later."
@@ -118,7 +118,7 @@ impl Drop for RequestSlot {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_core_model::WireCode;
+    use formwork_core_model::ErrorCode;
     use futures_util::future::join_all;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -155,7 +155,7 @@ mod tests {
         let who = ActorId::from("ada");
         let slots: Vec<_> =
             (0..MAX_REQUESTS_PER_CALLER).map(|_| handler_limits.enter(&who).expect("one of them")).collect();
-        assert_eq!(handler_limits.enter(&who).expect_err("too many").code, WireCode::RateLimited);
+        assert_eq!(handler_limits.enter(&who).expect_err("too many").code, ErrorCode::RateLimited);
         assert!(handler_limits.enter(&"bob".into()).is_ok(), "somebody else");
         drop(slots);
         assert!(handler_limits.callers.lock().expect("no panic").is_empty());

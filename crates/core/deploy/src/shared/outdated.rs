@@ -1,13 +1,13 @@
 //! Recognises and reports a record that has changed since a plan was made.
 
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_services::error::ControlError;
 use formwork_store_core::ObjectWrite;
 
 /// The error for a record that changed between planning and starting. `subject` begins the sentence.
 pub fn outdated(subject: &str) -> ControlError {
     let message = format!("{subject} changed while the deploy was being prepared. Try again.");
-    ControlError::new(WireCode::PlanOutdated, message)
+    ControlError::new(ErrorCode::PlanOutdated, message)
 }
 
 /// The id of the record that a write depends on, with its expected version: `None` if it must not exist.

@@ -1,6 +1,6 @@
 //! The stacks outside a plan that use a value which it changes. Such a stack keeps the old value until it is applied.
 
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, StackId};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, StackId};
 use formwork_rules::shell_word;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -85,7 +85,7 @@ pub(crate) fn findings(users: &[StackUser], project: Option<&str>, is_of_formati
             ),
         };
         let severity = if effect == ValueEffect::Deleted { Diagnostic::error } else { Diagnostic::warning };
-        let finding = severity(DiagnosticCode::DependentNotDeclared, Path::root(), message);
+        let finding = severity(ErrorCode::DependentNotDeclared, Path::root(), message);
         found.push(finding.refined(ErrorCode::OutputsInUse).hint(hint));
     }
     found

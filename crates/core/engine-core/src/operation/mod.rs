@@ -36,9 +36,9 @@ use crate::{
 };
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
-    ActorId, Entry, EventStatus, Failure, InstanceKey, NativeId, Object, OperationId, OperationStatus,
-    Outcome, Plan, PluginHints, Row, RowId, RowRef, StackId, Step, StepId, Stored, Timestamp, TypeName,
-    WireCode,
+    ActorId, Entry, ErrorCode, EventStatus, Failure, InstanceKey, NativeId, Object, OperationId,
+    OperationStatus, Outcome, Plan, PluginHints, Row, RowId, RowRef, StackId, Step, StepId, Stored,
+    Timestamp, TypeName,
 };
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
@@ -271,7 +271,7 @@ impl Operation {
         }
         let Some(step) = self.schedule.stuck() else { return false };
         let failure = Failure::new(
-            WireCode::InternalError,
+            ErrorCode::InternalError,
             "The step is waiting for a dependency that will never finish.",
         );
         self.settle(now, TrackKey::forward(step), Outcome::Failed { failure });

@@ -13,7 +13,7 @@ use crate::{
 };
 use formwork_core_model::{
     Action, ErrorCode, Event, Failure, Guard, NativeId, OperationErrorCode as Code, Outcome, Plan, Row, Step,
-    StepId, Stored, Timestamp, WireCode,
+    StepId, Stored, Timestamp,
 };
 use formwork_planner::Reread;
 use std::sync::Arc;
@@ -213,7 +213,7 @@ impl Operation {
             }
             (Action::Adopt { .. } | Action::Read, _) => Outcome::Failed {
                 failure: Failure::new(
-                    WireCode::ResourceNotFound,
+                    ErrorCode::ResourceNotFound,
                     format!("`{}` does not exist.", step.label),
                 ),
             },

@@ -6,8 +6,8 @@ use crate::live::Activity;
 use crate::unknown_outcome::{findable, is_create_or_update, original_cause};
 use crate::{Act, LookupResult, Timer, TimerKey, backoff, interrupted, unknown_outcome};
 use formwork_core_model::{
-    Action, Attempt, Certainty, Entry, Failure, IntentKind, NativeId, OpenIntent, Outcome, RetryRule, Step,
-    StepId, Stored, Timestamp, WireCode,
+    Action, Attempt, Certainty, Entry, ErrorCode, Failure, IntentKind, NativeId, OpenIntent, Outcome,
+    RetryRule, Step, StepId, Stored, Timestamp,
 };
 
 impl Operation {
@@ -125,7 +125,7 @@ impl Operation {
                 // A later operation starts from this message and finds the same detail, so do not append it
                 // twice.
                 let message = if cause.contains(&detail) { cause } else { format!("{cause} ({detail})") };
-                let failure = Failure::new(WireCode::OutcomeUnknown, message);
+                let failure = Failure::new(ErrorCode::OutcomeUnknown, message);
                 self.end_in_doubt(now, key, failure);
             }
             LookupResult::Failed { failure } => {
@@ -169,7 +169,7 @@ impl Operation {
         let earlier = self.progress.row_for(&step.row).and_then(|row| row.failure.as_ref());
         let failure = earlier.and_then(original_cause).unwrap_or_else(|| {
             let message = format!("Operation `{}` ended before its outcome was known.", intent.operation);
-            Failure::new(WireCode::OutcomeUnknown, message)
+            Failure::new(ErrorCode::OutcomeUnknown, message)
         });
         if intent.kind == IntentKind::Create
             && let Some(request_id) = &intent.request_id

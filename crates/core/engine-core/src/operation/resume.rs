@@ -5,7 +5,7 @@ use crate::durable_state::{CancelMode, Phase, Track, TrackKey};
 use crate::live::Activity;
 use crate::withholding::Withholding;
 use crate::{Act, Batch, OperationSpec, PendingUndo, ReplayError, Timer, TimerKey, needed};
-use formwork_core_model::{Entry, Failure, JournalEntry, RowId, Step, StepId, Timestamp, Undo, WireCode};
+use formwork_core_model::{Entry, ErrorCode, Failure, JournalEntry, RowId, Step, StepId, Timestamp, Undo};
 use std::collections::BTreeSet;
 
 impl Operation {
@@ -174,7 +174,7 @@ impl Operation {
                     return self.resume_polling(now, key, &intent, intent.token.to_string());
                 }
                 let failure = Failure::new(
-                    WireCode::OutcomeUnknown,
+                    ErrorCode::OutcomeUnknown,
                     "The process exited before the provider responded.",
                 );
                 match self.recovery.stray_call_ends(&self.progress, now, key) {

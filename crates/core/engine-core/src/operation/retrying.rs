@@ -8,8 +8,8 @@ use crate::step_properties::ResolvedProperties;
 use crate::unknown_outcome::findable;
 use crate::{Act, LookupResult, Timer, TimerKey, unknown_outcome};
 use formwork_core_model::{
-    Action, Attempt, Entry, Failure, IntentKind, Lookup, OperationErrorCode as Code, Outcome, RetryRule,
-    Step, Timestamp, WireCode,
+    Action, Attempt, Entry, ErrorCode, Failure, IntentKind, Lookup, OperationErrorCode as Code, Outcome,
+    RetryRule, Step, Timestamp,
 };
 use std::sync::Arc;
 
@@ -129,7 +129,7 @@ impl Operation {
     /// delete counts as done only once no earlier call can follow it.
     pub(super) fn delete_again(&mut self, now: Timestamp, key: TrackKey, at: Timestamp) {
         let failure = Failure::new(
-            WireCode::OutcomeUnknown,
+            ErrorCode::OutcomeUnknown,
             "An earlier delete call got no response and may still take effect.",
         );
         self.schedule_retry(now, key, at, failure, true, "waiting until no earlier call can take effect");

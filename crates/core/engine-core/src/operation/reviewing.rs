@@ -7,7 +7,7 @@ use crate::live::{Activity, PendingCall};
 use crate::restored::deletes;
 use crate::step_properties::ResolvedProperties;
 use crate::{Act, ReadAnswer, backoff, interrupted, unknown_outcome};
-use formwork_core_model::{Attempt, Entry, Failure, Outcome, Stored, Timestamp, WireCode};
+use formwork_core_model::{Attempt, Entry, ErrorCode, Failure, Outcome, Stored, Timestamp};
 use formwork_planner::{ChangeDecision, renames_object};
 use std::sync::Arc;
 
@@ -84,7 +84,7 @@ impl Operation {
         let read =
             if deletes(intent.kind) { interrupted::read_of_deleted(&self.progress, now, key) } else { None };
         let failure = Failure::new(
-            WireCode::Canceled,
+            ErrorCode::Canceled,
             "The ledger was restored from a backup taken before this step ended.",
         );
         self.record(now, Entry::Ambiguous { attempt, resolve_at: now, failure });

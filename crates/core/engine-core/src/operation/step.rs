@@ -7,7 +7,7 @@ use crate::step_outcome::{adopted, drifted};
 use crate::step_properties::ResolvedProperties;
 use crate::{Act, reading, step_object};
 use formwork_core_model::{
-    Action, Certainty, Failure, NativeId, Object, Outcome, Plan, Step, StepId, Stored, Timestamp, WireCode,
+    Action, Certainty, ErrorCode, Failure, NativeId, Object, Outcome, Plan, Step, StepId, Stored, Timestamp,
 };
 use formwork_planner::data_id;
 use std::sync::Arc;
@@ -49,7 +49,7 @@ impl Operation {
     pub(super) fn execute(&mut self, now: Timestamp, plan: &Plan, step: &Step) {
         let key = TrackKey::forward(step.id);
         if self.progress.row_for(&step.row).is_none() {
-            let failure = Failure::new(WireCode::InternalError, "The ledger has no row for the step.");
+            let failure = Failure::new(ErrorCode::InternalError, "The ledger has no row for the step.");
             self.settle(now, key, Outcome::Failed { failure });
             return;
         }
@@ -122,7 +122,7 @@ impl Operation {
         let key = TrackKey::forward(step.id);
         let Some(object) = self.progress.row_for(&step.row).and_then(|row| row.current.clone()) else {
             let failure =
-                Failure::new(WireCode::ResourceNotFound, format!("`{}` does not exist.", step.label));
+                Failure::new(ErrorCode::ResourceNotFound, format!("`{}` does not exist.", step.label));
             return self.settle(now, key, Outcome::Failed { failure });
         };
         if self.progress.capabilities(step).is_some_and(|capabilities| capabilities.read) {

@@ -4,7 +4,7 @@
 use super::Values;
 use crate::durable_state::TrackKey;
 use formwork_core_model::{
-    Action, Failure, FieldHint, Json, NativeId, NestedHints, Ownership, Path, Stored, WireCode, same,
+    Action, ErrorCode, Failure, FieldHint, Json, NativeId, NestedHints, Ownership, Path, Stored, same,
 };
 
 impl Values<'_> {
@@ -33,7 +33,7 @@ impl Values<'_> {
                  Declare the property, or add it to `ignoreChanges`.",
                 step.label
             );
-            return Some(Failure::new(WireCode::Unknown, message));
+            return Some(Failure::new(ErrorCode::Unknown, message));
         }
         let schema = &self.progress.pinned(&step.type_name)?.schema;
         let desired = self.progress.intent(key)?.sent.comparable();
@@ -54,7 +54,7 @@ impl Values<'_> {
             "The provider reported success, but `{}.{path}` still has an element that the update was to remove.",
             step.label
         );
-        Some(Failure::new(WireCode::Unknown, message))
+        Some(Failure::new(ErrorCode::Unknown, message))
     }
 }
 

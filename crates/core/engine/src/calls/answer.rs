@@ -2,7 +2,7 @@
 
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal};
-use formwork_core_model::{Digest, Failure, INPUT_DEPTH, Json, Path, Segment, Stored, WireCode, depth};
+use formwork_core_model::{Digest, ErrorCode, Failure, INPUT_DEPTH, Json, Path, Segment, Stored, depth};
 use formwork_engine_core::{Answer, ReadAnswer};
 use formwork_planner::IgnoredChanges;
 use formwork_plugin::{
@@ -210,7 +210,7 @@ impl QueryError {
             Self::Failed(error) => plugin_failure(error, redactor),
             Self::Malformed(reason) => malformed_failure(reason),
             Self::Deadline => deadline_failure(),
-            Self::ListIncomplete(reason) => Failure::new(WireCode::ListIncomplete, reason.clone()),
+            Self::ListIncomplete(reason) => Failure::new(ErrorCode::ListIncomplete, reason.clone()),
         }
     }
 }
@@ -294,12 +294,12 @@ fn malformed(reason: &str) -> Answer {
 }
 
 fn malformed_failure(reason: &str) -> Failure {
-    Failure::new(WireCode::PluginUnavailable, reason)
+    Failure::new(ErrorCode::PluginUnavailable, reason)
 }
 
 /// Converts a plugin's error to a redacted failure.
 pub(crate) fn plugin_failure(error: &PluginError, redactor: &OperationRedactor) -> Failure {
-    let failure = Failure::new(WireCode::PluginUnavailable, redactor.text(&error.to_string()));
+    let failure = Failure::new(ErrorCode::PluginUnavailable, redactor.text(&error.to_string()));
     match error {
         PluginError::Failed { code, meta, .. } => {
             Failure { code: code.as_str().to_owned(), meta: redactor.facts(meta), ..failure }
@@ -325,5 +325,5 @@ fn code_failure(code: OperationErrorCode, message: Option<&str>, redactor: &Oper
 
 /// The failure of a call that missed its deadline.
 pub(crate) fn deadline_failure() -> Failure {
-    Failure::new(WireCode::RequestTimeout, "the provider did not respond in time")
+    Failure::new(ErrorCode::RequestTimeout, "the provider did not respond in time")
 }

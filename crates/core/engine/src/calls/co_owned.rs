@@ -9,7 +9,7 @@ use crate::calls::answer::CallNotMade;
 use crate::reads::owning_row::OwningRow;
 use crate::secrets::to_digests::SecretPlaces;
 use crate::targets::TargetLocation;
-use formwork_core_model::{CoOwned, Failure, WireCode};
+use formwork_core_model::{CoOwned, ErrorCode, Failure};
 use formwork_engine_core::{Call, CallKind, ReadAnswer, ReadCall};
 
 impl Calls {
@@ -56,7 +56,7 @@ impl Calls {
                  because they contain a secret. Declare those members, or remove them.",
                 call.label
             );
-            CallNotMade::Refused(Failure::new(WireCode::Drifted, message))
+            CallNotMade::Refused(Failure::new(ErrorCode::Drifted, message))
         })?;
         *desired = whole;
         Ok(())

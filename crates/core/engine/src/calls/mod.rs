@@ -41,9 +41,9 @@ use crate::{Clock, Registry};
 use answer::{CallNotMade, MarkRules, RawResponse, deadline_failure};
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
-    Action, ActorId, Failure, Fence, Guard, Handover, InstanceKey, Json, NativeId, OperationId, Path, Plan,
-    Planned, ProjectId, RowId, Secret, SecretSlots, SlotId, StepId, Stored, TargetName, Timestamp, TypeName,
-    WireCode,
+    Action, ActorId, ErrorCode, Failure, Fence, Guard, Handover, InstanceKey, Json, NativeId, OperationId,
+    Path, Plan, Planned, ProjectId, RowId, Secret, SecretSlots, SlotId, StepId, Stored, TargetName,
+    Timestamp, TypeName,
 };
 use formwork_engine_core::{
     Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece, is_in_scope,
@@ -146,7 +146,7 @@ impl Calls {
                 {
                     let message =
                         "the receipt of the first call is in another data directory, or was deleted";
-                    return Err(CallNotMade::Unasked(Failure::new(WireCode::OutcomeUnknown, message)));
+                    return Err(CallNotMade::Unasked(Failure::new(ErrorCode::OutcomeUnknown, message)));
                 }
                 let (filled, secret_paths) = self
                     .filled(&*plugin, call.id.step, &call.row, &properties, secrets, &sources, call.not_after)
@@ -304,7 +304,7 @@ impl Calls {
     pub(crate) async fn make(&self, prepared: Prepared, read_back: Option<ReadBack>) -> (Answer, Remarks) {
         let Prepared { plugin, context, request, row, private, mut places, redactor, replaced } = prepared;
         if self.closed.load(Ordering::SeqCst) {
-            let failure = Failure::new(WireCode::InternalError, "the operation was abandoned");
+            let failure = Failure::new(ErrorCode::InternalError, "the operation was abandoned");
             return (CallNotMade::Unsent(failure).into(), Remarks::default());
         }
         let polls = matches!(request, Request::Status(_));
@@ -614,7 +614,7 @@ impl Calls {
         fill(stored, fills, &|slot| self.slots.get(slot).or_else(|| kept.get(slot))).map_err(
             |EmptySlot(slot)| {
                 let message = format!("the plaintext of `{slot}` is needed, but is not available");
-                CallNotMade::Refused(Failure::new(WireCode::SecretUnavailable, message))
+                CallNotMade::Refused(Failure::new(ErrorCode::SecretUnavailable, message))
             },
         )
     }
@@ -673,7 +673,7 @@ pub(crate) async fn bounded<T>(
 /// Classifies a failure to resolve a target's configuration as temporary or permanent.
 fn target_error(failure: Failure) -> CallNotMade {
     // The store could not be read, which may be temporary.
-    if failure.code == WireCode::InternalError.as_str() {
+    if failure.code == ErrorCode::InternalError.as_str() {
         return CallNotMade::Unsent(failure);
     }
     CallNotMade::Refused(failure)

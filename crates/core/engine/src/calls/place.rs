@@ -13,7 +13,7 @@ use crate::reads::scope::{TIMEOUT_MILLIS, ask, plugin_of};
 use crate::targets::{Config, StoredTarget, TargetLocation, target_row};
 use crate::{ClosedScope, ClosedScopes, ObserveRequest, ScopeRecord, Standing};
 use formwork_core_model::{
-    ErrorCode, Failure, Json, OperationErrorCode, RowId, StackId, TargetAddress, TargetName, WireCode,
+    ErrorCode, Failure, Json, OperationErrorCode, RowId, StackId, TargetAddress, TargetName,
 };
 use formwork_plugin::Scope;
 use formwork_rules::Law;
@@ -60,7 +60,7 @@ impl Misplaced {
 
     /// Whether waiting does not help.
     pub(crate) fn is_permanent(&self) -> bool {
-        let passing = [WireCode::PluginUnavailable, WireCode::RequestTimeout, WireCode::InternalError];
+        let passing = [ErrorCode::PluginUnavailable, ErrorCode::RequestTimeout, ErrorCode::InternalError];
         match self {
             Self::Elsewhere(_) => true,
             Self::Unverified(failure) => passing.iter().all(|code| code.as_str() != failure.code),
@@ -79,9 +79,9 @@ impl Misplaced {
 
     /// A scope request that a target rejected is reported with the code that the call itself would have got.
     fn unverified(mut failure: Failure) -> Self {
-        if failure.code == WireCode::Forbidden.as_str() {
+        if failure.code == ErrorCode::Forbidden.as_str() {
             OperationErrorCode::AccessDenied.as_str().clone_into(&mut failure.code);
-        } else if failure.code == WireCode::RequestRejected.as_str() {
+        } else if failure.code == ErrorCode::RequestRejected.as_str() {
             OperationErrorCode::InvalidRequest.as_str().clone_into(&mut failure.code);
         }
         Self::Unverified(failure)
@@ -90,7 +90,7 @@ impl Misplaced {
     /// Logs a failure of the store, and reports the target as unverified.
     fn unstored(error: &dyn std::error::Error) -> Self {
         tracing::warn!(%error, "cannot read or write the scope of a target");
-        Self::Unverified(Failure::new(WireCode::InternalError, "the target's recorded scope can't be read"))
+        Self::Unverified(Failure::new(ErrorCode::InternalError, "the target's recorded scope can't be read"))
     }
 }
 
@@ -170,7 +170,7 @@ impl Calls {
         let mut record = self.scope_record(target).await?;
         let now = match now {
             // Credentials may be allowed to manage objects but not to ask this, and there is nothing to compare.
-            Err(denied) if record.scope.is_none() && denied.code == WireCode::Forbidden.as_str() => {
+            Err(denied) if record.scope.is_none() && denied.code == ErrorCode::Forbidden.as_str() => {
                 return Ok(true);
             }
             now => now.map_err(Misplaced::unverified)?,

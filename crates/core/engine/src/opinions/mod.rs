@@ -19,8 +19,8 @@ use crate::secrets::to_digests::{SecretPlaces, is_listed, secret_places};
 use crate::targets::{Config, is_confinable};
 use formwork_core_model::reserved::{ANNOUNCED_HOOKS, CODE_CHANGE, PUBLIC_TEXTS, REPORT};
 use formwork_core_model::{
-    ActorId, Catalog, Desired, Failure, INPUT_DEPTH, Json, Path, ProjectId, ResourceKind, Row, Secret,
-    Segment, TargetName, WireCode, depth, group,
+    ActorId, Catalog, Desired, ErrorCode, Failure, INPUT_DEPTH, Json, Path, ProjectId, ResourceKind, Row,
+    Secret, Segment, TargetName, depth, group,
 };
 use formwork_planner::{GroupReads, Opinion, ProviderChange, Question, QuestionKey, SecretOutputs, data_id};
 use formwork_plugin::{
@@ -83,7 +83,7 @@ impl Observer {
                     choice.scope(Box::pin(self.ask_with_stand_ins(resolver, question))).await
                 };
                 let opinion = answer.unwrap_or_else(|failure| {
-                    if failure.code == WireCode::RequestTimeout.as_str() {
+                    if failure.code == ErrorCode::RequestTimeout.as_str() {
                         timed_out.lock().unwrap_or_else(PoisonError::into_inner).insert(key, failure.clone());
                     }
                     Opinion { failure: Some(failure.message), ..Opinion::default() }
@@ -283,7 +283,7 @@ async fn check_place_when_confined(
         return Ok(());
     }
     let message = format!("its target leads to `{usual}`, but the credentials of its grant do not");
-    Err(Failure::new(WireCode::Forbidden, message))
+    Err(Failure::new(ErrorCode::Forbidden, message))
 }
 
 /// Makes the reads of an existing root run the declaration of a question from its source. A question about its stored

@@ -11,8 +11,8 @@ use crate::secrets::computed::{Computed, evaluate};
 use crate::slots::open_row_slots;
 use crate::targets::{Config, TargetLocation, target_row};
 use formwork_core_model::{
-    Digest, Failure, Formula, Json, NativeId, Operand, Path, PlannedLeaf, Row, RowId, Secret, SecretSlots,
-    SlotId, StackId, TargetName, TargetRev, Tree, TypeName, WireCode, as_text,
+    Digest, ErrorCode, Failure, Formula, Json, NativeId, Operand, Path, PlannedLeaf, Row, RowId, Secret,
+    SecretSlots, SlotId, StackId, TargetName, TargetRev, Tree, TypeName, as_text,
 };
 use formwork_engine_core::select;
 use formwork_planner::{Lender, Piece, QuestionTarget, QuestionValue};
@@ -304,7 +304,7 @@ impl<'a> SecretResolver<'a> {
 }
 
 fn unavailable(lender: &Lender, why: &str) -> Failure {
-    Failure::new(WireCode::SecretUnavailable, format!("a secret of `{}` is needed, but {why}", lender.label))
+    Failure::new(ErrorCode::SecretUnavailable, format!("a secret of `{}` is needed, but {why}", lender.label))
 }
 
 impl Observer {

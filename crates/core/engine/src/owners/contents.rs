@@ -1,7 +1,7 @@
 //! Finds out whether an object that a rollback would delete contains those of others.
 
 use super::{OwnerSearch, RowObject};
-use formwork_core_model::{ErrorCode, Failure, Row, WireCode};
+use formwork_core_model::{ErrorCode, Failure, Row};
 use formwork_plugin::{Fate, ManagedObject};
 
 impl OwnerSearch {
@@ -11,7 +11,7 @@ impl OwnerSearch {
         let Some(object) = &row.current else { return Ok(()) };
         let project = &self.plan.project;
         let target = self.target_of(RowObject { row, object }, project).await;
-        let target = target.map_err(|error| Failure::new(WireCode::InternalError, error.to_string()))?;
+        let target = target.map_err(|error| Failure::new(ErrorCode::InternalError, error.to_string()))?;
         let Some((target, plugin)) = target.zip(self.observer.registry.plugin(&object.type_name)) else {
             return Ok(());
         };

@@ -28,7 +28,7 @@ pub(crate) use bystanders::Bystanders;
 use evidence::{are_alike, compare_records, has_identity, is_specific, mark, provider_id};
 use formwork_core_model::{
     ActorId, ErrorCode, Evidence, Failure, Json, NativeId, Object, Observation, OperationKind, Path,
-    PinnedType, Plan, ResourceKind, Row, RowId, Sameness, StepId, TypeName, Undo, WireCode, same,
+    PinnedType, Plan, ResourceKind, Row, RowId, Sameness, StepId, TypeName, Undo, same,
 };
 use formwork_engine_core::{OtherOwner, namespace_of, object_for_step};
 use formwork_plugin::{CallContext, EXISTED};
@@ -188,8 +188,8 @@ impl OwnerSearch {
                 match self.owners(&deleted).await {
                     Ok(owners) => return Ok(owners),
                     Err(SearchError::Store(StoreError::Fault { .. })) if retries < MAX_RETRIES => {}
-                    Err(SearchError::Store(error)) => break (WireCode::InternalError, error.to_string()),
-                    Err(SearchError::Unread(reason)) => break (WireCode::PluginUnavailable, reason),
+                    Err(SearchError::Store(error)) => break (ErrorCode::InternalError, error.to_string()),
+                    Err(SearchError::Unread(reason)) => break (ErrorCode::PluginUnavailable, reason),
                 }
                 crate::log::pause("the retry of a query of the state", BACKOFF.delay(retries));
                 tokio::time::sleep(BACKOFF.delay(retries)).await;

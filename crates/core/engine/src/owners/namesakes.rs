@@ -20,7 +20,7 @@ use crate::run::driver::StartMode;
 use formwork_core_model::{
     Action, Comparison, Condition, DeletionPolicy, ErrorCode, Evidence, Failure, Json, Label, Object,
     Observation, Plan, Planned, ResourceKind, Row, RowId, Sameness, StackId, Step, StepId, TargetName,
-    TypeName, WireCode, same,
+    TypeName, same,
 };
 use formwork_engine_core::{Answer, Call, CallKind, OtherOwner, may_be_shared, namespace_of};
 use formwork_rules::is_place_key;
@@ -304,7 +304,7 @@ impl OwnerSearch {
                 }
                 Err(error) => {
                     let message = format!("cannot find out whether another resource has the object: {error}");
-                    CallNotMade::Unsent(Failure::new(WireCode::InternalError, message))
+                    CallNotMade::Unsent(Failure::new(ErrorCode::InternalError, message))
                 }
             };
             Some(not_made.into())

@@ -10,7 +10,7 @@ use crate::reads::scope::Endpoint;
 use crate::secrets::inject::without_secrets;
 use crate::targets::TargetLocation;
 use formwork_core_model::{
-    Action, ActorId, Failure, Json, Plan, Planned, ProjectId, Step, Stored, Tree, WireCode,
+    Action, ActorId, ErrorCode, Failure, Json, Plan, Planned, ProjectId, Step, Stored, Tree,
 };
 use formwork_plugin::{CallContext, Contents, ContentsRequest, Fate, ManagedObject, ResourcePlugin};
 use std::convert::Infallible;
@@ -88,7 +88,7 @@ impl Observer {
                 || contents.managed.iter().any(|index| *index >= fates.len())
             {
                 let message = "the plugin's response is about an object that was not in the request";
-                return Err(Failure::new(WireCode::PluginUnavailable, message));
+                return Err(Failure::new(ErrorCode::PluginUnavailable, message));
             }
             let cut = contents.unmanaged.len().saturating_sub(MAX_TEXTS);
             contents.unnamed = contents.unnamed.saturating_add(cut);

@@ -14,9 +14,9 @@ use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal};
 use crate::targets::Config;
 use formwork_core_model::reserved::UNSUPPORTED;
 use formwork_core_model::{
-    ActorId, Catalog, Digest, DiscoveryHints, Failure, InstanceKey, Json, ListParameter, NativeId,
+    ActorId, Catalog, Digest, DiscoveryHints, ErrorCode, Failure, InstanceKey, Json, ListParameter, NativeId,
     Observation, OperationErrorCode, Parent, Path, ProjectId, Row, Stored, TargetName, TypeName, TypeRules,
-    WireCode, as_text, link_of_parent, link_of_part,
+    as_text, link_of_parent, link_of_part,
 };
 use formwork_plugin::ResourcePlugin;
 use formwork_secret::MIN_SECRET_BYTES;
@@ -337,7 +337,7 @@ impl DiscoveryRun<'_> {
         });
         let failure = (!parents.is_complete).then(|| {
             let message = format!("its parent `{}` could not be listed", parent.type_name);
-            Failure::new(WireCode::ParentNotListed, message)
+            Failure::new(ErrorCode::ParentNotListed, message)
         });
         (scopes.collect(), failure)
     }
@@ -372,7 +372,7 @@ impl DiscoveryRun<'_> {
     /// Lists and reads the objects of one type, and records them. After a failure, the objects that were read are still
     /// recorded.
     async fn scan_type(&mut self, type_name: &TypeName) -> Result<(), Failure> {
-        let unknown = || Failure::new(WireCode::ResourceNotFound, format!("there is no type `{type_name}`"));
+        let unknown = || Failure::new(ErrorCode::ResourceNotFound, format!("there is no type `{type_name}`"));
         let rules = self.request.catalog.get(type_name).ok_or_else(unknown)?;
         if self.lacks_list(&*rules) {
             self.discovery.unlistable.push(type_name.clone());
@@ -384,7 +384,7 @@ impl DiscoveryRun<'_> {
             .plugin(type_name)
             .ok_or_else(|| self.observer.registry.missing(type_name))?;
         let queries = Queries::new(&plugin.discovery_filters(), &plugin.label_config())
-            .map_err(|bad| Failure::new(WireCode::PluginUnavailable, bad.to_string()))?;
+            .map_err(|bad| Failure::new(ErrorCode::PluginUnavailable, bad.to_string()))?;
         let (scopes, parent_failure) = self.list_scopes(type_name);
         let mut scan = self.scan_of(&*plugin, type_name, &*rules);
         let (mut listed, list_error) = scan.list_all(scopes).await;

@@ -8,7 +8,7 @@ use crate::reads::observe::Observer;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal};
 use crate::{ObserveRequest, private};
 use formwork_core_model::group::{EDIT, Edit, Edited, PARCEL};
-use formwork_core_model::{Failure, Json, NativeId, Row, Secret, SecretSlots, Stored, WireCode};
+use formwork_core_model::{ErrorCode, Failure, Json, NativeId, Row, Secret, SecretSlots, Stored};
 use formwork_plugin::{CallContext, ImportRequest, ImportSource, Private};
 use serde::Deserialize as _;
 
@@ -49,7 +49,7 @@ impl Observer {
         question: EditQuestion<'_>,
     ) -> Result<EditAnswer, Failure> {
         let unsupported =
-            || Failure::new(WireCode::ValidationFailed, "its plugin cannot edit single objects");
+            || Failure::new(ErrorCode::ValidationFailed, "its plugin cannot edit single objects");
         let group = request.rows.first().ok_or_else(unsupported)?;
         let object = group.current.as_ref().ok_or_else(unsupported)?;
         let plugin =
@@ -68,7 +68,7 @@ impl Observer {
             if stored_bytes.is_none() {
                 let message =
                     format!("the provider's state of `{}` is not stored; apply it first", row.label);
-                return Err(Failure::new(WireCode::ValidationFailed, message));
+                return Err(Failure::new(ErrorCode::ValidationFailed, message));
             }
         }
         // The edit travels as an import, with its details in the target's configuration. The result comes back in place

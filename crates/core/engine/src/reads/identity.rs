@@ -4,7 +4,7 @@ use crate::calls::answer::{QueryError, RawResponse};
 use crate::calls::bounded;
 use crate::reads::observe::Observer;
 use crate::secrets::redact::OperationRedactor;
-use formwork_core_model::{ActorId, Failure, ProjectId, SecretSlots, WireCode};
+use formwork_core_model::{ActorId, ErrorCode, Failure, ProjectId, SecretSlots};
 use formwork_plugin::{CallContext, IdentifyRequest, ObjectIdentity, ResourcePlugin, ResourceProperties};
 
 /// How long a plugin may take for one request, in milliseconds.
@@ -38,7 +38,7 @@ impl Observer {
             for mut identity in identities {
                 if identity.resource >= count {
                     let message = "the plugin's response is about a resource that was not in the request";
-                    return Err(Failure::new(WireCode::PluginUnavailable, message));
+                    return Err(Failure::new(ErrorCode::PluginUnavailable, message));
                 }
                 // Turn the index within the batch into one within `resources`.
                 identity.resource += first;

@@ -18,8 +18,8 @@ use crate::targets::{Config, ConfigCache, TargetLocation, target_row};
 use crate::versions::Versions;
 use crate::{Clock, ObserveRequest, Registry};
 use formwork_core_model::{
-    ActorId, Failure, InstanceKey, NativeId, Object, Observation, OperationErrorCode, Plan, ProjectId, Row,
-    RowId, SecretSlots, StackId, Step, Stored, TargetName, TargetRev, TypeCapabilities, WireCode, same,
+    ActorId, ErrorCode, Failure, InstanceKey, NativeId, Object, Observation, OperationErrorCode, Plan,
+    ProjectId, Row, RowId, SecretSlots, StackId, Step, Stored, TargetName, TargetRev, TypeCapabilities, same,
 };
 use formwork_plugin::{CallContext, ReadRequest, ResourcePlugin};
 use formwork_store_core::Store;
@@ -386,7 +386,7 @@ impl Observer {
             }
             Err(error) => {
                 tracing::warn!(%error, row = %row.id, "cannot tell which secrets to redact in a failure");
-                Failure::new(WireCode::PluginUnavailable, "the object could not be read")
+                Failure::new(ErrorCode::PluginUnavailable, "the object could not be read")
             }
         }
     }

@@ -6,8 +6,8 @@
 use crate::BeginError;
 use crate::reads::observe::Observer;
 use formwork_core_model::{
-    Action, ActorId, Event, EventAction, EventStatus, EventSubject, Failure, NativeId, OperationId, Plan,
-    Row, RowId, Step, StepId, Stored, Timestamp, TypeCapabilities, TypeName, WireCode,
+    Action, ActorId, ErrorCode, Event, EventAction, EventStatus, EventSubject, Failure, NativeId,
+    OperationId, Plan, Row, RowId, Step, StepId, Stored, Timestamp, TypeCapabilities, TypeName,
 };
 use formwork_plugin::CallContext;
 use formwork_store_core::{Claim, OwnedObject};
@@ -136,7 +136,7 @@ pub(crate) fn not_claimed(plan: &Plan, minted: &[RowId], row: &RowId) -> Option<
 }
 
 fn already_managed() -> Failure {
-    Failure::new(WireCode::ValidationFailed, "another resource manages it")
+    Failure::new(ErrorCode::ValidationFailed, "another resource manages it")
 }
 
 /// The latest time at which the effect of a call can become visible.

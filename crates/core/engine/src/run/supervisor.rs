@@ -7,7 +7,7 @@ use crate::run::driver::{Driver, PreviousOwner, Stop};
 use crate::run::handle::{Finished, TaskChannels};
 use crate::run::recovery::{LoadError, load};
 use crate::shared::Shared;
-use formwork_core_model::{Failure, OperationId, WireCode};
+use formwork_core_model::{ErrorCode, Failure, OperationId};
 use formwork_rules::Backoff;
 use formwork_store_core::{Referrer, StoreError, TakenOver};
 use serde_json::json;
@@ -125,7 +125,7 @@ async fn reopen(
 fn still_referenced(by: &[Referrer]) -> Failure {
     let message = format!("It can't be deleted: {OUTSIDER} still refers to it. Plan again to see which.");
     let references = vec![json!({ "formation_id": "(hidden)", "logical_id": "(hidden)" }); by.len()];
-    Failure::new(WireCode::StillReferenced, message).meta(json!({ "references": references }))
+    Failure::new(ErrorCode::StillReferenced, message).meta(json!({ "references": references }))
 }
 
 /// The result of an operation whose last commit turned out to be durable.

@@ -26,8 +26,8 @@ use crate::versions::VersionChoice;
 use formwork_core_model::group::GroupChanges;
 use formwork_core_model::reserved::{APPROVED, OVERWRITES};
 use formwork_core_model::{
-    Action, Failure, Fence, IntentKind, Plan, Row, RowId, RowRef, StepId, Stored, Timestamp, TypeName,
-    WireCode,
+    Action, ErrorCode, Failure, Fence, IntentKind, Plan, Row, RowId, RowRef, StepId, Stored, Timestamp,
+    TypeName,
 };
 use formwork_engine_core::{
     Answer, AskAnswer, AskCall, Call, CallId, Input, LookupCall, LookupResult, Operation, OwnerQuery,
@@ -763,7 +763,7 @@ fn after_write(turn: Turn, answer: &Answer, keeps_turn: bool) -> Option<Turn> {
 
 /// The input that reports a panicked task to its operation.
 fn panic_input(task_kind: TaskKind) -> Option<Input> {
-    let failure = Failure::new(WireCode::InternalError, "the call could not be executed");
+    let failure = Failure::new(ErrorCode::InternalError, "the call could not be executed");
     match task_kind {
         TaskKind::Call(call) => Some(Input::Answered { call, answer: CallNotMade::Unasked(failure).into() }),
         TaskKind::Read(step) => {

@@ -2,7 +2,7 @@
 //!
 //! A *formula* is an expression over references.
 
-use formwork_core_model::{Failure, Formula, Json, Operand, Path, Secret, SecretSlots, SlotId, WireCode};
+use formwork_core_model::{ErrorCode, Failure, Formula, Json, Operand, Path, Secret, SecretSlots, SlotId};
 use formwork_engine_core::{SecretFill, SecretPiece};
 
 /// Begins each literal of a document that a forma marks as secret as a whole. Such a literal is often an ordinary word,
@@ -36,9 +36,9 @@ pub(crate) fn evaluate(
         }
         Ok(None) => {
             let message = format!("the plaintext of a secret in {subject} is needed, but is not available");
-            Err(Failure::new(WireCode::SecretUnavailable, message))
+            Err(Failure::new(ErrorCode::SecretUnavailable, message))
         }
-        Err(error) => Err(Failure::new(WireCode::ValidationFailed, error.message(subject, names, true))),
+        Err(error) => Err(Failure::new(ErrorCode::ValidationFailed, error.message(subject, names, true))),
     }
 }
 

@@ -9,8 +9,8 @@ use crate::targets::{Config, TargetLocation, target_row};
 use crate::versions::Versions;
 use crate::{Clock, Misplaced, Registry, ScopeRecord, Standing};
 use formwork_core_model::{
-    ActorId, Failure, InstanceKey, Json, Object, Path, ProjectId, Ref, RefPath, Row, RowId, Secret, Stored,
-    StoredLeaf, TargetRev, WireCode, omits_secret, target_stack,
+    ActorId, ErrorCode, Failure, InstanceKey, Json, Object, Path, ProjectId, Ref, RefPath, Row, RowId,
+    Secret, Stored, StoredLeaf, TargetRev, omits_secret, target_stack,
 };
 use formwork_plugin::{CallContext, OperationErrorCode, ReadRequest, ResourcePlugin};
 use formwork_rules::Law;
@@ -201,10 +201,10 @@ pub(super) fn part_of(value: Json, reference: &Ref) -> Result<Secret<Json>, Fail
 
 fn unavailable(reference: &Ref, why: &str) -> Failure {
     let message = format!("the secret `{reference}` is needed, but {why}");
-    Failure::new(WireCode::SecretUnavailable, message)
+    Failure::new(ErrorCode::SecretUnavailable, message)
 }
 
 fn unreadable(error: &StoreError) -> Failure {
     tracing::warn!(%error, "cannot read the ledger rows that hold a target's secrets");
-    Failure::new(WireCode::InternalError, "the stored resources can't be read")
+    Failure::new(ErrorCode::InternalError, "the stored resources can't be read")
 }

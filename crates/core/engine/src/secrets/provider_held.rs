@@ -7,7 +7,7 @@ use crate::calls::rate::Share;
 use crate::slots::open_row_slots;
 use crate::targets::TargetLocation;
 use formwork_core_model::{
-    Failure, Json, OperationErrorCode, Secret, SecretSlots, SlotId, StackId, TargetRev, Timestamp, WireCode,
+    ErrorCode, Failure, Json, OperationErrorCode, Secret, SecretSlots, SlotId, StackId, TargetRev, Timestamp,
 };
 use formwork_engine_core::{Call, CallKind, SecretFill, SecretOutput, SecretPiece, select};
 use formwork_plugin::ReadRequest;
@@ -148,5 +148,5 @@ fn refused(output: &SecretOutput, why: &str) -> CallNotMade {
 
 fn failure(output: &SecretOutput, why: &str) -> Failure {
     let message = format!("the secret `{}` of `{}` is needed, but {why}", output.path, output.label);
-    Failure::new(WireCode::SecretUnavailable, message)
+    Failure::new(ErrorCode::SecretUnavailable, message)
 }

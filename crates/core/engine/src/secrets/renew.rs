@@ -10,8 +10,8 @@ use crate::calls::rate::Share;
 use crate::concurrency::Requester;
 use crate::targets::StoredTarget;
 use formwork_core_model::{
-    Failure, Json, Path, Ref, RefTarget, Row, RowId, Secret, SecretSlots, SettingRole, Stored, StoredLeaf,
-    WireCode, same,
+    ErrorCode, Failure, Json, Path, Ref, RefTarget, Row, RowId, Secret, SecretSlots, SettingRole, Stored,
+    StoredLeaf, same,
 };
 use formwork_plugin::{CallContext, DataRequest};
 use futures_util::future::BoxFuture;
@@ -193,7 +193,7 @@ impl SecretFetcher<'_> {
 }
 
 fn unusable(why: &str) -> Failure {
-    Failure::new(WireCode::SecretUnavailable, why)
+    Failure::new(ErrorCode::SecretUnavailable, why)
 }
 
 #[cfg(test)]

@@ -10,9 +10,7 @@ pub(crate) use csr::{Csr, Stuck, components, kahn};
 pub(crate) use cycle::shortest_cycle;
 pub(crate) use topological::topological_order;
 
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, EdgeKind, Label, Path, SourceMap, Suggest,
-};
+use formwork_core_model::{Diagnostic, Diagnostics, EdgeKind, ErrorCode, Label, Path, SourceMap, Suggest};
 use rustc_hash::FxHashMap;
 use std::fmt::Write as _;
 
@@ -108,7 +106,7 @@ pub(crate) fn unknown_reference<'a>(
     } else {
         format!("Referenced resource '{to}' does not exist in template")
     };
-    let error = Diagnostic::error(DiagnosticCode::UnknownReference, path.clone(), message);
+    let error = Diagnostic::error(ErrorCode::UnknownReference, path.clone(), message);
     let error = error.at(source.place(path));
     match Suggest::default().hint(to, labels) {
         Some(hint) => error.hint(hint),
@@ -119,7 +117,7 @@ pub(crate) fn unknown_reference<'a>(
 /// The error for a resource that refers to itself.
 pub(crate) fn self_reference(label: &Label, path: &Path, source: &SourceMap) -> Diagnostic {
     let message = format!("Resource '{label}' refers to itself");
-    Diagnostic::error(DiagnosticCode::SelfReference, path.clone(), message)
+    Diagnostic::error(ErrorCode::SelfReference, path.clone(), message)
         .at(source.place(path))
         .hint("remove the reference: a resource has no id before it exists")
 }
@@ -144,7 +142,7 @@ pub(crate) fn dependency_cycle<'a>(
         let _ = write!(message, "… {more} more → ");
     }
     message.push_str(cycle.first().map_or("", |first| label(*first).as_str()));
-    let mut error = Diagnostic::error(DiagnosticCode::DependencyCycle, Path::of(["resources"]), message);
+    let mut error = Diagnostic::error(ErrorCode::DependencyCycle, Path::of(["resources"]), message);
     for (from, to) in edges {
         let place = path_of(from, to).and_then(|path| source.place(&path));
         if error.place.is_none() {

@@ -16,7 +16,7 @@ use super::resource::ResourcePlanner;
 use super::safeguards::UndeclaredPolicies;
 use super::shifted_list::ShiftedLists;
 use crate::opinion::{Opinions, Question};
-use formwork_core_model::{Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Matching, Patch};
+use formwork_core_model::{Action, Diagnostic, Diagnostics, ErrorCode, Matching, Patch};
 use rustc_hash::FxHashSet;
 
 /// A declaration that the names have parted from the row with its label.
@@ -93,7 +93,7 @@ impl RequestIndex<'_> {
     /// An `AmbiguousRename` error at a resource's declaration.
     pub(super) fn ambiguity(&self, node: usize, message: String, hint: String) -> Diagnostic {
         let resource = self.nodes[node].resource;
-        Diagnostic::error(DiagnosticCode::LooksRenamed, resource.path.clone(), message)
+        Diagnostic::error(ErrorCode::LooksRenamed, resource.path.clone(), message)
             .refined(ErrorCode::AmbiguousRename)
             .at(declaration_place(self, resource))
             .hint(hint)

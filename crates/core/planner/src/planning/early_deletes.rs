@@ -15,8 +15,8 @@ use super::in_place::renames;
 use super::request_index::RequestIndex;
 use crate::graph::{Acyclic, topological_order};
 use formwork_core_model::{
-    Action, BaseRow, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, OperationKind,
-    Patch, Path, ResourceKind, Row, RowId, RowRef, Step, StepId, generator,
+    Action, BaseRow, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, OperationKind, Patch,
+    Path, ResourceKind, Row, RowId, RowRef, Step, StepId, generator,
 };
 use formwork_rules::is_in_id;
 use rustc_hash::FxHashMap;
@@ -302,7 +302,7 @@ fn blocked_deletion(whole: &Step, part: &Step) -> Option<Diagnostic> {
         whole.label, part.label
     );
     let path = Path::of(["resources"]).key(part.label.as_str());
-    let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, path, text).at(part.place.clone());
+    let warning = Diagnostic::warning(ErrorCode::BlockedDeletion, path, text).at(part.place.clone());
     Some(
         warning.hint(format!(
             "apply the change to `{}` separately first, or replace it delete-first",

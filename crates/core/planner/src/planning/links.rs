@@ -6,8 +6,7 @@ use crate::graph::{
     Csr, MAX_SUGGESTIONS, dependency_cycle, kahn, narrow, self_reference, shortest_cycle, unknown_reference,
 };
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, Expr, ExprLeaf, Part, Path, Ref,
-    RefTarget,
+    Desired, Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Expr, ExprLeaf, Part, Path, Ref, RefTarget,
 };
 
 /// The dependencies of each declared resource.
@@ -223,7 +222,7 @@ pub(crate) fn explain_undeclared(
 /// The error for a label that several resources have.
 pub(crate) fn several(to: &str, path: &Path) -> Diagnostic {
     let message = format!("'{to}' is the label of more than one resource");
-    Diagnostic::error(DiagnosticCode::AmbiguousName, path.clone(), message).hint("name the type as well")
+    Diagnostic::error(ErrorCode::AmbiguousName, path.clone(), message).hint("name the type as well")
 }
 
 /// Formats a reference's target as the author wrote it.

@@ -30,9 +30,9 @@ use crate::change::{DeclaredProperties, Derivation, DerivationOperand, Member, V
 use crate::opinion::{Opinion, Piece};
 use crate::secrecy::Secrecy;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Digest, Expr, ExprLeaf, INPUT_DEPTH, InstanceKey, Json, Object,
-    Part, Path, Planned, PlannedLeaf, Ref, RefPath, ResourceDesired, Secret, Segment, Step, Stored,
-    StoredLeaf, TargetRev, TextPiece, Visibility, as_text, depth, digest_of, digest_of_part, digest_of_text,
+    Diagnostic, Diagnostics, Digest, ErrorCode, Expr, ExprLeaf, INPUT_DEPTH, InstanceKey, Json, Object, Part,
+    Path, Planned, PlannedLeaf, Ref, RefPath, ResourceDesired, Secret, Segment, Step, Stored, StoredLeaf,
+    TargetRev, TextPiece, Visibility, as_text, depth, digest_of, digest_of_part, digest_of_text,
     secret_digest_at,
 };
 use indexmap::IndexMap;
@@ -283,7 +283,7 @@ impl<'r, 'a> Resolver<'r, 'a> {
             self.resource.label
         );
         let place = self.world.request.desired.source_map.place(&full);
-        Diagnostic::error(DiagnosticCode::InputTooLarge, full, message).at(place)
+        Diagnostic::error(ErrorCode::InputTooLarge, full, message).at(place)
     }
 
     /// The planned value of a string with references or secrets in it.
@@ -595,7 +595,7 @@ pub(crate) fn unavailable(world: &RequestIndex<'_>, resource: &ResourceDesired, 
         resource.label
     );
     let place = world.request.desired.source_map.place(&full);
-    Diagnostic::error(DiagnosticCode::SecretUnavailable, full, message)
+    Diagnostic::error(ErrorCode::SecretUnavailableDiagnostic, full, message)
         .at(place)
         .hint("supply the value again")
 }

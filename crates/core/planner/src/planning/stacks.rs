@@ -6,7 +6,7 @@ use super::request_index::{Referent, RequestIndex};
 use super::resolve::{SecretSource, is_never_reported};
 use crate::graph::unknown_reference;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Expr, Inputs, Path, PlannedStack, Ref, Visibility,
+    Diagnostic, Diagnostics, ErrorCode, Expr, Inputs, Path, PlannedStack, Ref, Visibility,
 };
 use indexmap::IndexMap;
 
@@ -75,7 +75,7 @@ pub(super) fn report_outputs(world: &RequestIndex<'_>, found: &mut Diagnostics) 
                             "`{path}` refers to `{reference}`, which is secret, so it will be left out"
                         );
                         let warning =
-                            Diagnostic::warning(DiagnosticCode::ExposedCredential, path.clone(), message);
+                            Diagnostic::warning(ErrorCode::ExposedCredential, path.clone(), message);
                         found.push(
                             warning
                                 .at(source.place(&path))

@@ -4,7 +4,7 @@ use crate::common;
 
 use common::Request;
 use common::notation::Written;
-use formwork_core_model::{DiagnosticCode, Json, Plan, StepId};
+use formwork_core_model::{ErrorCode, Json, Plan, StepId};
 use formwork_planner::PlanOutput;
 use serde_json::json;
 
@@ -249,7 +249,7 @@ fn a_part_that_cannot_go_first_is_told_and_costs_the_others_nothing() {
     assert_order(&found.plan, "delete gone", "delete whole");
     let told: Vec<_> =
         found.warnings.iter().map(|warning| (warning.code, warning.path.to_string())).collect();
-    assert_eq!(told, [(DiagnosticCode::BlockedDeletion, "resources.stuck".to_owned())]);
+    assert_eq!(told, [(ErrorCode::BlockedDeletion, "resources.stuck".to_owned())]);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Order, cycles and wrong names, without any plan.
 
-use formwork_core_model::{DiagnosticCode, Diagnostics, EdgeKind, Label, Path, SourceMap};
+use formwork_core_model::{Diagnostics, EdgeKind, ErrorCode, Label, Path, SourceMap};
 use formwork_planner::{GraphEdge, GraphNode, order};
 use proptest::prelude::*;
 
@@ -26,7 +26,7 @@ fn ordered(count: usize, edges: &[(usize, usize)]) -> Result<Vec<usize>, Diagnos
 }
 
 fn cycle_of(found: &Diagnostics) -> Vec<usize> {
-    let error = found.errors().find(|error| error.code == DiagnosticCode::DependencyCycle);
+    let error = found.errors().find(|error| error.code == ErrorCode::DependencyCycle);
     let message = &error.expect("a cycle is reported").message;
     let (_, path) = message.split_once(": ").expect("the message names the cycle");
     path.split(" → ").map(|label| label[1..].parse().expect("a label of this test")).collect()
@@ -86,7 +86,7 @@ fn an_unknown_name_is_one_error_and_no_cycle() {
     nodes[1].edges.push(GraphEdge { to: &wrong, path: Path::of(["here"]), kind: EdgeKind::Dependency });
     let found = order(&nodes, &SourceMap::default()).expect_err("an unknown name");
     let codes: Vec<_> = found.iter().map(|error| error.code).collect();
-    assert_eq!(codes, [DiagnosticCode::UnknownReference]);
+    assert_eq!(codes, [ErrorCode::UnknownReference]);
     let hint = found.iter().next().and_then(|error| error.hint.as_deref());
     assert_eq!(hint, Some("did you mean `n1`?"));
 }
@@ -95,7 +95,7 @@ fn an_unknown_name_is_one_error_and_no_cycle() {
 fn a_self_reference_is_its_own_error() {
     let found = ordered(2, &[(1, 1), (0, 1)]).expect_err("a self-reference");
     let codes: Vec<_> = found.iter().map(|error| error.code).collect();
-    assert_eq!(codes, [DiagnosticCode::SelfReference]);
+    assert_eq!(codes, [ErrorCode::SelfReference]);
 }
 
 /// The length of a shortest cycle, the slow way.

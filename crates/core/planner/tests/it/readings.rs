@@ -2,7 +2,7 @@
 
 use crate::common::Request;
 use crate::common::notation::Written;
-use formwork_core_model::{Action, DeletionPolicy, DiagnosticCode, ErrorCode, Json, Matching, StackKey};
+use formwork_core_model::{Action, DeletionPolicy, ErrorCode, Json, Matching, StackKey};
 use serde_json::json;
 
 const AMBIGUOUS: &str = "ambiguous";
@@ -120,5 +120,5 @@ fn a_label_that_gains_protection_does_not_lose_its_object_to_a_name() {
     let mut request = edit("chosen", "old=a next=b", "next=a");
     request.desired.stacks[0].resources[0].deletion_policy = DeletionPolicy::Protect;
     let found = request.plan().expect_err("`b` would be deleted");
-    assert!(found.errors().all(|error| error.code == DiagnosticCode::ProtectedResource), "{found:?}");
+    assert!(found.errors().all(|error| error.code == ErrorCode::ProtectedResource), "{found:?}");
 }

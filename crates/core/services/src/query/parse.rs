@@ -4,7 +4,7 @@ use super::fields::{Field, Values, Vocabulary};
 use super::pattern::Pattern;
 use super::{Query, Sign, Term};
 use crate::error::ControlError;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, SourceRange, Suggest};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, SourceRange, Suggest};
 use std::ops::Range;
 
 /// The maximum length of a query, in bytes.
@@ -40,7 +40,7 @@ impl SyntaxError {
         let (line, column) = position(text, self.at.start);
         let (end_line, end_column) = position(text, self.at.end);
         let place = SourceRange { file: FILE.into(), line, column, end_line, end_column };
-        let mut diagnostic = Diagnostic::error(DiagnosticCode::InvalidQuery, Path::default(), self.message);
+        let mut diagnostic = Diagnostic::error(ErrorCode::InvalidQuery, Path::default(), self.message);
         diagnostic.hint = self.hint;
         diagnostic.notes.extend(self.note);
         ControlError::validation(message).with_diagnostics([diagnostic.at(Some(place))])

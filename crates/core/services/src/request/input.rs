@@ -75,7 +75,7 @@ pub fn check_metadata(metadata: Option<&Json>) -> Result<(), ControlError> {
     }
     let text = found.iter().map(|diagnostic| diagnostic.message.as_str()).collect::<Vec<_>>().join("; ");
     Err(ControlError::new(
-        formwork_core_model::WireCode::FormationInvalidMetadata,
+        formwork_core_model::ErrorCode::FormationInvalidMetadata,
         format!("Invalid formation metadata: {text}"),
     )
     .with_diagnostics(found))

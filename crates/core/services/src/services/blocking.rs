@@ -2,7 +2,7 @@
 //! one job per processor.
 
 use crate::error::ControlError;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_engine::versions::VersionChoice;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{Semaphore, oneshot};
@@ -46,7 +46,7 @@ async fn spawn_boxed(work: Box<dyn FnOnce() + Send>) -> Result<(), ControlError>
 }
 
 fn stopped(error: &dyn std::error::Error) -> ControlError {
-    ControlError::new(WireCode::InternalError, error.to_string())
+    ControlError::new(ErrorCode::InternalError, error.to_string())
 }
 
 #[cfg(test)]

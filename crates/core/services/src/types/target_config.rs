@@ -1,8 +1,6 @@
 //! Checks a target's configuration against its plugin's schema.
 
-use formwork_core_model::{
-    ConfigKey, ConfigShape, Diagnostic, DiagnosticCode, Expr, Json, Kind, Path, Suggest,
-};
+use formwork_core_model::{ConfigKey, ConfigShape, Diagnostic, ErrorCode, Expr, Json, Kind, Path, Suggest};
 use formwork_forma_model::versions::VERSION_KEYS;
 use std::sync::Arc;
 
@@ -42,7 +40,7 @@ fn shape_mismatches(
         let path = at.key(name.clone());
         let Some((_, key)) = keys.iter().find(|(known, _)| known == name) else {
             let message = format!("There is no `{name}` in the configuration {of_target}");
-            let unknown = Diagnostic::error(DiagnosticCode::UnknownProperty, path, message);
+            let unknown = Diagnostic::error(ErrorCode::UnknownProperty, path, message);
             found.push(match Suggest::default().nearest(name, names()) {
                 Some(near) => unknown.hint(format!("did you mean `{near}`?")),
                 None => unknown.note(format!("known: {}", names().collect::<Vec<_>>().join(", "))),
@@ -54,7 +52,7 @@ fn shape_mismatches(
         {
             let kinds: Vec<&str> = key.kinds.iter().map(|kind| kind.in_words()).collect();
             let message = format!("`{name}` must be {} in the configuration {of_target}", kinds.join(" or "));
-            found.push(Diagnostic::error(DiagnosticCode::WrongType, path, message));
+            found.push(Diagnostic::error(ErrorCode::WrongType, path, message));
         }
     }
     for (name, key) in keys {
@@ -62,7 +60,7 @@ fn shape_mismatches(
             members.iter().any(|(set, value)| set == name && !matches!(value, Expr::Plain(Json::Null)));
         if key.required && !is_set {
             let message = format!("`{name}` is missing in the configuration {of_target}");
-            found.push(Diagnostic::error(DiagnosticCode::MissingProperty, at.clone(), message));
+            found.push(Diagnostic::error(ErrorCode::MissingProperty, at.clone(), message));
         }
     }
     found
@@ -94,7 +92,7 @@ mod tests {
         ConfigShape(keys.iter().map(key).collect())
     }
 
-    fn problems(config: Json) -> Vec<(DiagnosticCode, String)> {
+    fn problems(config: Json) -> Vec<(ErrorCode, String)> {
         let path = Path::of(["Targets"]).index(0).key("Config");
         let target = TargetConfig { label: "t", namespace: "CLOUD", config: &Expr::Plain(config), path };
         let shapes = [
@@ -117,15 +115,11 @@ mod tests {
             assert_eq!(problems(good.clone()), [], "{good}");
         }
         for (bad, code, place) in [
-            (json!({ "Port": 1 }), DiagnosticCode::MissingProperty, "Targets[0].Config"),
-            (json!({ "Region": null }), DiagnosticCode::MissingProperty, "Targets[0].Config"),
-            (
-                json!({ "Region": "a", "region": "b" }),
-                DiagnosticCode::UnknownProperty,
-                "Targets[0].Config.region",
-            ),
-            (json!({ "Region": "a", "Port": "1" }), DiagnosticCode::WrongType, "Targets[0].Config.Port"),
-            (json!({ "Socket": 1 }), DiagnosticCode::WrongType, "Targets[0].Config.Socket"),
+            (json!({ "Port": 1 }), ErrorCode::MissingProperty, "Targets[0].Config"),
+            (json!({ "Region": null }), ErrorCode::MissingProperty, "Targets[0].Config"),
+            (json!({ "Region": "a", "region": "b" }), ErrorCode::UnknownProperty, "Targets[0].Config.region"),
+            (json!({ "Region": "a", "Port": "1" }), ErrorCode::WrongType, "Targets[0].Config.Port"),
+            (json!({ "Socket": 1 }), ErrorCode::WrongType, "Targets[0].Config.Socket"),
         ] {
             assert_eq!(problems(bad.clone()), [(code, place.to_owned())], "{bad}");
         }

@@ -10,9 +10,9 @@ use formwork_core_model::target::{
     CONFIG, DISCOVERABLE, PLACE, PLUGIN_NAMESPACE, REAPING, TargetView, config_path,
 };
 use formwork_core_model::{
-    CheckContext, Diagnostic, DiagnosticCode, Expr, ExprLeaf, ImmutableRule, Json, Kind, LookupRule, Part,
-    Path, PropertySchema, REAPED, Ref, RetryRule, Schema, Secret, Segment, TARGET_TYPE, TypeCapabilities,
-    TypeName, TypeRules, Visibility, sha256_hex,
+    CheckContext, Diagnostic, ErrorCode, Expr, ExprLeaf, ImmutableRule, Json, Kind, LookupRule, Part, Path,
+    PropertySchema, REAPED, Ref, RetryRule, Schema, Secret, Segment, TARGET_TYPE, TypeCapabilities, TypeName,
+    TypeRules, Visibility, sha256_hex,
 };
 use formwork_plugin::{
     CallContext, CallLimits, CreateRequest, DeleteRequest, Operation, PluginError, ProgressResult,
@@ -84,13 +84,13 @@ impl TypeRules for TargetRules {
                 let message = format!(
                     "`{text}` is not a valid namespace: use a capital letter, then letters and digits"
                 );
-                Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
+                Diagnostic::error(ErrorCode::InvalidValue, path, message)
             });
         }
         if properties.at(&Path::of([REAPED])).is_some() {
             context.report(&Path::of([REAPED]), |path| {
                 Diagnostic::error(
-                    DiagnosticCode::InvalidValue,
+                    ErrorCode::InvalidValue,
                     path,
                     "`reaped` cannot be declared: Formwork sets it when it reaps a target",
                 )
@@ -101,7 +101,7 @@ impl TypeRules for TargetRules {
                 context.report(at, |path| {
                     let message = "A secret in a target's configuration must be a whole value: a string \
                          with a secret embedded in it cannot be stored";
-                    Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
+                    Diagnostic::error(ErrorCode::InvalidValue, path, message)
                 });
             }
         });

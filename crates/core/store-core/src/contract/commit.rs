@@ -3,7 +3,7 @@
 use super::World;
 use super::given::{NOON, begin, begun, entry, event, id, live, object, row, sealed, settle, succeeded};
 use crate::{Begin, DomainError, Finish, ObjectChange, ObjectWrite, RowSlot, StoreError, Unit};
-use formwork_core_model::{Failure, OperationStatus, RowStatus, Timestamp, WireCode};
+use formwork_core_model::{ErrorCode, Failure, OperationStatus, RowStatus, Timestamp};
 use std::sync::Arc;
 
 /// Entries, rows, slots, events and objects of one unit.
@@ -104,7 +104,7 @@ pub async fn finishing_closes_the_record_and_wipes_the_slots(world: &dyn World) 
     let store = world.store();
     let slots = vec![("s1".into(), sealed("x")), ("s2".into(), sealed("y"))];
     let guard = begun(&*store, Begin { slots, ..begin("op", &["a"]) }).await;
-    let failure = Failure::new(WireCode::Canceled, "it was canceled");
+    let failure = Failure::new(ErrorCode::Canceled, "it was canceled");
     let at = Timestamp(NOON.0 + 5);
     let finish = Finish { status: OperationStatus::Failed, failure: Some(failure.clone()), at };
     store.commit(&guard, Unit { finish: Some(finish), ..Unit::default() }).await.unwrap();

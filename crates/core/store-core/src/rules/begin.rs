@@ -4,7 +4,7 @@
 use super::{commit, lease, objects, rows};
 use crate::backend::{RowHead, StoreResult, Tables};
 use crate::{Begin, Begun, DomainError, HistoryEntry, Link, Locks, ObjectWrite};
-use formwork_core_model::{Plan, RowRef, RowState, StackId, StepId, WireCode};
+use formwork_core_model::{ErrorCode, Plan, RowRef, RowState, StackId, StepId};
 use std::collections::BTreeSet;
 
 /// Implements [`Store::begin`](crate::Store::begin). If a lock is held or the plan is outdated, nothing is written.
@@ -111,7 +111,7 @@ fn write_objects(tables: &mut dyn Tables, writes: Vec<ObjectWrite>, stacks: &[St
         let is_foreign = |from: &str| stacks.iter().all(|stack| stack.as_str() != from);
         let links = tables.links_to(&id, usize::MAX)?;
         if links.iter().any(|(from, _, field)| field == Link::NEEDS && is_foreign(from)) {
-            let code = WireCode::PlanOutdated.as_str().to_owned();
+            let code = ErrorCode::PlanOutdated.as_str().to_owned();
             let message = "Another stack has begun to use something that the plan deletes. Plan again.";
             return Err(DomainError::Refused { code, message: message.to_owned(), meta: None }.into());
         }

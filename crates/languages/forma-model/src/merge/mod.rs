@@ -2,8 +2,7 @@
 
 use crate::{Description, Forma, Named, Part, Policy, Resource, Stack, Target, wire};
 use formwork_core_model::{
-    Children, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Members, Path, SourceFile, SourceMap,
-    SourceNode, Span,
+    Children, Diagnostic, Diagnostics, ErrorCode, Members, Path, SourceFile, SourceMap, SourceNode, Span,
 };
 use indexmap::IndexMap;
 use std::collections::HashMap;
@@ -323,7 +322,7 @@ impl Merger {
 }
 
 fn conflict(path: Path, first: &Path, message: String, hint: &str) -> Conflict {
-    let error = Diagnostic::error(DiagnosticCode::DuplicateKey, path, message)
+    let error = Diagnostic::error(ErrorCode::DuplicateKey, path, message)
         .refined(ErrorCode::DuplicateDeclaration)
         .hint(hint);
     Conflict { error, first: first.clone() }

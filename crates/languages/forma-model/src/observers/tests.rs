@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::wire;
-use formwork_core_model::{DiagnosticCode, ProjectId};
+use formwork_core_model::{ErrorCode, ProjectId};
 use serde_json::json;
 
 const SECRET: &str = "K8S::Core::Secret";
@@ -68,11 +68,7 @@ fn no_chart_waits_twice_for_an_object_that_changes_in_every_plan() {
 fn a_failure_counts_only_if_the_chart_has_nothing_to_wait_for() {
     let mut forma = forma(&[("b", "a")]);
     forma.observers[0].seen.completeness = Completeness::Failed;
-    forma.observers[0].failure.push(Diagnostic::error(
-        DiagnosticCode::InvalidValue,
-        Path::root(),
-        "nil pointer",
-    ));
+    forma.observers[0].failure.push(Diagnostic::error(ErrorCode::InvalidValue, Path::root(), "nil pointer"));
     for (written, fatal) in [(&["a"][..], 0), (&["c"], 1)] {
         let writes = Writes { written: addresses(written), ..Writes::default() };
         assert_eq!(forma.hold_charts(&writes, &BTreeSet::new()).fatal.len(), fatal);

@@ -7,7 +7,7 @@ use super::{
 use crate::desire::properties_path;
 use crate::extract::Fields;
 use crate::{Forma, Resource, Schemas};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json, Path, TargetName};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Expr, Json, Path, TargetName};
 use std::collections::BTreeMap;
 
 /// Reports the types and fields that the version of a resource's target lacks, and versions without a schema.
@@ -82,7 +82,7 @@ fn unknown_version_error(
         Some(target.path.key("Config").key(key))
     });
     let adding = adding.map(|command| format!("; `{command}` adds another")).unwrap_or_default();
-    Diagnostic::error(DiagnosticCode::InvalidValue, path.unwrap_or_default(), error.to_string())
+    Diagnostic::error(ErrorCode::InvalidValue, path.unwrap_or_default(), error.to_string())
         .refined(ErrorCode::UnknownApiVersion)
         .hint(error.hint() + &adding)
 }
@@ -129,7 +129,7 @@ impl FieldCache<'_> {
                 let what = field.as_deref().unwrap_or(type_name);
                 let when = in_words(&with, &api.manifest.versions);
                 let message = format!("`{what}` {when}; target `{}` uses {}", resource.target, api.version);
-                let error = Diagnostic::error(DiagnosticCode::UnknownProperty, path, message)
+                let error = Diagnostic::error(ErrorCode::UnknownProperty, path, message)
                     .refined(ErrorCode::NotInApiVersion);
                 found.push(error.hint("set the target to a version that has it, or leave it out"));
             }

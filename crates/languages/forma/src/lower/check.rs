@@ -4,8 +4,8 @@ use super::{ResourceHead, Walk};
 use crate::library::RandomValues;
 use crate::{Forma, Named};
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, DiagnosticDetail, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Ref,
-    RefTarget, Segment, SourceNode, Suggest,
+    Diagnostic, DiagnosticDetail, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment,
+    SourceNode, Suggest,
 };
 use formwork_forma_model::{Output, wire};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -79,7 +79,7 @@ impl Walk<'_, '_, '_> {
                     "The resource `{}` has no {what}: declare one, or name an existing one with a `formae.{reference}`",
                     found.label
                 );
-                self.report(found.span, DiagnosticCode::MissingProperty, message);
+                self.report(found.span, ErrorCode::MissingProperty, message);
             }
         }
     }
@@ -120,7 +120,7 @@ impl Walk<'_, '_, '_> {
             };
             if wire::write_value(other) != wire::write_value(value) {
                 let message = format!("The output `{name}` is declared more than once");
-                let error = Diagnostic::error(DiagnosticCode::DuplicateKey, path, message)
+                let error = Diagnostic::error(ErrorCode::DuplicateKey, path, message)
                     .refined(ErrorCode::DuplicateDeclaration)
                     .related("first here", self.place_of_path(&other_path));
                 self.push_at(error.hint("remove or rename one of the two"));
@@ -137,7 +137,7 @@ impl Walk<'_, '_, '_> {
             let base = formwork_forma_model::properties_path(&resource.path);
             for path in found {
                 let message = "This random value changes on every apply";
-                let warning = Diagnostic::warning(DiagnosticCode::UnstableValue, base.join(&path), message);
+                let warning = Diagnostic::warning(ErrorCode::UnstableValue, base.join(&path), message);
                 self.push_at(warning.hint("add `.setOnce` to keep the first value"));
             }
         }
@@ -192,7 +192,7 @@ impl Walk<'_, '_, '_> {
         let message = format!(
             "The {what} `{used}` isn't in the forma: add it to `forma {{ }}`, as a `formae.{reference}` if it exists already"
         );
-        let mut diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path.clone(), message);
+        let mut diagnostic = Diagnostic::error(ErrorCode::UnknownReference, path.clone(), message);
         if let Some(near) = suggest.nearest(used, sorted(declared.iter().copied())) {
             let detail = DiagnosticDetail::MisspeltName { name: used.into(), meant: vec![near.into()] };
             diagnostic = diagnostic.hint(format!("did you mean `{near}`?")).detail(detail);
@@ -223,7 +223,7 @@ impl Walk<'_, '_, '_> {
             };
             if let Some(problem) = problem {
                 let path = resource.path.key("Alias");
-                let error = Diagnostic::error(DiagnosticCode::ConflictingProperties, path, problem);
+                let error = Diagnostic::error(ErrorCode::ConflictingProperties, path, problem);
                 self.push_at(error.refined(ErrorCode::AliasConflict));
             }
             claimed.entry(claim).or_insert(resource);
@@ -278,7 +278,7 @@ impl Walk<'_, '_, '_> {
                 continue;
             };
             let message = format!("There is no resource `{label}` of type `{type_name}` in the forma");
-            let diagnostic = Diagnostic::warning(DiagnosticCode::UnknownReference, path, message);
+            let diagnostic = Diagnostic::warning(ErrorCode::UnknownReference, path, message);
             self.push_at(diagnostic.hint(hint.unwrap_or_else(|| "add it to `forma { }`".to_owned())));
         }
     }
@@ -320,7 +320,7 @@ impl Walk<'_, '_, '_> {
                 let message =
                     format!("The configuration of `{}` comes from a resource {problem}", target.label);
                 let path = target.path.key("Config");
-                self.push_at(Diagnostic::error(DiagnosticCode::DependencyCycle, path, message));
+                self.push_at(Diagnostic::error(ErrorCode::DependencyCycle, path, message));
             }
         }
     }

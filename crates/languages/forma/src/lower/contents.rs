@@ -6,7 +6,7 @@ use super::sources::Sources;
 use super::values::ValueLocation;
 use super::{CONTENTS, FormaError, FormaRequest, Nodes, Stop, Walk, node, properties_of};
 use crate::{Description, Forma, Named};
-use formwork_core_model::{DiagnosticCode, Diagnostics, Json, Path, SourceMap, Span};
+use formwork_core_model::{Diagnostics, ErrorCode, Json, Path, SourceMap, Span};
 use pkl_core::{ClassHandle, DetailedSession, Handle, View};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -141,7 +141,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             meaning @ (ClassRole::StackReference | ClassRole::TargetReference) => {
                 let label = self.session.property(value, "label")?;
                 let View::String(label) = self.session.view(label)? else {
-                    self.report(span, DiagnosticCode::InvalidValue, "This reference has no label");
+                    self.report(span, ErrorCode::InvalidValue, "This reference has no label");
                     return Ok(());
                 };
                 let path = Path::of(["Resolvables"]).index(self.nodes.resolvables.len());

@@ -6,8 +6,8 @@ use super::values::{self, Lowered, ValueLocation};
 use super::{ResourceHead, Stop, Walk, node};
 use crate::{Forma, Resource};
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Lifecycle, Path, Ref, RefTarget, Severity,
-    SourceFile, SourceNode, Span, Visibility,
+    Diagnostic, ErrorCode, Expr, ExprLeaf, Lifecycle, Path, Ref, RefTarget, Severity, SourceFile, SourceNode,
+    Span, Visibility,
 };
 use formwork_forma_model::expansion::{
     Expanded, Expander, Expansion, Origin, Sharing, SourceCall, Surroundings,
@@ -102,7 +102,7 @@ fn yield_missed_objects(listed: &mut [ListedSource]) {
             if is_contested {
                 let message =
                     format!("`{}` is declared more than once: another source has it too", resource.label);
-                let error = Diagnostic::error(DiagnosticCode::DuplicateKey, Path::root(), message);
+                let error = Diagnostic::error(ErrorCode::DuplicateKey, Path::root(), message);
                 expansion.found.push(error.refined(ErrorCode::DuplicateDeclaration));
             } else {
                 // The positions have shifted, and these resources only hold the chart's place.
@@ -168,7 +168,7 @@ impl Walk<'_, '_, '_> {
             }
             if let Some(first) = expanded.iter().find(|other| other.label == source.label) {
                 let message = format!("The source `{}` is declared more than once", source.label);
-                let error = Diagnostic::error(DiagnosticCode::DuplicateKey, Path::root(), message)
+                let error = Diagnostic::error(ErrorCode::DuplicateKey, Path::root(), message)
                     .refined(ErrorCode::DuplicateDeclaration);
                 self.push(error.at(self.place(source.span)).related("first here", self.place(first.span)));
                 continue;
@@ -296,13 +296,13 @@ impl Walk<'_, '_, '_> {
         let (Some(stack), Some(target)) = (stack, target) else {
             let message =
                 format!("The source `{label}` needs a stack and a target: add them to `forma {{ }}`");
-            self.report(span, DiagnosticCode::MissingProperty, message);
+            self.report(span, ErrorCode::MissingProperty, message);
             return Ok(None);
         };
         let Some(expander) = self.expander else {
             let message =
                 format!("The source `{label}` cannot be rendered: this program supports no sources");
-            self.report(span, DiagnosticCode::TypeUnavailable, message);
+            self.report(span, ErrorCode::TypeUnavailable, message);
             return Ok(None);
         };
         let (known, named) = self.with_declared_names(&settings.value, heads);

@@ -6,7 +6,7 @@
 //! the final value, since their result may still be parsed again.
 
 use super::Walk;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Part, Path, Span};
+use formwork_core_model::{Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Span};
 use formwork_forma_model::Forma;
 use formwork_forma_model::references::{CLOSING, OPENING, has_frame};
 use pkl_core::{GuardedCall, StringGuard};
@@ -277,7 +277,7 @@ impl Walk<'_, '_, '_> {
         self.report_doubts(span);
         let is_leak = self.leaks.is_in(text);
         if is_leak {
-            self.report(span, DiagnosticCode::MisplacedExpression, RENDERED);
+            self.report(span, ErrorCode::MisplacedExpression, RENDERED);
         }
         is_leak
     }
@@ -315,9 +315,7 @@ impl Walk<'_, '_, '_> {
     fn report_doubts(&mut self, span: Span) {
         for message in self.leaks.0.warnings.take() {
             let place = self.place(span);
-            self.push(
-                Diagnostic::warning(DiagnosticCode::MisplacedExpression, Path::root(), message).at(place),
-            );
+            self.push(Diagnostic::warning(ErrorCode::MisplacedExpression, Path::root(), message).at(place));
         }
     }
 
@@ -355,7 +353,7 @@ impl Walk<'_, '_, '_> {
         }
         for (what, name, path, key) in names {
             if let Some(message) = name.and_then(|name| self.reference_in_name_error(what, name)) {
-                self.push_at(Diagnostic::error(DiagnosticCode::MisplacedExpression, path.key(key), message));
+                self.push_at(Diagnostic::error(ErrorCode::MisplacedExpression, path.key(key), message));
             }
         }
     }

@@ -5,7 +5,7 @@ use super::options::OPTIONS;
 use super::values::{Lowered, ValueLocation};
 use super::{Stop, Walk, node};
 use formwork_core_model::{
-    Children, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Lifecycle, Path, PathPattern, Ref, RefTarget,
+    Children, Diagnostic, ErrorCode, Expr, ExprLeaf, Lifecycle, Path, PathPattern, Ref, RefTarget,
     SourceNode, Span, Suggest,
 };
 use formwork_forma_model::references::Envelope;
@@ -86,7 +86,7 @@ impl Walk<'_, '_, '_> {
         let resources = self.source_resources.get(&label).cloned();
         if resources.is_none() && !self.found.has_errors() {
             let message = format!("There is no source `{label}` in the forma: add it to `forma {{ }}`");
-            self.report(span, DiagnosticCode::UnknownReference, message);
+            self.report(span, ErrorCode::UnknownReference, message);
         }
         Ok(resources.unwrap_or_default())
     }
@@ -139,7 +139,7 @@ impl Walk<'_, '_, '_> {
             _ if depth > MAX_DEPTH => {
                 let message =
                     format!("`dependsOn` has lists that are nested more than {MAX_DEPTH} levels deep");
-                self.report(span, DiagnosticCode::InputTooLarge, message);
+                self.report(span, ErrorCode::InputTooLarge, message);
             }
             View::Items(items) => parts.extend(items.iter().map(|item| (*item, span))),
             View::Map(entries) => parts.extend(entries.iter().map(|(_, item)| (*item, span))),
@@ -175,7 +175,7 @@ impl Walk<'_, '_, '_> {
         let resolved = envelope
             .ok_or_else(|| NOT_A_DEPENDENCY.to_owned())
             .and_then(|envelope| self.resolve_envelope(envelope));
-        Ok(resolved.map_err(|message| self.report(span, DiagnosticCode::UnknownReference, message)).ok())
+        Ok(resolved.map_err(|message| self.report(span, ErrorCode::UnknownReference, message)).ok())
     }
 
     /// Reads a property if it exists and is a string.
@@ -208,7 +208,7 @@ impl Walk<'_, '_, '_> {
             },
         };
         let message = format!("The path `{written}` in `ignoreChanges` {problem}");
-        let mut error = Diagnostic::error(DiagnosticCode::UnknownProperty, Path::root(), message);
+        let mut error = Diagnostic::error(ErrorCode::UnknownProperty, Path::root(), message);
         if let (Some(unknown), View::Items(names)) =
             (self.optional_text(result, "missing")?, self.optional(result, "names")?)
         {

@@ -2,7 +2,7 @@
 
 use super::{Stop, Walk, node};
 use crate::Safeguards;
-use formwork_core_model::{Diagnostic, DiagnosticCode, NativeId, Path, SourceNode};
+use formwork_core_model::{Diagnostic, ErrorCode, NativeId, Path, SourceNode};
 use formwork_forma_model::SecretHolders;
 use pkl_core::{Handle, Key, View};
 
@@ -103,7 +103,7 @@ impl Walk<'_, '_, '_> {
                 super::hints::unread_hint(name)
             };
             let message = format!("Formwork does not read the top-level member `{name}`");
-            let warning = Diagnostic::warning(DiagnosticCode::UnknownKey, Path::root(), message);
+            let warning = Diagnostic::warning(ErrorCode::UnknownKey, Path::root(), message);
             let warning = match span {
                 Some(span) => warning.at(self.place(span)),
                 None => warning,

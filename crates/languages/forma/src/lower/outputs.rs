@@ -6,7 +6,7 @@
 use super::values::{Lowered, ValueLocation, object};
 use super::{Stop, Walk, children};
 use crate::Forma;
-use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Path, Segment, Span};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, ErrorCode, Path, Segment, Span};
 use formwork_forma_model::wire;
 use pkl_core::{Handle, Key, View};
 
@@ -45,9 +45,8 @@ impl Walk<'_, '_, '_> {
         }
         let errors: Vec<&Diagnostic> = self.found.errors().skip(earlier.error_count()).collect();
         let Some(first) = errors.first() else { return Ok(lowered) };
-        let is_unstorable = |error: &&Diagnostic| {
-            matches!(error.code, DiagnosticCode::WrongType | DiagnosticCode::InvalidValue)
-        };
+        let is_unstorable =
+            |error: &&Diagnostic| matches!(error.code, ErrorCode::WrongType | ErrorCode::InvalidValue);
         let is_plain_data = errors.iter().all(is_unstorable) && !self.has_reference(span);
         if !is_read && !is_plain_data {
             return Ok(lowered);
@@ -81,7 +80,7 @@ impl Walk<'_, '_, '_> {
         for (name, value) in outputs.value.members().unwrap_or_default() {
             if wire::read_value(wire::write_value(&value), self.project).is_err() {
                 let message = format!("`{name}` has a key that is reserved for references and secrets");
-                self.report(span, DiagnosticCode::WrongType, message);
+                self.report(span, ErrorCode::WrongType, message);
             }
         }
     }
@@ -102,9 +101,8 @@ impl Walk<'_, '_, '_> {
             _ => false,
         };
         if !has_names {
-            let error =
-                Diagnostic::error(DiagnosticCode::WrongType, Path::root(), "Each output needs a name")
-                    .hint("write `outputs { name = value }`");
+            let error = Diagnostic::error(ErrorCode::WrongType, Path::root(), "Each output needs a name")
+                .hint("write `outputs { name = value }`");
             self.hide_literals(span);
             self.push(error.at(self.place(span)));
             return Ok(nothing());
@@ -122,7 +120,7 @@ fn ignored(error: &Diagnostic) -> Diagnostic {
     };
     let message = "The top-level `outputs` is ignored, because it cannot be stored";
     let correction = error.hint.as_deref().unwrap_or("correct it");
-    let warning = Diagnostic::warning(DiagnosticCode::WrongType, Path::root(), message)
+    let warning = Diagnostic::warning(ErrorCode::WrongType, Path::root(), message)
         .note(problem)
         .hint(format!("{correction}; or, if it is a helper value, mark it `local` or `hidden`"));
     if error.is_refusal() { warning.detail(DiagnosticDetail::RefusedOutputs) } else { warning }

@@ -1,7 +1,7 @@
 //! Reads a `formae.Resolvable` as a reference.
 
 use super::{Stop, Walk};
-use formwork_core_model::{DiagnosticCode, Ref, Span};
+use formwork_core_model::{ErrorCode, Ref, Span};
 use formwork_forma_model::references::Envelope;
 use pkl_core::{DetailedError, Handle, View};
 use std::sync::Arc;
@@ -37,7 +37,7 @@ impl Walk<'_, '_, '_> {
         match self.resolve_envelope(envelope) {
             Ok(reference) => Ok(Some(reference)),
             Err(message) => {
-                self.report(span, DiagnosticCode::UnknownReference, message);
+                self.report(span, ErrorCode::UnknownReference, message);
                 Ok(None)
             }
         }

@@ -4,9 +4,9 @@ use super::hints::by_detail;
 use super::sources::is_foreign;
 use super::thrown::Thrown;
 use super::{Stop, Walk};
-use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Path, SourceRange, Span};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, ErrorCode, Path, SourceRange, Span};
 use formwork_forma_model::conceal::{blank, mentions_secret};
-use pkl_core::{Detail, DetailedError, ErrorCode};
+use pkl_core::{Detail, DetailedError};
 use std::sync::Arc;
 
 /// The class of `null`.
@@ -40,7 +40,7 @@ impl Walk<'_, '_, '_> {
 
     /// Reports an evaluation error that was reached through the value at `at`. An exceeded limit stops the walk.
     fn failed(&mut self, error: &DetailedError, at: Span) -> Result<(), Stop> {
-        if error.code == ErrorCode::LimitExceeded {
+        if error.code == pkl_core::ErrorCode::LimitExceeded {
             return Err(Stop::Evaluate(Box::new(error.clone())));
         }
         if self.report_endless_object(error, at) {
@@ -54,8 +54,10 @@ impl Walk<'_, '_, '_> {
         // A wrongly typed or missing value is reported where it is set, or should be. An error thrown inside
         // `@formae` is reported at the forma's code too, since the package's own lines would not help.
         let words = match error.code {
-            ErrorCode::TypeMismatch | ErrorCode::ConstraintViolated => Some("required here"),
-            ErrorCode::UndefinedValue => Some("declared here"),
+            pkl_core::ErrorCode::TypeMismatch | pkl_core::ErrorCode::ConstraintViolated => {
+                Some("required here")
+            }
+            pkl_core::ErrorCode::UndefinedValue => Some("declared here"),
             _ => None,
         };
         let is_hinted = error.advice.is_some();
@@ -81,7 +83,7 @@ impl Walk<'_, '_, '_> {
         Ok(())
     }
 
-    pub(super) fn report(&mut self, at: Span, code: DiagnosticCode, message: impl Into<String>) {
+    pub(super) fn report(&mut self, at: Span, code: ErrorCode, message: impl Into<String>) {
         let place = self.place(at);
         self.push(Diagnostic::error(code, Path::root(), message).at(place));
     }
@@ -112,7 +114,7 @@ pub(super) fn to_diagnostic(error: &DetailedError) -> Diagnostic {
     let detail = detail_of(error);
     if let Some(DiagnosticDetail::Variable { name, is_missing: true, .. }) = &detail {
         let message = format!("The property `{name}` is required, but has no value");
-        let diagnostic = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
+        let diagnostic = Diagnostic::error(ErrorCode::EvaluationFailed, Path::root(), message)
             .hint(format!("pass it with `-p {name}=VALUE`"));
         return Diagnostic { detail, ..diagnostic };
     }
@@ -129,10 +131,10 @@ pub(super) fn to_diagnostic(error: &DetailedError) -> Diagnostic {
         }
         _ => first_line.to_owned(),
     };
-    let code = if error.code == ErrorCode::Syntax {
-        DiagnosticCode::SyntaxError
+    let code = if error.code == pkl_core::ErrorCode::Syntax {
+        ErrorCode::SyntaxError
     } else {
-        DiagnosticCode::EvaluationFailed
+        ErrorCode::EvaluationFailed
     };
     let mut notes: Vec<String> =
         lines.map(str::trim).filter(|line| !line.is_empty()).take(MAX_NOTES).map(str::to_owned).collect();
@@ -148,7 +150,7 @@ fn without_secrets(error: &DetailedError) -> (&str, Option<String>) {
     let mut hint = error.hint.clone();
     let mut places = error.trace.iter().map(|frame| &frame.place);
     let is_near_secret = places.any(|place| !is_foreign(&place.uri) && mentions_secret(&place.text));
-    if !is_near_secret || error.code == ErrorCode::Thrown {
+    if !is_near_secret || error.code == pkl_core::ErrorCode::Thrown {
         return (&error.message, hint);
     }
     if let Some(hint) = &mut hint {
@@ -236,14 +238,14 @@ pub fn detail_of(error: &DetailedError) -> Option<DiagnosticDetail> {
 /// it counts only if a hint has found a property that refers to itself.
 fn is_invalid_code(error: &DetailedError) -> bool {
     match error.code {
-        ErrorCode::WrongArgumentCount
-        | ErrorCode::InvalidMember
-        | ErrorCode::FixedProperty
-        | ErrorCode::NotConst
-        | ErrorCode::InvalidClass
-        | ErrorCode::UnknownParent
-        | ErrorCode::InvalidDeclaration => true,
-        ErrorCode::StackOverflow => error.advice.is_some(),
+        pkl_core::ErrorCode::WrongArgumentCount
+        | pkl_core::ErrorCode::InvalidMember
+        | pkl_core::ErrorCode::FixedProperty
+        | pkl_core::ErrorCode::NotConst
+        | pkl_core::ErrorCode::InvalidClass
+        | pkl_core::ErrorCode::UnknownParent
+        | pkl_core::ErrorCode::InvalidDeclaration => true,
+        pkl_core::ErrorCode::StackOverflow => error.advice.is_some(),
         _ => false,
     }
 }
@@ -262,8 +264,9 @@ fn unknown_module(error: &DetailedError) -> Option<DiagnosticDetail> {
 }
 
 /// The detail for an unknown name. A method cannot take the place of a property, nor a property that of a method.
-fn misspelling(code: ErrorCode, name: &Arc<str>, similar: &[Arc<str>]) -> DiagnosticDetail {
-    let alike = similar.iter().filter(|other| other.ends_with(')') == (code == ErrorCode::UnknownMethod));
+fn misspelling(code: pkl_core::ErrorCode, name: &Arc<str>, similar: &[Arc<str>]) -> DiagnosticDetail {
+    let alike =
+        similar.iter().filter(|other| other.ends_with(')') == (code == pkl_core::ErrorCode::UnknownMethod));
     let meant: Vec<Arc<str>> =
         alike.filter_map(|other| other.split('(').next()).take(MAX_NOTES - 1).map(Arc::from).collect();
     if meant.is_empty() {

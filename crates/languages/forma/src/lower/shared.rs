@@ -3,9 +3,7 @@
 
 use super::Walk;
 use crate::{Forma, Resource};
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Expr, Json, Path, ProjectId, RefTarget, Span, StackKey,
-};
+use formwork_core_model::{Diagnostic, ErrorCode, Expr, Json, Path, ProjectId, RefTarget, Span, StackKey};
 use formwork_forma_model::expansion::Sharing;
 
 /// A shared resource of a source.
@@ -35,7 +33,7 @@ impl Walk<'_, '_, '_> {
                     shared.label
                 );
                 let place = self.place(member.span);
-                self.push(Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message).at(place));
+                self.push(Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), message).at(place));
             }
             // Keep only the dependencies common to both sources: any other may itself depend on this object.
             if members.iter().any(|other| other.position == position) {

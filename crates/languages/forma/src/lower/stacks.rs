@@ -3,7 +3,7 @@
 use super::classes::text;
 use super::{Stop, Walk, children, node};
 use crate::{Policy, Stack};
-use formwork_core_model::{DiagnosticCode, Path, SourceNode, Span};
+use formwork_core_model::{ErrorCode, Path, SourceNode, Span};
 use pkl_core::{Handle, View};
 
 /// The members of a stack that have source locations: their keys, and their names in Pkl.
@@ -48,11 +48,7 @@ impl Walk<'_, '_, '_> {
     pub(super) fn policy(&mut self, value: Handle, span: Span, index: usize) -> Result<Option<Policy>, Stop> {
         let label = self.session.property(value, "label")?;
         let View::String(label) = self.session.view(label)? else {
-            self.report(
-                span,
-                DiagnosticCode::MissingProperty,
-                "A policy outside of a stack must have a label",
-            );
+            self.report(span, ErrorCode::MissingProperty, "A policy outside of a stack must have a label");
             return Ok(None);
         };
         let rendered = self.session.call_method(value, "render", &[])?;

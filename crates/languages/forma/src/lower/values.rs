@@ -2,7 +2,7 @@
 
 use super::classes::{ClassPlan, ClassRole, Shaping, text};
 use super::{Stop, Walk};
-use formwork_core_model::{Children, DiagnosticCode, Expr, ExprLeaf, Json, Members, Path, SourceNode, Span};
+use formwork_core_model::{Children, ErrorCode, Expr, ExprLeaf, Json, Members, Path, SourceNode, Span};
 use formwork_forma_model::{references, secret};
 use indexmap::IndexMap;
 use pkl_core::{CodeSpan, Handle, Key, Member, Members as Kind, ObjectView, View};
@@ -122,7 +122,7 @@ impl Walk<'_, '_, '_> {
             View::Other => {
                 let class = self.session.class_of(value)?;
                 let message = format!("A `{}` can't be sent: convert it to a number or a string", class.name);
-                self.report(at.span, DiagnosticCode::WrongType, message);
+                self.report(at.span, ErrorCode::WrongType, message);
                 Lowered::null(at.span)
             }
         })
@@ -133,7 +133,7 @@ impl Walk<'_, '_, '_> {
         if let Some(number) = serde_json::Number::from_f64(number) {
             return Lowered::plain(Json::Number(number), at.span);
         }
-        self.report(at.span, DiagnosticCode::InvalidValue, format!("The number `{number}` can't be sent"));
+        self.report(at.span, ErrorCode::InvalidValue, format!("The number `{number}` can't be sent"));
         Lowered::null(at.span)
     }
 
@@ -142,7 +142,7 @@ impl Walk<'_, '_, '_> {
         if references::has_frame(text) {
             let message = "A reference is inside a string: use `formae.embed(…)`, for which the property \
                  must accept a `formae.Embedded`";
-            self.report(at.span, DiagnosticCode::MisplacedExpression, message);
+            self.report(at.span, ErrorCode::MisplacedExpression, message);
             return Lowered::null(at.span);
         }
         if self.report_leak(text, at.span) {
@@ -176,11 +176,11 @@ impl Walk<'_, '_, '_> {
             _ => (self.session.text_of(key)?.into(), false),
         };
         if let Some(message) = self.reference_in_name_error("A key", &text) {
-            self.report(at.span, DiagnosticCode::MisplacedExpression, message);
+            self.report(at.span, ErrorCode::MisplacedExpression, message);
         } else if is_string {
             return Ok(Some(text));
         } else {
-            self.report(at.span, DiagnosticCode::WrongType, format!("The key `{text}` must be a string"));
+            self.report(at.span, ErrorCode::WrongType, format!("The key `{text}` must be a string"));
         }
         Ok(None)
     }
@@ -212,7 +212,7 @@ impl Walk<'_, '_, '_> {
                 let label = text(self.session, label)?;
                 let message =
                     format!("The resource `{label}` is the value of a property: refer to it by `.res`");
-                self.report(at.span, DiagnosticCode::MisplacedExpression, message);
+                self.report(at.span, ErrorCode::MisplacedExpression, message);
                 Ok(Lowered::null(at.span))
             }
             ClassRole::Stack
@@ -234,7 +234,7 @@ impl Walk<'_, '_, '_> {
         let is_array = object.kind == Kind::Elements || (elements > 0 && elements == object.members.len());
         if elements > 0 && !is_array {
             let message = "An object with both elements and properties can't be sent";
-            self.report(at.span, DiagnosticCode::WrongType, message);
+            self.report(at.span, ErrorCode::WrongType, message);
             return Ok(Lowered::null(at.span));
         }
         let mut members = Vec::with_capacity(object.members.len());
@@ -374,7 +374,7 @@ impl Walk<'_, '_, '_> {
             if !plan.fields.iter().any(|field| field.name == name) {
                 let message =
                     format!("`{KEEP_STORED}` names `{name}`, which is not a property of this class");
-                self.report(span, DiagnosticCode::UnknownProperty, message);
+                self.report(span, ErrorCode::UnknownProperty, message);
                 continue;
             }
             let code = self.session.code_of_property(object, &name);
@@ -383,7 +383,7 @@ impl Walk<'_, '_, '_> {
             if set.is_some_and(|set| set.file == span.file) {
                 let message =
                     format!("`{name}` has a value and is in `{KEEP_STORED}`: remove one of the two");
-                self.report(span, DiagnosticCode::InvalidValue, message);
+                self.report(span, ErrorCode::InvalidValue, message);
             }
             kept.push((name, span));
         }
@@ -394,7 +394,7 @@ impl Walk<'_, '_, '_> {
     /// instead.
     fn missing(&mut self, field: &super::classes::Field, at: ValueLocation) {
         let message = format!("The property `{}` must have a value", field.name);
-        self.report(at.span, DiagnosticCode::MissingProperty, message);
+        self.report(at.span, ErrorCode::MissingProperty, message);
     }
 
     /// Lowers a property's value, applying its transformation; `None` if it is not sent.
@@ -454,7 +454,7 @@ impl Walk<'_, '_, '_> {
                 Lowered::new(value, span)
             }
             Err(message) => {
-                self.report(span, DiagnosticCode::InvalidExpression, message);
+                self.report(span, ErrorCode::InvalidExpression, message);
                 Lowered::null(span)
             }
         })

@@ -1,7 +1,7 @@
 //! Stand-ins for the variables that have no value, and the diagnostics that hold whatever the real values are.
 
 use crate::lower::conditional_names;
-use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Severity, SourceMap};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, ErrorCode, Severity, SourceMap};
 use pkl_core::{Evaluator, ModuleSource, from_tree};
 use std::collections::BTreeMap;
 
@@ -26,8 +26,8 @@ fn example_texts(evaluator: &Evaluator, module: &ModuleSource, member: &str) -> 
 
 /// Whether a diagnostic of an evaluation with stand-ins is about the code, so that the real values would not cure it.
 pub fn holds_for_any_value(diagnostic: &Diagnostic, map: &SourceMap) -> bool {
-    use DiagnosticCode as Code;
     use DiagnosticDetail as Detail;
+    use ErrorCode as Code;
 
     if diagnostic.severity == Severity::Warning {
         return matches!(diagnostic.code, Code::UnknownKey | Code::MisplacedExpression);

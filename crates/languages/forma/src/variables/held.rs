@@ -4,7 +4,7 @@
 //! with an evaluation that has stand-ins for the secrets.
 
 use super::replay::Shared;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Expr, Json, Path};
+use formwork_core_model::{Diagnostic, ErrorCode, Expr, Json, Path};
 use formwork_forma_model::expansion::{Expander, Expansion, SourceCall, Surroundings};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -62,7 +62,7 @@ impl Held {
         let real = self.real.get(label).into_iter().flat_map(|settings| &settings.texts);
         let error = |name: &Arc<str>| {
             let message = format!("`{name}` depends on a secret variable, but is used in the clear");
-            Diagnostic::error(DiagnosticCode::InvalidValue, Path::root().key(Arc::clone(name)), message)
+            Diagnostic::error(ErrorCode::InvalidValue, Path::root().key(Arc::clone(name)), message)
                 .hint("compute it from a variable that is not `@Sensitive`")
         };
         real.filter(|(name, text)| other.and_then(|texts| texts.get(*name)) != Some(*text))

@@ -11,8 +11,8 @@ use super::replay::{Record, Replaying, Shared};
 use crate::lower::thrown::Thrown;
 use crate::lower::{evaluate, evaluate_partly};
 use crate::{Expander, Forma, FormaError, FormaRequest, Invalid};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Path};
-use pkl_core::{DetailedError, ErrorCode, Evaluator, EvaluatorBuilder, ModuleSource};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Path};
+use pkl_core::{DetailedError, Evaluator, EvaluatorBuilder, ModuleSource};
 use std::sync::Arc;
 
 /// The number of stand-ins that are tried if one breaks the forma. Each is more like the secret than the one before. The
@@ -225,7 +225,7 @@ fn expression_text(
 
 /// Whether an evaluation was stopped by a limit, such as that on time or memory.
 fn is_over_limit(outcome: &EvaluationResult) -> bool {
-    matches!(outcome, Err(FormaError::Evaluate(error)) if error.code == ErrorCode::LimitExceeded)
+    matches!(outcome, Err(FormaError::Evaluate(error)) if error.code == pkl_core::ErrorCode::LimitExceeded)
 }
 
 /// The sources of a forma whose secrets could not be marked.
@@ -236,7 +236,7 @@ fn shown_sources(forma: &Forma) -> formwork_core_model::SourceMap {
 /// The error for a forma that cannot be evaluated with any stand-in. The message of `cause` may quote one.
 fn untraceable(cause: Option<&FormaError>) -> Diagnostic {
     let message = "The forma can be evaluated only with the real values of its secret variables, so they cannot be protected";
-    let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
+    let error = Diagnostic::error(ErrorCode::EvaluationFailed, Path::root(), message)
         .hint("use a secret only in the values of properties, not in a `for`, a `when` or a lookup");
     match cause {
         Some(FormaError::Evaluate(cause))

@@ -2,7 +2,7 @@
 
 use super::{Checker, Labels};
 use crate::item::Item;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, TARGET_TYPE};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, TARGET_TYPE};
 use std::collections::BTreeSet;
 
 impl Checker<'_> {
@@ -15,18 +15,18 @@ impl Checker<'_> {
             let error = match declared.value.as_str() {
                 None | Some("") => {
                     let message = "`alias` must be a string: the previous logical id of this resource";
-                    Diagnostic::error(DiagnosticCode::WrongType, path, message)
+                    Diagnostic::error(ErrorCode::WrongType, path, message)
                 }
                 // Objects name their target, so its state entry cannot be renamed while they use it.
                 Some(_) if resource.value["type"] == TARGET_TYPE => {
-                    Diagnostic::error(DiagnosticCode::InvalidValue, path, "A target cannot have an `alias`")
+                    Diagnostic::error(ErrorCode::InvalidValue, path, "A target cannot have an `alias`")
                         .hint("remove it: resources move to a renamed target that leads to the same place")
                 }
                 Some(alias) if labels.contains_key(alias) || !claimed.insert(alias) => {
                     let message = format!(
                         "The alias `{alias}` is already the logical id or alias of a resource of this template"
                     );
-                    Diagnostic::error(DiagnosticCode::ConflictingProperties, path, message)
+                    Diagnostic::error(ErrorCode::ConflictingProperties, path, message)
                         .refined(ErrorCode::AliasConflict)
                 }
                 Some(_) => continue,

@@ -3,7 +3,7 @@
 use super::Checker;
 use crate::constraint::{Constraints, MOST_PATTERNS, Pattern};
 use crate::item::Item;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Path};
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ impl Checker<'_> {
             && least > most
         {
             let message = format!("`min_length` is {least}, but `max_length` is {most}");
-            self.error(item.span(), DiagnosticCode::InvalidValue, path.key("min_length"), message);
+            self.error(item.span(), ErrorCode::InvalidValue, path.key("min_length"), message);
         }
         constraints
     }
@@ -40,12 +40,12 @@ impl Checker<'_> {
         let path = path.key("allowed_values");
         let Some(entries) = declared.value.as_array() else {
             let message = "`allowed_values` must be an array of strings";
-            self.error(declared.span(), DiagnosticCode::WrongType, path, message);
+            self.error(declared.span(), ErrorCode::WrongType, path, message);
             return Vec::new();
         };
         if entries.is_empty() {
             let message = "`allowed_values` must have at least one value";
-            self.error(declared.span(), DiagnosticCode::InvalidValue, path, message);
+            self.error(declared.span(), ErrorCode::InvalidValue, path, message);
             return Vec::new();
         }
         let mut seen = HashSet::with_capacity(entries.len());
@@ -54,7 +54,7 @@ impl Checker<'_> {
             let entry = declared.element(index, entry);
             let Json::String(text) = entry.value else {
                 let message = "Each of `allowed_values` must be a string";
-                let mut wrong = Diagnostic::error(DiagnosticCode::WrongType, path.index(index), message);
+                let mut wrong = Diagnostic::error(ErrorCode::WrongType, path.index(index), message);
                 if matches!(entry.value, Json::Number(_) | Json::Bool(_)) {
                     wrong = wrong.hint("quote it");
                 }
@@ -65,7 +65,7 @@ impl Checker<'_> {
                 values.push(text.as_str().into());
             } else {
                 let message = "This value is listed twice";
-                self.error(entry.span(), DiagnosticCode::InvalidValue, path.index(index), message);
+                self.error(entry.span(), ErrorCode::InvalidValue, path.index(index), message);
             }
         }
         values
@@ -84,7 +84,7 @@ impl Checker<'_> {
         match pattern {
             Ok(pattern) => Some(pattern),
             Err(message) => {
-                self.error(declared.span(), DiagnosticCode::InvalidValue, path.key("pattern"), message);
+                self.error(declared.span(), ErrorCode::InvalidValue, path.key("pattern"), message);
                 None
             }
         }
@@ -96,11 +96,8 @@ impl Checker<'_> {
         let length = declared.value.as_u64();
         if length.is_none() {
             let message = format!("`{key}` must be a whole number, 0 or more");
-            let code = if declared.value.is_number() {
-                DiagnosticCode::InvalidValue
-            } else {
-                DiagnosticCode::WrongType
-            };
+            let code =
+                if declared.value.is_number() { ErrorCode::InvalidValue } else { ErrorCode::WrongType };
             self.error(declared.span(), code, path.key(key), message);
         }
         length
@@ -118,7 +115,7 @@ impl Checker<'_> {
         let Json::String(text) = default.value else { return };
         for violation in constraints.violations(text, no_echo) {
             let message = format!("The default of parameter '{name}' {violation}");
-            self.error(default.span(), DiagnosticCode::InvalidValue, path.key("default"), message);
+            self.error(default.span(), ErrorCode::InvalidValue, path.key("default"), message);
         }
     }
 }

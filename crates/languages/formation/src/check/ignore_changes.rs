@@ -3,9 +3,7 @@
 use super::Checker;
 use crate::check::properties::TypeInfo;
 use crate::item::Item;
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Kind, Lifecycle, Path, PathPattern, Selector, TARGET_TYPE,
-};
+use formwork_core_model::{Diagnostic, ErrorCode, Kind, Lifecycle, Path, PathPattern, Selector, TARGET_TYPE};
 
 impl Checker<'_> {
     /// The paths that the resource at `path` ignores.
@@ -34,7 +32,7 @@ impl Checker<'_> {
                 return patterns.collect();
             }
         };
-        self.error(declared.span(), DiagnosticCode::InvalidValue, path, message);
+        self.error(declared.span(), ErrorCode::InvalidValue, path, message);
         Vec::new()
     }
 
@@ -43,7 +41,7 @@ impl Checker<'_> {
         let Some(text) = entry.value.as_str() else {
             self.error(
                 entry.span(),
-                DiagnosticCode::WrongType,
+                ErrorCode::WrongType,
                 path,
                 "Each ignore_changes entry must be a string",
             );
@@ -72,7 +70,7 @@ impl Checker<'_> {
             },
         };
         let message = format!("The path `{text}` in `ignore_changes` {problem}");
-        let mut error = Diagnostic::error(DiagnosticCode::UnknownProperty, path, message);
+        let mut error = Diagnostic::error(ErrorCode::UnknownProperty, path, message);
         error.hint = hint;
         self.report.push(entry.span(), error);
         None

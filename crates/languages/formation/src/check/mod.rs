@@ -21,8 +21,7 @@ use crate::report::Report;
 use crate::template::{Declaration, Parameter};
 use crate::{Document, Template};
 use formwork_core_model::{
-    Catalog, Diagnostic, DiagnosticCode, Diagnostics, Json, Label, Path, SourceNode, Span, Suggest,
-    name_problem,
+    Catalog, Diagnostic, Diagnostics, ErrorCode, Json, Label, Path, SourceNode, Span, Suggest, name_problem,
 };
 use indexmap::IndexMap;
 use serde_json::Map;
@@ -87,7 +86,7 @@ impl Checker<'_> {
     fn template(&mut self, value: &Json, node: &SourceNode) -> Option<IndexMap<Label, Declaration>> {
         let root = Item { value, node: Some(node) };
         if !value.is_object() {
-            let error = DiagnosticCode::InvalidTemplate;
+            let error = ErrorCode::InvalidTemplate;
             self.error(root.span(), error, Path::root(), "Template must be an object");
             return None;
         }
@@ -100,7 +99,7 @@ impl Checker<'_> {
         let (Some(resources), Some(labels)) = (resources, labels) else {
             let span = resources.map_or(Span { end: root.span().start, ..root.span() }, Item::span);
             let path = Path::of(["resources"]);
-            self.error(span, DiagnosticCode::InvalidTemplate, path, "`resources` must be an object");
+            self.error(span, ErrorCode::InvalidTemplate, path, "`resources` must be an object");
             return None;
         };
         let declared = self.resources(resources, labels);
@@ -118,7 +117,7 @@ impl Checker<'_> {
         Some(declared)
     }
 
-    fn error(&mut self, span: Span, code: DiagnosticCode, path: Path, message: impl Into<String>) {
+    fn error(&mut self, span: Span, code: ErrorCode, path: Path, message: impl Into<String>) {
         self.report.push(span, Diagnostic::error(code, path, message));
     }
 
@@ -154,7 +153,7 @@ impl Checker<'_> {
         } else {
             return;
         };
-        self.error(member.key_span(), DiagnosticCode::InvalidValue, path.clone(), message);
+        self.error(member.key_span(), ErrorCode::InvalidValue, path.clone(), message);
     }
 
     /// Reports a key that is not one of `keys`, and suggests a similar one.
@@ -164,7 +163,7 @@ impl Checker<'_> {
         let message = format!("Unknown {what} key '{name}'. Allowed: {list}");
         let path = path.key(name.clone());
         let mut diagnostic =
-            Diagnostic::error(DiagnosticCode::UnknownKey, path, message).note(format!("allowed: {list}"));
+            Diagnostic::error(ErrorCode::UnknownKey, path, message).note(format!("allowed: {list}"));
         diagnostic.hint = self.suggest.hint(&name, keys.iter().copied());
         self.report.push(member.key_span(), diagnostic);
     }

@@ -6,7 +6,7 @@ use super::{Checker, Labels};
 use crate::report::Report;
 use crate::template::Parameter;
 use crate::walk::{ExpressionSite, NameBinding, NameResolver, Value, output_ref};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Label, Path, Ref, Span, Suggest, TypeName};
+use formwork_core_model::{Diagnostic, ErrorCode, Label, Path, Ref, Span, Suggest, TypeName};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
@@ -66,7 +66,7 @@ impl CheckNames<'_, '_> {
 
     /// Reports a name that refers to nothing.
     fn unknown(&mut self, span: Span, message: String, hint: Option<String>) {
-        let mut diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, self.site.clone(), message);
+        let mut diagnostic = Diagnostic::error(ErrorCode::UnknownReference, self.site.clone(), message);
         diagnostic.hint = hint;
         self.report.push(span, diagnostic);
     }
@@ -74,7 +74,7 @@ impl CheckNames<'_, '_> {
     /// Reports a `ref_attr` where none is allowed.
     fn misplaced(&mut self, spot: &ExpressionSite<'_>) {
         let message = "`ref_attr` can only be the whole value of an output";
-        let diagnostic = Diagnostic::error(DiagnosticCode::MisplacedExpression, spot.path(), message)
+        let diagnostic = Diagnostic::error(ErrorCode::MisplacedExpression, spot.path(), message)
             .note("for data of this form, write { \"literal\": { \"ref_attr\": … } }");
         self.report.push(spot.span(), diagnostic);
     }
@@ -138,7 +138,7 @@ impl NameResolver for CheckNames<'_, '_> {
             if is_resource {
                 let message =
                     format!("'{name}' is both a parameter and a resource; here it is the parameter");
-                let code = DiagnosticCode::AmbiguousName;
+                let code = ErrorCode::AmbiguousName;
                 let warning = Diagnostic::warning(code, self.site.clone(), message);
                 self.report.push(self.token_span(name, spot), warning);
             }
@@ -168,7 +168,7 @@ impl NameResolver for CheckNames<'_, '_> {
     /// Warns of a `${` that begins no name.
     fn on_stray_brace(&mut self, spot: &ExpressionSite<'_>) {
         let message = "This `${` is kept as literal text: it has no closing `}`, or the name is empty";
-        let code = DiagnosticCode::InvalidExpression;
+        let code = ErrorCode::InvalidExpression;
         let warning = Diagnostic::warning(code, self.site.clone(), message);
         self.report
             .push(spot.text_span(), warning.hint("write `${Name}`; for the literal text, write `$${`"));
@@ -185,7 +185,7 @@ impl NameResolver for CheckNames<'_, '_> {
             text.split_once('.').filter(|(name, attribute)| !name.is_empty() && !attribute.is_empty());
         let Some((name, attribute)) = parts else {
             let message = format!("ref_attr '{text}' must be in the form '<ResourceName>.<attribute>'");
-            let diagnostic = Diagnostic::error(DiagnosticCode::InvalidExpression, spot.path(), message);
+            let diagnostic = Diagnostic::error(ErrorCode::InvalidExpression, spot.path(), message);
             self.report.push(spot.text_span(), diagnostic);
             return None;
         };

@@ -5,7 +5,7 @@ use crate::expression::Form;
 use crate::item::Item;
 use crate::walk::Walk;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ImmutableRule, Json, Path, Replacement, Segment, Span, TypeName,
+    Diagnostic, ErrorCode, ImmutableRule, Json, Path, Replacement, Segment, Span, TypeName,
 };
 
 impl Checker<'_> {
@@ -13,12 +13,7 @@ impl Checker<'_> {
     pub(super) fn outputs(&mut self, section: Item<'_>, labels: &Labels) {
         let path = Path::of(["outputs"]);
         let Some(members) = section.members() else {
-            return self.error(
-                section.span(),
-                DiagnosticCode::WrongType,
-                path,
-                "`outputs` must be an object",
-            );
+            return self.error(section.span(), ErrorCode::WrongType, path, "`outputs` must be an object");
         };
         for (name, item) in members {
             let mut path = path.clone();
@@ -37,12 +32,7 @@ impl Checker<'_> {
     pub(super) fn metadata(&mut self, section: Item<'_>, labels: &Labels) {
         let path = Path::of(["metadata"]);
         if !section.value.is_object() {
-            return self.error(
-                section.span(),
-                DiagnosticCode::WrongType,
-                path,
-                "`metadata` must be an object",
-            );
+            return self.error(section.span(), ErrorCode::WrongType, path, "`metadata` must be an object");
         }
         Walk::new(&mut self.names(labels, path.clone()), &path).bag(section);
     }
@@ -53,11 +43,11 @@ impl Checker<'_> {
             text.split_once('.').filter(|(name, attribute)| !name.is_empty() && !attribute.is_empty());
         let Some((name, attribute)) = parts else {
             let message = format!("ref_attr '{text}' must be in the form '<ResourceName>.<attribute>'");
-            return self.error(span, DiagnosticCode::InvalidExpression, path, message);
+            return self.error(span, ErrorCode::InvalidExpression, path, message);
         };
         let Some(declaration) = labels.get(name) else {
             let message = format!("Referenced resource '{name}' does not exist in template");
-            let mut diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message);
+            let mut diagnostic = Diagnostic::error(ErrorCode::UnknownReference, path, message);
             diagnostic.hint = self.suggest.hint(name, labels.keys().map(String::as_str));
             return self.report.push(span, diagnostic);
         };
@@ -88,7 +78,7 @@ impl Checker<'_> {
                  — everyone who can read the formation could read it; read it from its own route, which has its \
                  own permission"
             );
-            return Some(Diagnostic::error(DiagnosticCode::ExposedCredential, path, message));
+            return Some(Diagnostic::error(ErrorCode::ExposedCredential, path, message));
         }
         let all = is_open.then(|| super::properties::attributes(&*info.rules));
         let outputs = all.as_ref().unwrap_or(&capabilities.outputs);
@@ -102,7 +92,7 @@ impl Checker<'_> {
         }
         let title = info.rules.title();
         let message = format!("Resource '{name}' ({title}) has no output '{attribute}'");
-        let mut diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message);
+        let mut diagnostic = Diagnostic::error(ErrorCode::UnknownReference, path, message);
         diagnostic.hint = self.suggest.hint(attribute, outputs.iter().map(|output| &**output));
         let list = outputs.join(", ");
         Some(diagnostic.note(if list.is_empty() {

@@ -4,7 +4,7 @@ use super::Checker;
 use super::constraints::Section;
 use crate::item::Item;
 use crate::template::{Parameter, parameter_path};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Path};
 use std::sync::Arc;
 
 const PARAMETER_KEYS: [&str; 9] = [
@@ -25,7 +25,7 @@ impl Checker<'_> {
     pub(super) fn declare_parameters(&mut self, section: Item<'_>) {
         let Some(members) = section.members() else {
             let path = Path::of(["parameters"]);
-            let code = DiagnosticCode::WrongType;
+            let code = ErrorCode::WrongType;
             return self.error(section.span(), code, path, "`parameters` must be an object");
         };
         for (name, item) in members {
@@ -35,7 +35,7 @@ impl Checker<'_> {
             if parameter.default.is_none() && item.value.get("default").is_none() {
                 let message =
                     format!("Parameter '{name}' has no default value and must be provided at deploy time");
-                let code = DiagnosticCode::ParameterWithoutDefault;
+                let code = ErrorCode::ParameterWithoutDefault;
                 let warning = Diagnostic::warning(code, parameter_path(&name), message);
                 self.report.push(item.key_span(), warning);
             }
@@ -49,7 +49,7 @@ impl Checker<'_> {
         let path = parameter_path(name);
         if !item.value.is_object() {
             let message = "Parameter declaration must be an object";
-            self.error(item.span(), DiagnosticCode::WrongType, path, message);
+            self.error(item.span(), ErrorCode::WrongType, path, message);
             return Parameter::default();
         }
         let [
@@ -86,9 +86,9 @@ impl Checker<'_> {
             Json::String(text) if text == "string" => return,
             Json::String(text) => {
                 let message = format!("Parameters have the type 'string'; there is no type '{text}'");
-                (DiagnosticCode::InvalidValue, message)
+                (ErrorCode::InvalidValue, message)
             }
-            _ => (DiagnosticCode::WrongType, "`type` must be a string".to_owned()),
+            _ => (ErrorCode::WrongType, "`type` must be a string".to_owned()),
         };
         let diagnostic = Diagnostic::error(code, path.key("type"), message);
         self.report.push(declared.span(), diagnostic.hint("write `string`, or leave it out"));
@@ -106,7 +106,7 @@ impl Checker<'_> {
             return Some(text.as_str().into());
         }
         let diagnostic =
-            Diagnostic::error(DiagnosticCode::WrongType, path.key(key), format!("`{key}` must be a string"));
+            Diagnostic::error(ErrorCode::WrongType, path.key(key), format!("`{key}` must be a string"));
         let diagnostic = match declared.value {
             Json::Number(_) | Json::Bool(_) => diagnostic.hint("quote it"),
             _ => diagnostic,
@@ -120,7 +120,7 @@ impl Checker<'_> {
         let Some(declared) = declared else { return false };
         declared.value.as_bool().unwrap_or_else(|| {
             let message = format!("`{key}` must be a boolean");
-            self.error(declared.span(), DiagnosticCode::WrongType, path.key(key), message);
+            self.error(declared.span(), ErrorCode::WrongType, path.key(key), message);
             false
         })
     }
@@ -132,7 +132,7 @@ impl Checker<'_> {
             let Some(item) = section.get(name) else { continue };
             if !used {
                 let message = format!("Parameter '{name}' is declared but nothing uses it");
-                let code = DiagnosticCode::UnusedParameter;
+                let code = ErrorCode::UnusedParameter;
                 let warning = Diagnostic::warning(code, parameter_path(name), message);
                 self.report.push(item.key_span(), warning);
             }
@@ -142,7 +142,7 @@ impl Checker<'_> {
                 let message =
                     format!("Parameter '{name}' has a default, so `use_previous_value` has no effect");
                 let path = parameter_path(name).key("default");
-                let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, path, message)
+                let warning = Diagnostic::warning(ErrorCode::InvalidValue, path, message)
                     .hint("an update that omits the parameter gets the default. To keep its value, remove `default`");
                 self.report.push(default.key_span(), warning);
             }
@@ -154,7 +154,7 @@ impl Checker<'_> {
                      template"
                 );
                 let path = parameter_path(name).key("default");
-                let warning = Diagnostic::warning(DiagnosticCode::ExposedCredential, path, message);
+                let warning = Diagnostic::warning(ErrorCode::ExposedCredential, path, message);
                 self.report.push(default.key_span(), warning);
             }
         }

@@ -4,7 +4,7 @@
 use crate::item::member_node;
 use crate::report::Report;
 use formwork_core_model::{
-    Catalog, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Kind, Path, PropertySchema, Schema, Segment,
+    Catalog, Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Kind, Path, PropertySchema, Schema, Segment,
     SourceNode, Span, Suggest, TypeName, TypeRules, Visibility, same,
 };
 use std::collections::HashMap;
@@ -181,9 +181,8 @@ impl Check<'_, '_, '_> {
         let title = info.rules.title();
         let allowed = &info.allowed;
         let message = format!("Unknown {title} field '{name}'. Allowed: {allowed}");
-        let mut diagnostic =
-            Diagnostic::error(DiagnosticCode::UnknownProperty, declared.path.key(name), message)
-                .note(format!("allowed: {allowed}"));
+        let mut diagnostic = Diagnostic::error(ErrorCode::UnknownProperty, declared.path.key(name), message)
+            .note(format!("allowed: {allowed}"));
         diagnostic.hint = self.suggest.hint(name, info.schema.names());
         let node = member_node(declared.node, index, name).1;
         let span = node.map(|node| node.key.unwrap_or(node.span)).unwrap_or_default();
@@ -193,7 +192,7 @@ impl Check<'_, '_, '_> {
     /// Reports a value of the wrong JSON type.
     fn wrong_type(&mut self, index: usize, name: &str, property: &PropertySchema, value: &KnownValue<'_>) {
         let message = format!("`{name}` must be {}", wanted(property));
-        let code = DiagnosticCode::WrongType;
+        let code = ErrorCode::WrongType;
         let mut diagnostic = Diagnostic::error(code, self.declared.path.key(name), message);
         diagnostic.hint = match (property.kind, value) {
             (Kind::String, KnownValue::Data(Json::Number(_) | Json::Bool(_))) => Some("quote it".to_owned()),
@@ -212,7 +211,7 @@ impl Check<'_, '_, '_> {
     fn report_not_allowed(&mut self, index: usize, name: &str, property: &PropertySchema, value: &Json) {
         let texts: Vec<String> = property.allowed.iter().map(formwork_core_model::as_text).collect();
         let message = format!("`{name}` must be one of: {}", texts.join(", "));
-        let code = DiagnosticCode::InvalidValue;
+        let code = ErrorCode::InvalidValue;
         let mut diagnostic = Diagnostic::error(code, self.declared.path.key(name), message);
         let wrong = value.as_str().unwrap_or_default();
         diagnostic.hint = self.suggest.hint(wrong, texts.iter().map(String::as_str));
@@ -235,7 +234,7 @@ impl Check<'_, '_, '_> {
                 let message = format!("`{name}` is required");
                 self.report.push(
                     key_span(declared.node),
-                    Diagnostic::error(DiagnosticCode::MissingProperty, path, message),
+                    Diagnostic::error(ErrorCode::MissingProperty, path, message),
                 );
             }
         }

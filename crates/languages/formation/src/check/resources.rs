@@ -6,7 +6,7 @@ use crate::item::Item;
 use crate::template::Declaration;
 use crate::walk::Walk;
 use formwork_core_model::{
-    CheckContext, DeletionPolicy, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Label, NativeId, Path,
+    CheckContext, DeletionPolicy, Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Label, NativeId, Path,
     Segment, TARGET_TYPE, TypeName, UnknownType,
 };
 use indexmap::IndexMap;
@@ -68,7 +68,7 @@ impl Checker<'_> {
     fn resource(&mut self, item: Item<'_>, path: Path, labels: &Labels) -> Option<Declaration> {
         if !item.value.is_object() {
             let message = "Resource declaration must be an object";
-            self.error(item.span(), DiagnosticCode::WrongType, path, message);
+            self.error(item.span(), ErrorCode::WrongType, path, message);
             return None;
         }
         let [type_name, target, properties, depends_on, deletion_policy, metadata, import, _, ignore_changes] =
@@ -81,7 +81,7 @@ impl Checker<'_> {
         } else {
             let message = "`properties` is required and must be an object";
             let path = path.key("properties");
-            self.error(item.key_span(), DiagnosticCode::MissingProperty, path, message);
+            self.error(item.key_span(), ErrorCode::MissingProperty, path, message);
             (Vec::new(), false)
         };
         let depends_on = self.depends_on(depends_on, &path, labels);
@@ -113,14 +113,14 @@ impl Checker<'_> {
         let Some(Json::String(name)) = declared.map(|declared| declared.value) else {
             let span = declared.map_or(item.key_span(), Item::span);
             let message = "`type` is required and must be a string";
-            self.error(span, DiagnosticCode::WrongType, path.key("type"), message);
+            self.error(span, ErrorCode::WrongType, path.key("type"), message);
             return None;
         };
         if let Some(info) = self.types.get(&TypeName::from(name.as_str())) {
             let Some(why) = info.rules.unavailable() else { return Some(info) };
             let message = format!("`{name}` cannot be used now: {why}");
             let span = declared.map(Item::span).unwrap_or_default();
-            self.error(span, DiagnosticCode::TypeUnavailable, path.key("type"), message);
+            self.error(span, ErrorCode::TypeUnavailable, path.key("type"), message);
             return None;
         }
         let names = self.types.names();
@@ -135,7 +135,7 @@ impl Checker<'_> {
                 let is_later = LATER_SOAT_TYPES.contains(&name.as_str());
                 let why = if is_later { " It is a type of a later SOAT than 0.28." } else { "" };
                 let message = format!("Unsupported resource type: {name}.{why} Supported: {list}");
-                let mut error = Diagnostic::error(DiagnosticCode::UnknownType, path.key("type"), message)
+                let mut error = Diagnostic::error(ErrorCode::UnknownType, path.key("type"), message)
                     .note(format!("supported: {list}"));
                 // A type with a similar name is another thing, not the right spelling.
                 if !is_later {
@@ -161,10 +161,10 @@ impl Checker<'_> {
         let path = path.key("properties");
         if !declared.value.is_object() {
             let message = "`properties` is required and must be an object";
-            self.error(declared.span(), DiagnosticCode::WrongType, path.clone(), message);
+            self.error(declared.span(), ErrorCode::WrongType, path.clone(), message);
             if let Some(info) = info {
                 let message = format!("{} `properties` must be an object", info.sentence_title());
-                self.error(declared.span(), DiagnosticCode::WrongType, path, message);
+                self.error(declared.span(), ErrorCode::WrongType, path, message);
             }
             return (Vec::new(), false);
         }
@@ -189,7 +189,7 @@ impl Checker<'_> {
         let path = path.key("depends_on");
         let Some(entries) = declared.value.as_array() else {
             let message = "`depends_on` must be an array";
-            self.error(declared.span(), DiagnosticCode::WrongType, path, message);
+            self.error(declared.span(), ErrorCode::WrongType, path, message);
             return Vec::new();
         };
         let mut edges = Vec::with_capacity(entries.len());
@@ -200,13 +200,13 @@ impl Checker<'_> {
                 Some(name) => {
                     let message = format!("depends_on references unknown resource '{name}'");
                     let mut diagnostic =
-                        Diagnostic::error(DiagnosticCode::UnknownReference, path.clone(), message);
+                        Diagnostic::error(ErrorCode::UnknownReference, path.clone(), message);
                     diagnostic.hint = self.suggest.hint(name, labels.keys().map(String::as_str));
                     self.report.push(entry.span(), diagnostic);
                 }
                 None => {
                     let message = "Each depends_on entry must be a string";
-                    self.error(entry.span(), DiagnosticCode::WrongType, path.clone(), message);
+                    self.error(entry.span(), ErrorCode::WrongType, path.clone(), message);
                 }
             }
         }
@@ -228,7 +228,7 @@ impl Checker<'_> {
                 Err(message) => message,
             },
         };
-        self.error(declared.span(), DiagnosticCode::InvalidValue, path, message);
+        self.error(declared.span(), ErrorCode::InvalidValue, path, message);
     }
 
     /// Reads `deletion_policy`, which is `delete` if it is absent or invalid.
@@ -240,7 +240,7 @@ impl Checker<'_> {
             Some("protect") => DeletionPolicy::Protect,
             other => {
                 let message = format!("`deletion_policy` must be one of: {}", DELETION_POLICIES.join(", "));
-                let code = DiagnosticCode::InvalidValue;
+                let code = ErrorCode::InvalidValue;
                 let mut diagnostic = Diagnostic::error(code, path.key("deletion_policy"), message);
                 diagnostic.hint = other.and_then(|other| self.suggest.hint(other, DELETION_POLICIES));
                 self.report.push(declared.span(), diagnostic);

@@ -3,7 +3,7 @@
 use super::{Checker, Labels};
 use crate::check::properties::TypeInfo;
 use crate::item::Item;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Label, Path, TARGET_TYPE};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Label, Path, TARGET_TYPE};
 
 impl Checker<'_> {
     /// Checks that a resource has a `target` exactly if its type needs one, and that it is of the type's namespace.
@@ -21,7 +21,7 @@ impl Checker<'_> {
         let Some(declared) = declared else {
             if let (Some(info), Some(Some(namespace))) = (info, namespace) {
                 let message = format!("{} requires a target, but none is specified", info.sentence_title());
-                let mut error = Diagnostic::error(DiagnosticCode::MissingProperty, path, message);
+                let mut error = Diagnostic::error(ErrorCode::MissingProperty, path, message);
                 error.hint = Some(in_words(&of_namespace(labels, namespace), namespace));
                 self.report.push(resource.key_span(), error);
             }
@@ -29,12 +29,12 @@ impl Checker<'_> {
         };
         if let (Some(info), Some(None)) = (info, namespace) {
             let message = format!("{} does not accept a target", info.sentence_title());
-            self.error(declared.key_span(), DiagnosticCode::UnknownKey, path, message);
+            self.error(declared.key_span(), ErrorCode::UnknownKey, path, message);
             return None;
         }
         let Some(name) = declared.value.as_str() else {
             let message = "`target` must be a string: the logical id of a target";
-            self.error(declared.span(), DiagnosticCode::WrongType, path, message);
+            self.error(declared.span(), ErrorCode::WrongType, path, message);
             return None;
         };
         let problem = match labels.get(name) {
@@ -54,7 +54,7 @@ impl Checker<'_> {
             Some(namespace) => of_namespace(labels, namespace),
             None => targets(labels).map(|(name, _)| name).collect(),
         };
-        let mut error = Diagnostic::error(DiagnosticCode::UnknownReference, path, message);
+        let mut error = Diagnostic::error(ErrorCode::UnknownReference, path, message);
         error.hint = self.suggest.hint(name, candidates.iter().copied());
         self.report.push(declared.span(), error);
         None

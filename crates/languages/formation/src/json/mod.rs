@@ -8,7 +8,7 @@ pub(crate) use write::write;
 use crate::Limits;
 use crate::builder::{Builder, Built, Closed, LimitExceeded, Problem};
 use crate::report::Report;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, Span};
 
 /// An unrecoverable syntax error, which has been reported.
 pub(crate) struct Stop;
@@ -248,7 +248,7 @@ impl Reader<'_, '_, '_> {
     }
 
     fn push_syntax(&mut self, span: Span, message: &str, hint: Option<String>) {
-        let mut diagnostic = Diagnostic::error(DiagnosticCode::SyntaxError, Path::root(), message);
+        let mut diagnostic = Diagnostic::error(ErrorCode::SyntaxError, Path::root(), message);
         diagnostic.hint = hint;
         self.report.push(span, diagnostic);
     }
@@ -270,7 +270,7 @@ impl Reader<'_, '_, '_> {
             Some(false) => "The text ends before its `[` is closed",
         };
         let opened = if self.builder.is_root() { None } else { self.report.place(self.builder.open_span()) };
-        let diagnostic = Diagnostic::error(DiagnosticCode::SyntaxError, Path::root(), message);
+        let diagnostic = Diagnostic::error(ErrorCode::SyntaxError, Path::root(), message);
         self.report.push(self.here(), diagnostic.related("opened here", opened));
         Stop
     }
@@ -279,8 +279,7 @@ impl Reader<'_, '_, '_> {
     fn check_limit(&mut self, outcome: Result<(), LimitExceeded>) -> Result<(), Stop> {
         outcome.map_err(|over| {
             let span = self.here();
-            self.report
-                .push(span, Diagnostic::error(DiagnosticCode::InputTooLarge, Path::root(), over.message()));
+            self.report.push(span, Diagnostic::error(ErrorCode::InputTooLarge, Path::root(), over.message()));
             Stop
         })
     }

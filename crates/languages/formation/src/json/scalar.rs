@@ -3,7 +3,7 @@
 use super::{Reader, Stop, is_word};
 use crate::builder::{Built, NUL};
 use crate::number;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Json};
+use formwork_core_model::{Diagnostic, ErrorCode, Json};
 use std::borrow::Cow;
 
 impl<'t> Reader<'t, '_, '_> {
@@ -54,7 +54,7 @@ impl<'t> Reader<'t, '_, '_> {
         };
         let refuse = |bad: number::BadNumber| {
             let path = self.builder.path();
-            let diagnostic = Diagnostic::error(DiagnosticCode::WrongType, path, bad.message(&word));
+            let diagnostic = Diagnostic::error(ErrorCode::WrongType, path, bad.message(&word));
             let span = self.span(start);
             self.report.push(span, diagnostic.hint("quote it to keep it as a string"));
             Json::Null

@@ -10,7 +10,7 @@ mod tabs;
 use crate::Limits;
 use crate::builder::{Builder, Built, Closed, LimitExceeded, NUL, Problem};
 use crate::report::Report;
-use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Json, Path, Span};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, ErrorCode, Json, Path, Span};
 use formwork_rules::pasted_text_hint;
 use place::Positions;
 use saphyr_parser::{Event, Parser, ScalarStyle, ScanError, Tag};
@@ -155,7 +155,7 @@ impl Reader<'_, '_, '_> {
         let span = self.positions.scalar(span, style);
         if text.contains('\0') {
             let path = self.builder.path();
-            self.report.push(span, Diagnostic::error(DiagnosticCode::SyntaxError, path, NUL));
+            self.report.push(span, Diagnostic::error(ErrorCode::SyntaxError, path, NUL));
         }
         if self.builder.expects_key() {
             let merge = text == "<<" && style == ScalarStyle::Plain && tag.is_none();
@@ -191,17 +191,17 @@ impl Reader<'_, '_, '_> {
             }
             Scalar::Mismatch { wanted } => {
                 let message = format!("`{text}` is not a valid {wanted}, which its tag requires");
-                self.report.push(span, Diagnostic::error(DiagnosticCode::WrongType, path, message));
+                self.report.push(span, Diagnostic::error(ErrorCode::WrongType, path, message));
                 Json::Null
             }
             Scalar::Number(bad) => {
-                let diagnostic = Diagnostic::error(DiagnosticCode::WrongType, path, bad.message(text));
+                let diagnostic = Diagnostic::error(ErrorCode::WrongType, path, bad.message(text));
                 self.report.push(span, diagnostic.hint("quote it to keep it as a string"));
                 Json::Null
             }
             Scalar::NotFinite => {
                 let message = format!("`{text}` is not a number that JSON can represent");
-                let diagnostic = Diagnostic::error(DiagnosticCode::WrongType, path, message);
+                let diagnostic = Diagnostic::error(ErrorCode::WrongType, path, message);
                 self.report.push(span, diagnostic.hint("quote it to keep it as a string"));
                 Json::Null
             }
@@ -249,7 +249,7 @@ impl Reader<'_, '_, '_> {
             }
             Problem::NotMergeable(span) => {
                 let message = "`<<` takes a mapping or a list of mappings";
-                self.report.push(span, Diagnostic::error(DiagnosticCode::WrongType, path.key("<<"), message));
+                self.report.push(span, Diagnostic::error(ErrorCode::WrongType, path.key("<<"), message));
             }
         }
     }
@@ -270,14 +270,14 @@ impl Reader<'_, '_, '_> {
     /// Reports YAML that templates do not support, and stops.
     fn unsupported(&mut self, span: Span, message: &str) -> Stop {
         let path = self.builder.path();
-        self.report.push(span, Diagnostic::error(DiagnosticCode::UnsupportedYaml, path, message));
+        self.report.push(span, Diagnostic::error(ErrorCode::UnsupportedYaml, path, message));
         Stop
     }
 
     /// Reports an unsupported tag, and continues. The hint for a CloudFormation tag gives its equivalent.
     fn unsupported_tag(&mut self, tag: &Tag, span: Span) {
         let message = format!("Templates do not support the tag `{}`", scalar::tag_text(tag));
-        let mut diagnostic = Diagnostic::error(DiagnosticCode::UnsupportedYaml, self.builder.path(), message)
+        let mut diagnostic = Diagnostic::error(ErrorCode::UnsupportedYaml, self.builder.path(), message)
             .detail(DiagnosticDetail::YamlTag);
         diagnostic.hint = match tag.suffix.as_str() {
             "Ref" => Some("write `{ ref: LogicalId }` or `{ param: Name }`".to_owned()),
@@ -291,8 +291,7 @@ impl Reader<'_, '_, '_> {
     /// Reports an exceeded size limit, and stops.
     fn check_limit(&mut self, outcome: Result<(), LimitExceeded>, span: Span) -> Result<(), Stop> {
         outcome.map_err(|over| {
-            self.report
-                .push(span, Diagnostic::error(DiagnosticCode::InputTooLarge, Path::root(), over.message()));
+            self.report.push(span, Diagnostic::error(ErrorCode::InputTooLarge, Path::root(), over.message()));
             Stop
         })
     }
@@ -301,9 +300,9 @@ impl Reader<'_, '_, '_> {
     fn scan_error(&mut self, error: &ScanError) -> Stop {
         let span = self.positions.character(error.marker());
         let (code, message) = if error.info().contains("recursion limit") {
-            (DiagnosticCode::InputTooLarge, LimitExceeded::Depth(self.limits.max_depth).message())
+            (ErrorCode::InputTooLarge, LimitExceeded::Depth(self.limits.max_depth).message())
         } else {
-            (DiagnosticCode::SyntaxError, format!("This is not YAML: {}", error.info()))
+            (ErrorCode::SyntaxError, format!("This is not YAML: {}", error.info()))
         };
         let hint = self.positions.before(span).and_then(pasted_text_hint);
         self.report.push(span, Diagnostic { hint, ..Diagnostic::error(code, Path::root(), message) });

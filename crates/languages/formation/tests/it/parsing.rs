@@ -3,7 +3,7 @@
 use crate::common;
 
 use common::catalog;
-use formwork_core_model::{Children, Diagnostic, DiagnosticCode, Json, SourceMap, SourceNode};
+use formwork_core_model::{Children, Diagnostic, ErrorCode, Json, SourceMap, SourceNode};
 use formwork_formation::{Limits, check, document_from_json, parse};
 use proptest::prelude::*;
 use serde_json::json;
@@ -19,7 +19,7 @@ fn only_error(text: &[u8], limits: &Limits) -> Diagnostic {
     found.iter().next().expect("there is one").clone()
 }
 
-fn refused(text: &str) -> DiagnosticCode {
+fn refused(text: &str) -> ErrorCode {
     let found = parse("t", text.as_bytes(), &Limits::default()).expect_err("the text is wrong");
     assert!(found.iter().all(|found| found.place.is_some()), "{found:?}");
     found.iter().next().expect("there is one").code
@@ -143,11 +143,11 @@ fn json_that_is_not() {
         "[\"a\", ]",
         "[é]",
     ] {
-        assert_eq!(refused(text), DiagnosticCode::SyntaxError, "{text}");
+        assert_eq!(refused(text), ErrorCode::SyntaxError, "{text}");
     }
-    assert_eq!(refused("{\"a\": 1, \"a\": 1}"), DiagnosticCode::DuplicateKey);
-    assert_eq!(refused("{\"a\": 18446744073709551616}"), DiagnosticCode::WrongType);
-    assert_eq!(refused("{\"a\": 1e999}"), DiagnosticCode::WrongType);
+    assert_eq!(refused("{\"a\": 1, \"a\": 1}"), ErrorCode::DuplicateKey);
+    assert_eq!(refused("{\"a\": 18446744073709551616}"), ErrorCode::WrongType);
+    assert_eq!(refused("{\"a\": 1e999}"), ErrorCode::WrongType);
 }
 
 #[test]
@@ -163,13 +163,13 @@ fn yaml_that_is_not() {
         "%YAML 9.9.9\n---\na",
         "a: \"\\q\"",
     ] {
-        assert_eq!(refused(text), DiagnosticCode::SyntaxError, "{text}");
+        assert_eq!(refused(text), ErrorCode::SyntaxError, "{text}");
     }
     for text in ["? [a]\n: b", "? {a: b}\n: c", "a: !Foo b", "a: &x [*x]", "a: 1\n---\nb: 2"] {
-        assert_eq!(refused(text), DiagnosticCode::UnsupportedYaml, "{text}");
+        assert_eq!(refused(text), ErrorCode::UnsupportedYaml, "{text}");
     }
-    assert_eq!(refused("a: 1\nb: 2\na: 3"), DiagnosticCode::DuplicateKey);
-    assert_eq!(refused("a: .nan"), DiagnosticCode::WrongType);
+    assert_eq!(refused("a: 1\nb: 2\na: 3"), ErrorCode::DuplicateKey);
+    assert_eq!(refused("a: .nan"), ErrorCode::WrongType);
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn depth_is_bounded_in_every_notation() {
         }),
     ] {
         let error = only_error(text.as_bytes(), &Limits::default());
-        assert_eq!(error.code, DiagnosticCode::InputTooLarge);
+        assert_eq!(error.code, ErrorCode::InputTooLarge);
         assert!(error.place.is_some());
     }
 }
@@ -206,7 +206,7 @@ fn the_deepest_that_is_allowed_is_allowed() {
 fn a_text_beyond_the_limit_is_refused_unread() {
     let text = vec![b'['; 50 << 20];
     let error = only_error(&text, &Limits::default());
-    assert_eq!(error.code, DiagnosticCode::InputTooLarge);
+    assert_eq!(error.code, ErrorCode::InputTooLarge);
     assert_eq!(error.message, "The template has 52428800 bytes; the limit is 16777216");
 }
 
@@ -219,11 +219,11 @@ fn values_are_counted_after_aliases_are_expanded() {
         let _ = writeln!(bomb, "a{level}: &a{level} [{aliases}]");
     }
     let error = only_error(bomb.as_bytes(), &Limits::default());
-    assert_eq!(error.code, DiagnosticCode::InputTooLarge);
+    assert_eq!(error.code, ErrorCode::InputTooLarge);
     assert_eq!(error.message, "The template has more than 2000000 values");
     let few = Limits { max_nodes: 4, ..Limits::default() };
     assert!(parse("t", b"{\"a\": [1, 2]}", &few).is_ok());
-    assert_eq!(only_error(b"{\"a\": [1, 2, 3]}", &few).code, DiagnosticCode::InputTooLarge);
+    assert_eq!(only_error(b"{\"a\": [1, 2, 3]}", &few).code, ErrorCode::InputTooLarge);
 }
 
 #[test]

@@ -22,7 +22,7 @@ use formwork_api::{
     ValidateFormation,
 };
 use formwork_control::{Decisions, Deploy, Gate, Principal, RequestOptions};
-use formwork_core_model::{OperationStatus, ProjectId, StackId, WireCode};
+use formwork_core_model::{ErrorCode, OperationStatus, ProjectId, StackId};
 
 pub(super) const WAIT: Parameter = Parameter {
     name: "wait",
@@ -358,7 +358,7 @@ async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id, 
             json(StatusCode::OK, &DeleteResult { success: true, error: left.map(Into::into) })
         }
         (_, Some(failure)) => Err(failure.into()),
-        (_, None) => Err(ApiFailure::new(WireCode::FormationDeleteFailed, "The teardown did not finish.")),
+        (_, None) => Err(ApiFailure::new(ErrorCode::FormationDeleteFailed, "The teardown did not finish.")),
     }
 }
 

@@ -15,7 +15,7 @@ use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use std::collections::BTreeMap;
 
 const DIGEST: Parameter =
@@ -291,7 +291,7 @@ async fn plugin_schema(State(app): State<App>, Caller(_): Caller, Id(name): Id, 
         match source.map_or(Ok(None), |source| source.read(&name, version.as_deref(), digest.as_deref())) {
             Ok(Some(schema)) => json(StatusCode::OK, &schema),
             Ok(None) => {
-                Err(ApiFailure::new(WireCode::ResourceNotFound, format!("Plugin '{name}' has no schema.")))
+                Err(ApiFailure::new(ErrorCode::ResourceNotFound, format!("Plugin '{name}' has no schema.")))
             }
             Err(error) => {
                 tracing::error!(

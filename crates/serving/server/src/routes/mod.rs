@@ -48,7 +48,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use formwork_api::Page;
 use formwork_control::{ControlError, Gate, Principal};
-use formwork_core_model::{Json, ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::time::Duration;
@@ -157,7 +157,7 @@ impl BodyReader {
         let gated = async move { Ok(control.gatekeeper().check(&principal, &gate).await) };
         match detached(gated).await {
             // A gate that fails only because the body names no project is no denial, so the body's error is used.
-            Ok(Err(error)) if error.code != WireCode::ValidationFailed => error.into(),
+            Ok(Err(error)) if error.code != ErrorCode::ValidationFailed => error.into(),
             Ok(_) => refused.failure,
             Err(fault) => fault,
         }
@@ -173,7 +173,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Id {
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiFailure> {
         match Path::<String>::from_request_parts(parts, state).await {
             Ok(Path(id)) => Ok(Self(id)),
-            Err(_) => Err(ApiFailure::new(WireCode::ResourceNotFound, "There is no such resource.")),
+            Err(_) => Err(ApiFailure::new(ErrorCode::ResourceNotFound, "There is no such resource.")),
         }
     }
 }

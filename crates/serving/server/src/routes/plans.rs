@@ -15,7 +15,7 @@ use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use formwork_api::ApplyPlan;
 use formwork_control::{Gate, ObservePolicy};
-use formwork_core_model::{PlanHash, WireCode};
+use formwork_core_model::{ErrorCode, PlanHash};
 
 const OBSERVE: Parameter = Parameter {
     name: "observe",
@@ -66,7 +66,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 /// Parses the hash in a path. A malformed one is reported as a plan that does not exist.
 fn hash(text: &str) -> Result<PlanHash, ApiFailure> {
-    text.parse().map_err(|_| ApiFailure::new(WireCode::ResourceNotFound, format!("Plan '{text}' not found.")))
+    text.parse()
+        .map_err(|_| ApiFailure::new(ErrorCode::ResourceNotFound, format!("Plan '{text}' not found.")))
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {

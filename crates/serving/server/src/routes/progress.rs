@@ -9,7 +9,7 @@ use crate::openapi::reference;
 use crate::routing::get;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
@@ -30,7 +30,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 async fn progress(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let Some(progress) = app.recorded.progress(&principal, id) else {
         let message = "This server is answering no request of yours with that id.";
-        return Err(ApiFailure::new(WireCode::ResourceNotFound, message));
+        return Err(ApiFailure::new(ErrorCode::ResourceNotFound, message));
     };
     json(StatusCode::OK, &progress)
 }

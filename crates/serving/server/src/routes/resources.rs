@@ -18,7 +18,7 @@ use axum::http::{Method, StatusCode};
 use axum::routing::MethodFilter;
 use formwork_api::DeleteResult;
 use formwork_control::{Gate, Principal, UpdateMode};
-use formwork_core_model::{Json, ProjectId, TypeName, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
 use formwork_platform::{
     ActionBody, ActionField, ActionMethod, ApiKeyRecord, DeleteStatus, RelatedList, RestAction, RestRoute,
     rest_routes, tags_body,
@@ -428,7 +428,7 @@ impl<S: Send + Sync> FromRequestParts<S> for PathIds {
 
 impl PathIds {
     fn get(&self, parameter: &str) -> Result<&str, ApiFailure> {
-        let missing = || ApiFailure::new(WireCode::ResourceNotFound, "There is no such resource.");
+        let missing = || ApiFailure::new(ErrorCode::ResourceNotFound, "There is no such resource.");
         self.0.get(parameter).map(String::as_str).ok_or_else(missing)
     }
 

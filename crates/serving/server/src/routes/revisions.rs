@@ -12,7 +12,7 @@ use axum::extract::{Path, State};
 use axum::http::{Method, StatusCode};
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 
 const ALL: &str = "/formations/{formation_id}/revisions";
 
@@ -51,7 +51,7 @@ async fn show(
     ids: Result<Path<(String, String)>, axum::extract::rejection::PathRejection>,
 ) -> RouteResult {
     // A malformed id is reported as a missing revision.
-    let missing = || ApiFailure::new(WireCode::ResourceNotFound, "There is no such revision.");
+    let missing = || ApiFailure::new(ErrorCode::ResourceNotFound, "There is no such revision.");
     let Path((formation, number)) = ids.map_err(|_| missing())?;
     let number = number.parse().map_err(|_| missing())?;
     json(

@@ -12,7 +12,7 @@ use crate::routing::get;
 use axum::extract::State;
 use axum::http::{Method, StatusCode, header};
 use axum::response::IntoResponse as _;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use std::time::Duration;
 
 /// How long the store may take to answer the readiness probe.
@@ -81,7 +81,7 @@ async fn metrics(State(app): State<App>, Caller(principal): Caller) -> RouteResu
     let vitals = app.control.monitoring().vitals(&principal).await?;
     let Some(monitor) = &app.options.monitor else {
         let message = "This process has no metrics: they need `formwork server start`, built with the feature `telemetry`";
-        return Err(ApiFailure::new(WireCode::ResourceNotFound, message));
+        return Err(ApiFailure::new(ErrorCode::ResourceNotFound, message));
     };
     Ok(([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], monitor.metrics(&vitals))
         .into_response())

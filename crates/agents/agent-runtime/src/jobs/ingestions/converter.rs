@@ -14,7 +14,7 @@ use crate::{Caller, Code, Error, Record, Result, Runtime};
 use axum::http::HeaderValue;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use formwork_http::Method;
-use formwork_model::{Json, WireCode};
+use formwork_model::{ErrorCode, Json};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ pub(super) async fn convert(
 ) -> Result<Converted> {
     let caller = runtime.restore(&attempt.caller).await?;
     let failed = |id: &str, error: Error| {
-        if error.code == WireCode::InternalError.as_str() {
+        if error.code == ErrorCode::InternalError.as_str() {
             return error;
         }
         // A tool's error may quote its input, so the message is dropped if the rule has secrets.

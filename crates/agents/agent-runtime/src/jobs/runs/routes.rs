@@ -10,7 +10,7 @@ use crate::jobs::{schema, set};
 use crate::route::{Call, Reply, Route};
 use crate::{Caller, Code, Error, Record, Result, Runtime, Tx};
 use formwork_http::Method;
-use formwork_model::{Json, ProjectId, WireCode};
+use formwork_model::{ErrorCode, Json, ProjectId};
 use formwork_platform::records;
 use formwork_platform::work::{self, queue};
 use serde::Deserialize;
@@ -84,7 +84,7 @@ async fn start_run(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         if let Ok(project) = project {
             runtime.authorise_any(&caller, START, &project, "orchestration").await?;
         }
-        return Err(Error::wire(WireCode::OrchestrationNotFound, format!("Orchestration not found: {id}")));
+        return Err(Error::wire(ErrorCode::OrchestrationNotFound, format!("Orchestration not found: {id}")));
     };
     let permit = runtime.authorise(&caller, START, &orchestration).await?;
     crate::tool_context::refuse_reserved(&asked.tool_context)?;
@@ -123,7 +123,7 @@ async fn wait_for_run(runtime: &Runtime, run: &Record) -> Result<Record> {
 /// Loads the run that a request names, with the error code for runs if it is missing.
 async fn named_run(runtime: &Runtime, caller: &Caller, id: &str) -> Result<Record> {
     runtime.named(caller, RUN, id).await.map_err(|error| match error.status {
-        404 => Error::wire(WireCode::OrchestrationRunNotFound, format!("Orchestration run not found: {id}")),
+        404 => Error::wire(ErrorCode::OrchestrationRunNotFound, format!("Orchestration run not found: {id}")),
         _ => error,
     })
 }

@@ -6,7 +6,7 @@ use crate::generation::{self, ApprovalProgress, Outcome, Request};
 use crate::jobs::{ask, authorise_work, call_tool, needs_client, runs};
 use crate::tools::Invocation;
 use crate::{Caller, Code, Error, Record, Result, Runtime, StoredCaller, egress, logic};
-use formwork_model::{Json, WireCode};
+use formwork_model::{ErrorCode, Json};
 use formwork_platform::work::tasks::{ActionSecrets, Dispatch, Target, TaskState, task_data};
 use formwork_secret::Redactor;
 use serde::Deserialize;
@@ -105,7 +105,7 @@ async fn caller(runtime: &Runtime, Job { task, task_state, .. }: &Job) -> Result
     let mut caller = runtime.restore(&task.parse::<StoredCaller>(&task_state.caller.0)?).await?;
     let context = task_state.open_tool_context(&runtime.key, &task.id).ok_or_else(|| {
         let message = "The task's tool context cannot be decrypted. Move the task with a new `tool_context`.";
-        Error::wire(WireCode::SecretNotDecryptable, message)
+        Error::wire(ErrorCode::SecretNotDecryptable, message)
     })?;
     caller.add_tool_context(context.expose())?;
     caller.lineage.is_awaited = true;

@@ -17,7 +17,7 @@ use super::derived_id;
 use super::lease::{Lease, until};
 use crate::{Code, Record, Result, Runtime, Tx};
 use dispatch::{Job, Step};
-use formwork_model::{ActorId, Timestamp, WireCode};
+use formwork_model::{ActorId, ErrorCode, Timestamp};
 use formwork_platform::work::tasks::{self, ActiveDispatch, Automation, TaskState, Work, WorkflowVersion};
 use serde_json::json;
 
@@ -31,7 +31,9 @@ pub(super) async fn advance(runtime: &Runtime, lease: &Lease) -> Result<()> {
     let step = match step {
         Err(_) if runtime.stopping.is_triggered() => return lease.release(runtime).await,
         // A fault of the store says nothing about the attempt, which is made again when the lease has run out.
-        Err(error) if error.transient && error.code == WireCode::InternalError.as_str() => return Err(error),
+        Err(error) if error.transient && error.code == ErrorCode::InternalError.as_str() => {
+            return Err(error);
+        }
         // After an approval a call may have run, so the failure is not retried.
         Err(error) => Step::Failed { error, is_final: !job.task_state.approvals.is_empty() },
         Ok(step) => step,

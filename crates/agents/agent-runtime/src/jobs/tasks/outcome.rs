@@ -7,7 +7,7 @@ use super::moves;
 use crate::jobs::lease::after;
 use crate::jobs::limits::{DEEPEST, abridged, cut};
 use crate::{Code, Error, Record, Result, StoredCaller, Tx, logic};
-use formwork_model::{Json, WireCode, depth};
+use formwork_model::{ErrorCode, Json, depth};
 use formwork_platform::work::tasks::{
     self, Action, Attempt, Automation, Cause, Move, Mover, Principal, Target, TaskState, WorkflowVersion,
 };
@@ -82,7 +82,7 @@ pub(super) fn settle(tx: &mut Tx<'_>, task: &Record, step: Step) -> Result<()> {
 /// Returns an error of the request or data as `Ok`, to be recorded. An internal error stays `Err`, and aborts the
 /// transaction.
 fn unless_internal(error: Error) -> Result<Error> {
-    if error.code == WireCode::InternalError.as_str() { Err(error) } else { Ok(error) }
+    if error.code == ErrorCode::InternalError.as_str() { Err(error) } else { Ok(error) }
 }
 
 impl Settling {
@@ -198,7 +198,7 @@ impl Settling {
     fn apply(&mut self, tx: &mut Tx<'_>, data: &Json) -> Result<Option<String>> {
         let writes = mapped(&self.action.dispatch.payload_writes, data)?;
         if writes.values().any(|value| depth(value) > DEEPEST) {
-            return Err(Error::wire(WireCode::TaskPayloadInvalid, "`payload_writes` are nested too deeply"));
+            return Err(Error::wire(ErrorCode::TaskPayloadInvalid, "`payload_writes` are nested too deeply"));
         }
         if !writes.is_empty() {
             self.task.object =

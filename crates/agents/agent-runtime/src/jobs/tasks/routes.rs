@@ -6,7 +6,7 @@ use crate::jobs::schema;
 use crate::route::{Call, Reply, Route};
 use crate::{Caller, Code, Error, Lineage, Record, Result, Runtime, StoredCaller, tool_context};
 use formwork_http::Method;
-use formwork_model::{Json, ProjectId, Secret, WireCode};
+use formwork_model::{ErrorCode, Json, ProjectId, Secret};
 use formwork_platform::records::iso;
 use formwork_platform::work::tasks::{
     self, Cause, EncodedCaller, Move, Mover, Principal, TaskState, WorkflowVersion,
@@ -142,7 +142,7 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 
 /// Returns a function that replaces a generic 404 with `TASK_NOT_FOUND`.
 fn not_found(id: &str) -> impl FnOnce(Error) -> Error {
-    let missing = Error::wire(WireCode::TaskNotFound, format!("Task not found: {id}"));
+    let missing = Error::wire(ErrorCode::TaskNotFound, format!("Task not found: {id}"));
     move |error| if error.status == 404 { missing } else { error }
 }
 

@@ -2,7 +2,7 @@
 
 use super::types::HeldEvent;
 use crate::{Caller, Error, Record, Result, Runtime, usage};
-use formwork_model::{ActorId, ProjectId, WireCode};
+use formwork_model::{ActorId, ErrorCode, ProjectId};
 use formwork_platform::{Platform, rest_routes, work};
 
 /// The permission for reading an event's subject, and the subject's type as policies name it.
@@ -44,7 +44,7 @@ pub(super) async fn admit(
             "The trigger acts as '{}', who needs {action} to be told of this event.",
             creator.actor()
         );
-        return Err(Error::wire(WireCode::Forbidden, message));
+        return Err(Error::wire(ErrorCode::Forbidden, message));
     }
     usage::count_request(runtime, project.clone(), ActorId::from(trigger)).await
 }

@@ -12,7 +12,7 @@ use crate::jobs::worker::wait_for_work;
 use crate::jobs::{ask, authorise_work, call_tool, derived_id, evals, runs};
 use crate::tools::Invocation;
 use crate::{Caller, Code, Error, Lineage, Record, Result, Runtime, StoredCaller, egress};
-use formwork_model::{Json, Path, Secret, WireCode};
+use formwork_model::{ErrorCode, Json, Path, Secret};
 use formwork_platform::records::iso;
 use formwork_platform::work::queue;
 use formwork_secret::Redactor;
@@ -39,7 +39,7 @@ fn invalid_input(message: impl Into<String>) -> Error {
 fn ensure_active(record: &Record, trigger: &Trigger) -> Result<()> {
     if trigger.active == Some(false) {
         return Err(Error::wire(
-            WireCode::TriggerNotActive,
+            ErrorCode::TriggerNotActive,
             format!("Trigger '{}' is not active.", record.id),
         ));
     }
@@ -227,7 +227,7 @@ async fn start_target(runtime: &Runtime, lease: &Lease, firing: Record) -> Resul
             let run = runs::start(runtime, &caller, &target, new).await?;
             let run = wait_for_work(runtime, &run, PATIENCE).await?.record;
             if runtime.stopping.is_triggered() {
-                return Err(Error::wire(WireCode::ShuttingDown, "The server is shutting down."));
+                return Err(Error::wire(ErrorCode::ShuttingDown, "The server is shutting down."));
             }
             Ok(fired(Some(run.id.clone()), run.system_part()?))
         }

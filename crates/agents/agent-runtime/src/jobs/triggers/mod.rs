@@ -14,7 +14,7 @@ use super::{derived_id, schema, set, signature};
 use crate::route::{Call, Reply, Route};
 use crate::{Code, Error, Record, Result, Runtime, Tx};
 use formwork_http::Method;
-use formwork_model::{ActorId, Json, WireCode};
+use formwork_model::{ActorId, ErrorCode, Json};
 use formwork_platform::records;
 use formwork_platform::work::queue::{self, Kind};
 use formwork_platform::work::{self, NewFiring};
@@ -158,7 +158,7 @@ async fn receive(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 /// is refused once the sender has used a timestamped one with the current secret.
 fn verify<'c>(runtime: &Runtime, trigger: &Record, call: &'c Call) -> Result<Option<&'c str>> {
     let header = |name: &str| call.request.headers.get(name).map(|value| value.to_str().unwrap_or_default());
-    let refused = |message: String| Err(Error::wire(WireCode::Unauthorized, message));
+    let refused = |message: String| Err(Error::wire(ErrorCode::Unauthorized, message));
     let body = &*call.request.raw;
     let seconds = runtime.now().0 / 1000;
     let secret = records::signing_secret(&runtime.key, trigger);

@@ -7,7 +7,7 @@ use crate::findings::Findings;
 use crate::node::Node;
 use crate::references::Reference;
 use crate::types::check_known;
-use formwork_core_model::{DiagnosticCode, Json, Path};
+use formwork_core_model::{ErrorCode, Json, Path};
 
 const BINDINGS: &str = "tool_bindings";
 
@@ -22,7 +22,7 @@ pub(super) fn refuse(agent: Node<'_>, findings: &mut Findings) {
     for (at, _) in tools(agent) {
         let message = "inline `tool` bindings are not supported in formation templates; declare a tool \
                        resource and reference it via `tool_id`";
-        findings.error(DiagnosticCode::InvalidValue, at, message);
+        findings.error(ErrorCode::InvalidValue, at, message);
     }
 }
 
@@ -35,7 +35,7 @@ pub(super) fn check(
     findings: &mut Findings,
 ) {
     let mut refuse = |problem: &str| {
-        findings.error(DiagnosticCode::InvalidValue, at.clone(), format!("`{at}` {problem}"));
+        findings.error(ErrorCode::InvalidValue, at.clone(), format!("`{at}` {problem}"));
     };
     if binding.member("tool_id").is_some() {
         return refuse("must have either `tool_id` or `tool`, not both");

@@ -3,7 +3,7 @@
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::types::{check_known, check_texts};
-use formwork_core_model::{DiagnosticCode, Path};
+use formwork_core_model::{ErrorCode, Path};
 
 /// Checks an agent's `tool_choice`, `stop_conditions` and `step_rules`. Expressions pass, as their values are unknown.
 pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {
@@ -30,7 +30,7 @@ fn check_tool_choice(choice: Option<Node<'_>>, at: &Path, findings: &mut Finding
         let message = format!(
             "`{at}` must be \"auto\", \"none\", \"required\" or {{\"type\": \"tool\", \"tool_name\": …}}"
         );
-        findings.error(DiagnosticCode::InvalidValue, at.clone(), message);
+        findings.error(ErrorCode::InvalidValue, at.clone(), message);
     }
     if names_tool {
         check_known(choice, &["type", "tool_name"], at, findings);
@@ -50,7 +50,7 @@ fn check_stop_condition(condition: Node<'_>, at: &Path, findings: &mut Findings)
         if !holds {
             let path = at.key(name);
             let message = format!("`{path}` is required and must be {what}");
-            findings.error(DiagnosticCode::InvalidValue, path, message);
+            findings.error(ErrorCode::InvalidValue, path, message);
         }
     };
     // Each type is accepted in camel case and in snake case.
@@ -68,7 +68,7 @@ fn check_stop_condition(condition: Node<'_>, at: &Path, findings: &mut Findings)
         _ => {
             let path = at.key("type");
             let message = format!("`{path}` must be one of: hasToolCall, maxChainGenerations");
-            findings.error(DiagnosticCode::InvalidValue, path, message);
+            findings.error(ErrorCode::InvalidValue, path, message);
         }
     }
 }
@@ -80,7 +80,7 @@ fn check_step_rule(rule: Node<'_>, at: &Path, findings: &mut Findings) {
     if !rule.member("step").is_some_and(|step| step.may_be_integer(1)) {
         let path = at.key("step");
         let message = format!("`{path}` is required and must be an integer of at least 1");
-        findings.error(DiagnosticCode::InvalidValue, path, message);
+        findings.error(ErrorCode::InvalidValue, path, message);
     }
     check_known(rule, &["step", "tool_choice", "active_tool_ids"], at, findings);
     check_tool_choice(rule.member("tool_choice"), &at.key("tool_choice"), findings);

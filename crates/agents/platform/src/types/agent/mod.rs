@@ -14,9 +14,7 @@ use crate::project::{ProjectSettings, TraceContentMode};
 use crate::references::{self, RefKind, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::version;
-use formwork_core_model::{
-    DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
-};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
 
 pub(crate) struct Agent {
@@ -55,7 +53,7 @@ static DEPENDENTS: [Dependents; 7] = [
         type_name: "generation",
         fields: &["agent_id"],
         rule: DependentRule::Block {
-            code: WireCode::AgentHasDependents,
+            code: ErrorCode::AgentHasDependents,
             count: "generationCount",
             force: true,
         },
@@ -63,13 +61,13 @@ static DEPENDENTS: [Dependents; 7] = [
     Dependents {
         type_name: "trace",
         fields: &["agent_id"],
-        rule: DependentRule::Block { code: WireCode::AgentHasDependents, count: "traceCount", force: true },
+        rule: DependentRule::Block { code: ErrorCode::AgentHasDependents, count: "traceCount", force: true },
     },
     Dependents {
         type_name: "ingestion_rule",
         fields: &["agent_id"],
         rule: DependentRule::Block {
-            code: WireCode::AgentHasDependents,
+            code: ErrorCode::AgentHasDependents,
             count: "ingestionRuleCount",
             force: false,
         },
@@ -134,8 +132,8 @@ impl PlatformType for Agent {
     }
 
     /// An `output_schema` of the wrong JSON type has an API error code of its own.
-    fn wire_code(&self, property: &str) -> WireCode {
-        if property == "output_schema" { WireCode::InvalidOutputSchema } else { WireCode::ValidationFailed }
+    fn wire_code(&self, property: &str) -> ErrorCode {
+        if property == "output_schema" { ErrorCode::InvalidOutputSchema } else { ErrorCode::ValidationFailed }
     }
 
     /// Collects the ids that are nested in tool bindings, step rules and `knowledge_config`.
@@ -246,7 +244,7 @@ fn refuse_content(tx: &mut dyn DomainTx, project: &ProjectId, properties: &Json)
     if asks && ProjectSettings::within(tx, project)?.trace_content_mode == TraceContentMode::None {
         let message =
             "trace_content_mode 'full' is not possible: the project's trace_content_mode is 'none'.";
-        return Err(Refusal::new(WireCode::ValidationFailed, message).into());
+        return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
     }
     Ok(())
 }
@@ -260,7 +258,7 @@ fn check_binding(properties: Node<'_>, findings: &mut Findings) {
     let route = has("model_route_id");
     let model = has("model");
     let mut conflict = |message: &str| {
-        findings.error(DiagnosticCode::ConflictingProperties, Path::root(), message);
+        findings.error(ErrorCode::ConflictingProperties, Path::root(), message);
     };
     if provider && route {
         conflict(
@@ -287,7 +285,7 @@ fn check_tool_bindings(tool_type: &TypeEntry, properties: Node<'_>, findings: &m
             inline::check(tool_type, binding, tool, &path, findings);
         } else if !binding.member("tool_id").is_some_and(Node::may_be_text) {
             let message = format!("`{path}.tool_id` is required and must be a string");
-            findings.error(DiagnosticCode::MissingProperty, path, message);
+            findings.error(ErrorCode::MissingProperty, path, message);
         } else {
             check_known(binding, &["tool_id"], &path, findings);
         }
@@ -303,19 +301,19 @@ fn check_knowledge(properties: Node<'_>, findings: &mut Findings) {
         let list = config.member(name);
         if list.is_some_and(|list| !list.is_expression() && !list.is_array()) {
             let path = at.key(name);
-            findings.error(DiagnosticCode::WrongType, path.clone(), format!("`{path}` must be an array"));
+            findings.error(ErrorCode::WrongType, path.clone(), format!("`{path}` must be an array"));
         }
         check_texts(list, &at.key(name), findings);
     }
     if config.member("write_memory_id").is_some_and(|id| !id.may_be_text()) {
         let path = at.key("write_memory_id");
-        findings.error(DiagnosticCode::WrongType, path.clone(), format!("`{path}` must be a string"));
+        findings.error(ErrorCode::WrongType, path.clone(), format!("`{path}` must be a string"));
     }
     check_least(config, "limit", 1, &at, findings);
     let score = config.member("min_score");
     if score.is_some_and(|score| !score.is_expression() && !score.json().is_some_and(Json::is_number)) {
         let path = at.key("min_score");
-        findings.error(DiagnosticCode::WrongType, path.clone(), format!("`{path}` must be a number"));
+        findings.error(ErrorCode::WrongType, path.clone(), format!("`{path}` must be a number"));
     }
     check_extraction(config.member("extraction"), &at.key("extraction"), findings);
 }
@@ -326,11 +324,7 @@ fn check_extraction(extraction: Option<Node<'_>>, at: &Path, findings: &mut Find
     if extraction.is_object() {
         check_known(extraction, &["enabled", "ai_provider_id", "model", "prompt"], at, findings);
     } else if !extraction.json().is_some_and(Json::is_boolean) {
-        findings.error(
-            DiagnosticCode::WrongType,
-            at.clone(),
-            format!("`{at}` must be a boolean or an object"),
-        );
+        findings.error(ErrorCode::WrongType, at.clone(), format!("`{at}` must be a boolean or an object"));
     }
 }
 
@@ -343,8 +337,8 @@ fn check_output_schema(properties: Node<'_>, findings: &mut Findings) {
         schema.member("properties").is_some_and(|bag| !bag.is_expression() && !bag.is_object());
     if bad_type || bad_properties {
         findings.coded(
-            WireCode::InvalidOutputSchema,
-            DiagnosticCode::InvalidValue,
+            ErrorCode::InvalidOutputSchema,
+            ErrorCode::InvalidValue,
             Path::of(["output_schema"]),
             "output_schema must be a JSON Schema of type object.",
         );

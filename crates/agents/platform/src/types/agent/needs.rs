@@ -4,7 +4,7 @@
 use crate::definition::PlatformCatalog;
 use crate::findings::Refusal;
 use crate::node::Node;
-use formwork_core_model::{Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject, UniqueKey};
 use std::collections::BTreeSet;
 
@@ -19,10 +19,10 @@ pub(crate) fn needed_by_agent(
     leaving: &BTreeSet<&str>,
 ) -> Result<Option<Refusal>, DomainError> {
     let (code, noun) = match object.type_name.as_str() {
-        "tool" => (WireCode::ToolHasDependents, "Tool"),
-        "ai_provider" => (WireCode::AiProviderHasDependents, "AI provider"),
-        "model_route" => (WireCode::ModelRouteHasDependents, "Model route"),
-        "guardrail" => (WireCode::GuardrailHasReferences, "Guardrail"),
+        "tool" => (ErrorCode::ToolHasDependents, "Tool"),
+        "ai_provider" => (ErrorCode::AiProviderHasDependents, "AI provider"),
+        "model_route" => (ErrorCode::ModelRouteHasDependents, "Model route"),
+        "guardrail" => (ErrorCode::GuardrailHasReferences, "Guardrail"),
         _ => return Ok(None),
     };
     let projects = object.project.iter().cloned().collect();

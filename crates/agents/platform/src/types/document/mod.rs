@@ -16,7 +16,7 @@ use crate::route::{RestRoute, UpdateMode};
 use crate::tags;
 use chunks::{ChunkConfig, Strategy};
 use formwork_core_model::{
-    DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema,
+    ErrorCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema,
 };
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject};
@@ -225,7 +225,7 @@ pub(super) fn check_chunks(properties: Node<'_>, findings: &mut Findings) {
     let by_size = properties.member("chunk_strategy").and_then(Node::text) == Some("size");
     if by_size && size.zip(overlap).is_some_and(|(size, overlap)| overlap >= size.max(1)) {
         let message = "`chunk_overlap` must be smaller than `chunk_size`";
-        findings.error(DiagnosticCode::InvalidValue, Path::of(["chunk_overlap"]), message);
+        findings.error(ErrorCode::InvalidValue, Path::of(["chunk_overlap"]), message);
     }
 }
 

@@ -9,7 +9,7 @@ use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::references::{self, RefKind, Reference};
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
 pub(crate) use result::EvalResult;
@@ -97,7 +97,7 @@ impl PlatformType for Eval {
                 let type_name = reference.kind.type_name();
                 let message =
                     format!("{field} '{}' does not reference a {type_name} in this project.", reference.to);
-                Refusal::new(WireCode::ValidationFailed, message)
+                Refusal::new(ErrorCode::ValidationFailed, message)
             }
             _ => reference.missing(),
         }

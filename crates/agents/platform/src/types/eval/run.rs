@@ -9,7 +9,7 @@ use crate::document::{Document, VERSION};
 use crate::findings::Refusal;
 use crate::route::{RelatedList, RestAction, RestParent, RestRoute};
 use crate::versions::find_version;
-use formwork_core_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::json;
 
@@ -21,7 +21,7 @@ const ITEMS: &str = "item_count";
 const MOST_AWAITED: usize = 25;
 const RESULTS: RelatedList = RelatedList { type_name: "eval_result", field: "eval_run_id", as_tree: false };
 const CANCELLING: CancelSpelling =
-    CancelSpelling { status: "canceled", ended_at: "finished_at", refusal: WireCode::ValidationFailed };
+    CancelSpelling { status: "canceled", ended_at: "finished_at", refusal: ErrorCode::ValidationFailed };
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "eval_run",
@@ -128,7 +128,7 @@ impl PlatformType for EvalRun {
         let items = count(tx, context.project, named("dataset_id"))?;
         if items == 0 {
             let message = format!("Dataset '{}' has no items to run the eval on.", named("dataset_id"));
-            return Err(Refusal::new(WireCode::ValidationFailed, message).into());
+            return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
         }
         if context.after["wait"] == true && items > MOST_AWAITED {
             return Err(invalid(format!(
@@ -163,7 +163,7 @@ impl PlatformType for EvalRun {
 }
 
 fn invalid(message: String) -> DomainError {
-    Refusal::new(WireCode::ValidationFailed, message).into()
+    Refusal::new(ErrorCode::ValidationFailed, message).into()
 }
 
 /// The version that was asked for, else the stable one of a release, else the current one.

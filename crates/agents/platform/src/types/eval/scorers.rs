@@ -4,7 +4,7 @@ use crate::findings::{Findings, Refusal};
 use crate::json_logic;
 use crate::node::Node;
 use crate::types::check_known;
-use formwork_core_model::{DiagnosticCode, Json, Path, ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, Json, Path, ProjectId};
 use formwork_store_core::{DomainError, DomainTx};
 use std::collections::BTreeSet;
 
@@ -84,7 +84,7 @@ pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {
         }
         if !scorer.is_object() {
             let message = format!("scorers.{index} must be an object.");
-            findings.error(DiagnosticCode::WrongType, at, message);
+            findings.error(ErrorCode::WrongType, at, message);
             continue;
         }
         check_scorer(scorer, index, &at, &mut seen, findings);
@@ -107,7 +107,7 @@ fn check_scorer<'a>(
     let Some(kind) = kind else {
         let names: Vec<&str> = KINDS.iter().map(|kind| kind.name).collect();
         let message = format!("scorers.{index}.type must be one of: {}.", names.join(", "));
-        findings.error(DiagnosticCode::InvalidValue, at.key("type"), message);
+        findings.error(ErrorCode::InvalidValue, at.key("type"), message);
         return;
     };
     let known: Vec<&str> = std::iter::once("type").chain(kind.fields.iter().map(|(name, _)| *name)).collect();
@@ -123,7 +123,7 @@ fn check_field(scorer: Node<'_>, name: &str, field: Field, index: usize, at: &Pa
     let Some(value) = scorer.member(name) else {
         if field.required {
             let message = format!("scorers.{index}.{name} is required.");
-            findings.error(DiagnosticCode::MissingProperty, path, message);
+            findings.error(ErrorCode::MissingProperty, path, message);
         }
         return;
     };
@@ -136,7 +136,7 @@ fn check_field(scorer: Node<'_>, name: &str, field: Field, index: usize, at: &Pa
     };
     if !holds && !value.is_expression() {
         let message = format!("scorers.{index}.{name} must be {expected}.");
-        findings.error(DiagnosticCode::InvalidValue, path, message);
+        findings.error(ErrorCode::InvalidValue, path, message);
     }
 }
 
@@ -154,17 +154,17 @@ fn check_unique<'a>(
         if !seen.insert((type_name, "")) {
             let message =
                 format!("scorers.{index}: a scorer of type '{type_name}' can be declared once only.");
-            findings.error(DiagnosticCode::InvalidValue, at.key("type"), message);
+            findings.error(ErrorCode::InvalidValue, at.key("type"), message);
         }
         return;
     }
     let Some(name) = scorer.member("name").and_then(Node::text) else { return };
     if KINDS.iter().any(|kind| kind.name == name) {
         let message = format!("scorers.{index}.name '{name}' is the name of a built-in scorer type.");
-        findings.error(DiagnosticCode::InvalidValue, at.key("name"), message);
+        findings.error(ErrorCode::InvalidValue, at.key("name"), message);
     } else if !seen.insert((TOOL, name)) {
         let message = format!("scorers.{index}.name '{name}' is another tool scorer's name already.");
-        findings.error(DiagnosticCode::InvalidValue, at.key("name"), message);
+        findings.error(ErrorCode::InvalidValue, at.key("name"), message);
     }
 }
 
@@ -178,7 +178,7 @@ pub(super) fn check_share(bag: Node<'_>, name: &str, at: &Path, findings: &mut F
     if bag.member(name).is_some_and(wrong) {
         let path = at.key(name);
         let message = format!("`{path}` must be a number from 0 to 1");
-        findings.error(DiagnosticCode::InvalidValue, path, message);
+        findings.error(ErrorCode::InvalidValue, path, message);
     }
 }
 
@@ -220,7 +220,7 @@ fn require_schema(
     let message = format!(
         "scorers.{index}: an output_schema scorer without a schema needs an agent that has an output_schema."
     );
-    Err(Refusal::new(WireCode::ValidationFailed, message).into())
+    Err(Refusal::new(ErrorCode::ValidationFailed, message).into())
 }
 
 fn refuse_client_tool(
@@ -238,5 +238,5 @@ fn refuse_client_tool(
     let message = format!(
         "scorers.{index}.tool_id references a client tool; client tools cannot be executed server-side."
     );
-    Err(Refusal::new(WireCode::ValidationFailed, message).into())
+    Err(Refusal::new(ErrorCode::ValidationFailed, message).into())
 }

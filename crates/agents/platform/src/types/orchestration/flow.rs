@@ -5,7 +5,7 @@ use super::{INVALID, graph::Graph};
 use crate::findings::Findings;
 use crate::json_logic::variables;
 use crate::node::Node;
-use formwork_core_model::{DiagnosticCode, Path};
+use formwork_core_model::{ErrorCode, Path};
 use std::collections::BTreeSet;
 
 /// Fields whose variables are read from the state.
@@ -31,9 +31,9 @@ pub(super) fn check(graph: &Graph<'_>, state_schema: Option<Node<'_>>, findings:
                     if graph.find(source).is_some_and(is_parallel)
                         && !entry.at.key("input_mapping").contains(&at)
                     {
-                        findings.warning(DiagnosticCode::UnknownReference, at, message);
+                        findings.warning(ErrorCode::UnknownReference, at, message);
                     } else {
-                        findings.coded(INVALID, DiagnosticCode::UnknownReference, at, message);
+                        findings.coded(INVALID, ErrorCode::UnknownReference, at, message);
                     }
                 }
                 // These roots are not checked. Any other is a name in the state.
@@ -41,7 +41,7 @@ pub(super) fn check(graph: &Graph<'_>, state_schema: Option<Node<'_>>, findings:
                 root if written.as_ref().is_some_and(|written| !written.contains(root)) => {
                     let message =
                         format!("Node '{}' reads '{variable}', which no node writes to the state.", entry.id);
-                    findings.warning(DiagnosticCode::UnknownReference, at, message);
+                    findings.warning(ErrorCode::UnknownReference, at, message);
                 }
                 _ => {}
             }

@@ -5,7 +5,7 @@ use super::INVALID;
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::types::check_known_as;
-use formwork_core_model::{DiagnosticCode, Path};
+use formwork_core_model::{ErrorCode, Path};
 use std::collections::BTreeMap;
 
 /// How many nodes a graph may have: far more than people draw, and few enough that every question
@@ -35,7 +35,7 @@ pub(super) fn check<'a>(nodes: Node<'a>, edges: Node<'a>, findings: &mut Finding
     let declared = nodes.items();
     if declared.len() > MOST_NODES {
         let message = format!("An orchestration can have {MOST_NODES} nodes at most.");
-        findings.coded(INVALID, DiagnosticCode::InputTooLarge, Path::of(["nodes"]), message);
+        findings.coded(INVALID, ErrorCode::InputTooLarge, Path::of(["nodes"]), message);
         return None;
     }
     let mut graph = Graph { nodes: Vec::new(), index: BTreeMap::new() };
@@ -48,7 +48,7 @@ pub(super) fn check<'a>(nodes: Node<'a>, edges: Node<'a>, findings: &mut Finding
         };
         if graph.index.insert(id, graph.nodes.len()).is_some() {
             let message = format!("Duplicate node id '{id}'.");
-            findings.coded(INVALID, DiagnosticCode::DuplicateKey, at.key("id"), message);
+            findings.coded(INVALID, ErrorCode::DuplicateKey, at.key("id"), message);
             is_whole = false;
         }
         graph.nodes.push(GraphNode { id, node, at, from: Vec::new(), to: Vec::new() });
@@ -63,7 +63,7 @@ pub(super) fn check<'a>(nodes: Node<'a>, edges: Node<'a>, findings: &mut Finding
     }
     if graph.has_cycle() {
         let message = "Cycle detected in orchestration graph.";
-        findings.coded(INVALID, DiagnosticCode::DependencyCycle, Path::of(["edges"]), message);
+        findings.coded(INVALID, ErrorCode::DependencyCycle, Path::of(["edges"]), message);
         return None;
     }
     Some(graph)
@@ -77,7 +77,7 @@ impl<'a> Graph<'a> {
         }
         if !edge.is_object() {
             let message = format!("`{at}` must be an object.");
-            findings.coded(INVALID, DiagnosticCode::WrongType, at.clone(), message);
+            findings.coded(INVALID, ErrorCode::WrongType, at.clone(), message);
             return false;
         }
         check_known_as(INVALID, edge, EDGE, at, findings);
@@ -86,7 +86,7 @@ impl<'a> Graph<'a> {
         if activation.is_some_and(|value| !is_known(value)) {
             let path = at.key("activation_condition");
             let message = format!("`{path}` must be one of: all, any.");
-            findings.coded(INVALID, DiagnosticCode::InvalidValue, path, message);
+            findings.coded(INVALID, ErrorCode::InvalidValue, path, message);
         }
         let from = self.end(edge, "from", at, knows_all_ids, findings);
         let to = self.end(edge, "to", at, knows_all_ids, findings);
@@ -112,13 +112,13 @@ impl<'a> Graph<'a> {
         }
         let Some(id) = end.and_then(Node::text).filter(|id| !id.is_empty()) else {
             let message = format!("`{name}` is required.");
-            findings.coded(INVALID, DiagnosticCode::MissingProperty, path, message);
+            findings.coded(INVALID, ErrorCode::MissingProperty, path, message);
             return None;
         };
         let found = self.index.get(id).copied();
         if found.is_none() && knows_all_ids {
             let message = format!("Edge references unknown node '{id}'.");
-            findings.coded(INVALID, DiagnosticCode::UnknownReference, path, message);
+            findings.coded(INVALID, ErrorCode::UnknownReference, path, message);
         }
         found
     }

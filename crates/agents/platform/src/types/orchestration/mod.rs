@@ -11,7 +11,7 @@ use crate::node::Node;
 use crate::references::{self, RefKind, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::version;
-use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_json_schema::JsonSchema;
 use formwork_store_core::{DomainError, DomainTx};
 
@@ -19,7 +19,7 @@ pub(crate) use run::OrchestrationRun;
 
 pub(crate) struct Orchestration;
 
-const INVALID: WireCode = WireCode::OrchestrationValidationFailed;
+const INVALID: ErrorCode = ErrorCode::OrchestrationValidationFailed;
 
 /// Marks, in the system part, an orchestration whose `state_schema` is enforced, and its runs. One that an earlier
 /// release stored lacks it until it is written again, so an upgrade fails no run.
@@ -86,8 +86,8 @@ impl PlatformType for Orchestration {
     }
 
     /// The API error code for an id that does not exist.
-    fn not_found_code(&self) -> WireCode {
-        WireCode::OrchestrationNotFound
+    fn not_found_code(&self) -> ErrorCode {
+        ErrorCode::OrchestrationNotFound
     }
 
     /// Marks the orchestration so that its runs enforce `state_schema`.
@@ -102,7 +102,7 @@ impl PlatformType for Orchestration {
             let schema = properties.member(name).and_then(Node::json).filter(|schema| schema.is_object());
             if let Some(Err(error)) = schema.map(JsonSchema::read) {
                 let message = format!("Runs will fail, because `{name}` {error}");
-                findings.warning(DiagnosticCode::InvalidValue, Path::of([name]), message);
+                findings.warning(ErrorCode::InvalidValue, Path::of([name]), message);
             }
         }
         let Some(nodes) = properties.member("nodes").filter(|nodes| nodes.is_array()) else { return };

@@ -5,7 +5,7 @@ use crate::findings::Findings;
 use crate::json_logic;
 use crate::node::Node;
 use crate::types::check_known_as;
-use formwork_core_model::{DiagnosticCode, Path};
+use formwork_core_model::{ErrorCode, Path};
 
 /// Each type of node with the fields that it requires.
 const TYPES: &[(&str, &[&str])] = &[
@@ -76,13 +76,13 @@ pub(super) fn check(nodes: Node<'_>, findings: &mut Findings) {
             continue;
         }
         if !node.is_object() {
-            report(findings, DiagnosticCode::WrongType, at.clone(), format!("`{at}` must be an object."));
+            report(findings, ErrorCode::WrongType, at.clone(), format!("`{at}` must be an object."));
             continue;
         }
         for name in ["id", "type"] {
             if !node.member(name).is_some_and(Node::may_be_text) {
                 let message = format!("`{name}` is required.");
-                report(findings, DiagnosticCode::MissingProperty, at.key(name), message);
+                report(findings, ErrorCode::MissingProperty, at.key(name), message);
             }
         }
         check_known_as(INVALID, node, FIELDS, &at, findings);
@@ -92,7 +92,7 @@ pub(super) fn check(nodes: Node<'_>, findings: &mut Findings) {
     }
 }
 
-fn report(findings: &mut Findings, code: DiagnosticCode, path: Path, message: impl Into<String>) {
+fn report(findings: &mut Findings, code: ErrorCode, path: Path, message: impl Into<String>) {
     findings.coded(INVALID, code, path, message);
 }
 
@@ -109,14 +109,14 @@ fn check_type(node: Node<'_>, at: &Path, findings: &mut Findings) {
     let Some((_, required)) = TYPES.iter().find(|(name, _)| *name == type_name) else {
         let supported: Vec<&str> = TYPES.iter().map(|(name, _)| *name).collect();
         let message = format!("Unknown node type '{type_name}'. Supported types: {}", supported.join(", "));
-        report(findings, DiagnosticCode::InvalidValue, at.key("type"), message);
+        report(findings, ErrorCode::InvalidValue, at.key("type"), message);
         return;
     };
     for field in *required {
         let is_missing = node.member(field).is_none_or(|value| value.text() == Some(""));
         if is_missing {
             let message = format!("{type_name} node '{}' is missing required field '{field}'.", id_of(node));
-            report(findings, DiagnosticCode::MissingProperty, at.key(*field), message);
+            report(findings, ErrorCode::MissingProperty, at.key(*field), message);
         }
     }
 }
@@ -126,7 +126,7 @@ fn check_fields(node: Node<'_>, at: &Path, findings: &mut Findings) {
     for name in TEXTS {
         if node.member(name).is_some_and(|value| !value.is_expression() && value.text().is_none()) {
             let path = at.key(*name);
-            report(findings, DiagnosticCode::WrongType, path.clone(), format!("`{path}` must be a string."));
+            report(findings, ErrorCode::WrongType, path.clone(), format!("`{path}` must be a string."));
         }
     }
     for name in LOGIC {
@@ -145,7 +145,7 @@ fn check_fields(node: Node<'_>, at: &Path, findings: &mut Findings) {
         let Some(mapping) = node.member(name).filter(|mapping| !mapping.is_expression()) else { continue };
         let path = at.key(*name);
         if !mapping.is_object() {
-            report(findings, DiagnosticCode::WrongType, path.clone(), format!("`{path}` must be an object."));
+            report(findings, ErrorCode::WrongType, path.clone(), format!("`{path}` must be an object."));
         }
         for (key, value) in mapping.members() {
             json_logic::check_mapping(value, &path.key(key), findings);
@@ -163,11 +163,11 @@ fn check_state_key(node: Node<'_>, key: &str, at: &Path, findings: &mut Findings
     let rest = key.strip_prefix("state.").unwrap_or(key);
     if rest.is_empty() {
         let message = format!("Node '{id}' state_mapping key '{key}' must name a path in the state.");
-        return report(findings, DiagnosticCode::InvalidValue, at.clone(), message);
+        return report(findings, ErrorCode::InvalidValue, at.clone(), message);
     }
     if rest == "nodes" || rest.starts_with("nodes.") {
         let message = format!("Node '{id}' cannot write to '{key}': 'nodes' is reserved.");
-        report(findings, DiagnosticCode::InvalidValue, at.clone(), message);
+        report(findings, ErrorCode::InvalidValue, at.clone(), message);
     }
 }
 
@@ -176,7 +176,7 @@ fn check_retry(node: Node<'_>, at: &Path, findings: &mut Findings) {
     let Some(retry) = node.member("retry").filter(|retry| !retry.is_expression()) else { return };
     let at = at.key("retry");
     if !retry.is_object() {
-        return report(findings, DiagnosticCode::WrongType, at.clone(), format!("`{at}` must be an object."));
+        return report(findings, ErrorCode::WrongType, at.clone(), format!("`{at}` must be an object."));
     }
     check_known_as(INVALID, retry, &["max_attempts", "backoff"], &at, findings);
     let fits = |value: Node<'_>| {
@@ -184,7 +184,7 @@ fn check_retry(node: Node<'_>, at: &Path, findings: &mut Findings) {
     };
     if retry.member("max_attempts").is_some_and(|value| !fits(value)) {
         let message = format!("`{at}.max_attempts` must be an integer from 1 to {MOST_RETRIES}.");
-        report(findings, DiagnosticCode::InvalidValue, at.key("max_attempts"), message);
+        report(findings, ErrorCode::InvalidValue, at.key("max_attempts"), message);
     }
     let Some(backoff) = retry.member("backoff").filter(|backoff| !backoff.is_expression()) else { return };
     let at = at.key("backoff");
@@ -193,12 +193,12 @@ fn check_retry(node: Node<'_>, at: &Path, findings: &mut Findings) {
         |value: Node<'_>| value.is_expression() || matches!(value.text(), Some("fixed" | "exponential"));
     if backoff.member("strategy").is_some_and(|value| !known(value)) {
         let message = format!("`{at}.strategy` must be one of: fixed, exponential.");
-        report(findings, DiagnosticCode::InvalidValue, at.key("strategy"), message);
+        report(findings, ErrorCode::InvalidValue, at.key("strategy"), message);
     }
     for name in ["delay_ms", "max_delay_ms"] {
         if backoff.member(name).is_some_and(|value| !value.may_be_integer(0)) {
             let message = format!("`{at}.{name}` must be an integer of at least 0.");
-            report(findings, DiagnosticCode::InvalidValue, at.key(name), message);
+            report(findings, ErrorCode::InvalidValue, at.key(name), message);
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::document::{Document, VERSION};
 use crate::findings::Refusal;
 use crate::marks::UNFINISHED_RUN;
 use crate::route::{RestAction, RestRoute};
-use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::Map;
 
@@ -55,7 +55,7 @@ static EXTRAS: [Extra; 15] = [
 const CANCELLING: CancelSpelling = CancelSpelling {
     status: "cancelled",
     ended_at: "completed_at",
-    refusal: WireCode::OrchestrationRunNotCancellable,
+    refusal: ErrorCode::OrchestrationRunNotCancellable,
 };
 
 impl PlatformType for OrchestrationRun {
@@ -104,8 +104,8 @@ impl PlatformType for OrchestrationRun {
     }
 
     /// The API error code for an id that does not exist.
-    fn not_found_code(&self) -> WireCode {
-        WireCode::OrchestrationRunNotFound
+    fn not_found_code(&self) -> ErrorCode {
+        ErrorCode::OrchestrationRunNotFound
     }
 
     /// Cancels the run and its child runs.

@@ -13,7 +13,7 @@ use crate::rewrite::rewrite;
 use crate::route::{ActionField, RelatedList};
 use crate::types::message;
 use crate::view::representation;
-use formwork_core_model::{Json, Kind, Path, WireCode};
+use formwork_core_model::{ErrorCode, Json, Kind, Path};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
@@ -64,7 +64,7 @@ pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainE
     let position = copied(act.body, total)?;
     if position > said.len() {
         let message = format!("A fork takes {MOST} messages along at most");
-        return Err(Refusal::new(WireCode::ValidationFailed, message).into());
+        return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
     }
     let mut properties = session.properties.expose().as_object().cloned().unwrap_or_default();
     properties.insert("status".to_owned(), json!("open"));
@@ -103,7 +103,7 @@ pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainE
 /// How many of the session's messages the request asks for.
 fn copied(body: &Map<String, Json>, total: usize) -> Result<usize, Refusal> {
     let given = |name: &str| body.get(name).filter(|value| !value.is_null());
-    let invalid = |message: String| Refusal::new(WireCode::ValidationFailed, message);
+    let invalid = |message: String| Refusal::new(ErrorCode::ValidationFailed, message);
     match (given("position"), given("fork_at_position")) {
         (None, None) => Ok(total),
         (Some(value), None) => whole(value)

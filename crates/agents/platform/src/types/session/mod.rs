@@ -15,7 +15,7 @@ use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
 use crate::tags;
 use crate::view::iso;
 use formwork_core_model::{
-    DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema, Timestamp, WireCode,
+    ErrorCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema, Timestamp,
 };
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
@@ -234,11 +234,11 @@ pub(super) fn check_tool_context(properties: Node<'_>, findings: &mut Findings) 
     for (name, _) in context.map(Node::members).unwrap_or_default() {
         if !is_header_name(name) {
             let message = format!("tool_context keys must be valid header names; invalid: '{name}'");
-            let code = WireCode::InvalidToolContextKey;
-            findings.coded(code, DiagnosticCode::InvalidValue, at.clone(), message);
+            let code = ErrorCode::InvalidToolContextKey;
+            findings.coded(code, ErrorCode::InvalidValue, at.clone(), message);
         } else if RESERVED_CONTEXT.contains(&name) {
             let message = format!("The platform sets '{name}' itself; the value here has no effect");
-            findings.warning(DiagnosticCode::InvalidValue, at.key(name), message);
+            findings.warning(ErrorCode::InvalidValue, at.key(name), message);
         }
     }
 }
@@ -292,7 +292,7 @@ fn refuse_second(tx: &mut dyn DomainTx, context: &WriteContext<'_>) -> Result<()
             if other.id != context.id && is_open_with(other, agent_id, now)? {
                 let message =
                     format!("Actor '{actor_id}' has an open session with agent '{agent_id}' already.");
-                let refusal = Refusal::new(WireCode::SingleSessionConflict, message);
+                let refusal = Refusal::new(ErrorCode::SingleSessionConflict, message);
                 return Err(refusal.meta(json!({ "session_id": other.id })).into());
             }
         }

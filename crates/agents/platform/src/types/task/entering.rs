@@ -20,7 +20,7 @@ use crate::ids::new_id;
 use crate::marks::{PAUSED, marked};
 use crate::rewrite::rewrite;
 use crate::view::{self, iso};
-use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp, WireCode};
+use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, ProjectId, Timestamp};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
@@ -66,7 +66,7 @@ pub(crate) fn place(
             "A task reaches the state '{state}' only through a guard or an approval. Create it without `state`, and then run \
              `formwork transition-task`."
         );
-        return Err(crate::findings::Refusal::new(WireCode::TaskTransitionConflict, message).into());
+        return Err(crate::findings::Refusal::new(ErrorCode::TaskTransitionConflict, message).into());
     }
     let state = state.map_or_else(|| machine.initial(), Ok)?;
     task_state.placement =
@@ -164,7 +164,7 @@ fn begin(task_state: &mut TaskState, machine: &WorkflowVersion, now: Timestamp) 
         Err(message) => {
             task_state.automation_status = Some(Automation::Failed);
             task_state.automation_error =
-                json!({ "code": WireCode::WorkflowValidationFailed.as_str(), "message": message });
+                json!({ "code": ErrorCode::WorkflowValidationFailed.as_str(), "message": message });
         }
     }
 }

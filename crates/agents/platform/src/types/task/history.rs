@@ -7,7 +7,7 @@ use crate::draft::{self, WriteInput};
 use crate::findings::{Findings, Refusal};
 use crate::ids::new_id;
 use crate::route::{RestParent, RestRoute};
-use formwork_core_model::{DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{ErrorCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde::Serialize;
 use serde_json::{Map, json};
@@ -70,7 +70,7 @@ pub(super) fn check_comment(comment: Option<&str>) -> Result<(), Refusal> {
     let mut findings = Findings::default();
     if comment.is_some_and(|text| text.chars().count() > LONGEST_COMMENT) {
         let message = format!("`comment` can have {LONGEST_COMMENT} characters at most");
-        findings.error(DiagnosticCode::InputTooLarge, Path::of(["comment"]), message);
+        findings.error(ErrorCode::InputTooLarge, Path::of(["comment"]), message);
     }
     findings.refuse()
 }

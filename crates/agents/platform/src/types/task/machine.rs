@@ -5,7 +5,7 @@ use crate::document::{Document, VERSION};
 use crate::findings::Refusal;
 use crate::pause;
 use crate::versions::PROPERTIES;
-use formwork_core_model::{InstanceKey, Json, Path, ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, InstanceKey, Json, Path, ProjectId};
 use formwork_json_schema::{Faults, JsonSchema, Verdict};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
@@ -119,7 +119,7 @@ impl WorkflowVersion {
         let state = self.list("states").find(|state| state["initial"] == true);
         let name = state.and_then(|state| state["name"].as_str());
         name.ok_or_else(|| {
-            Refusal::new(WireCode::WorkflowValidationFailed, "The workflow has no initial state.")
+            Refusal::new(ErrorCode::WorkflowValidationFailed, "The workflow has no initial state.")
         })
     }
 
@@ -225,7 +225,7 @@ impl WorkflowVersion {
     /// `TASK_PAYLOAD_INVALID`.
     pub(super) fn check_payload(&self, payload: &Json) -> Result<(), DomainError> {
         let refuse = |message: String, details: Vec<Json>| {
-            Refusal::new(WireCode::TaskPayloadInvalid, message).meta(json!({ "details": details }))
+            Refusal::new(ErrorCode::TaskPayloadInvalid, message).meta(json!({ "details": details }))
         };
         if payload.to_string().len() > MOST_PAYLOAD {
             return Err(refuse(format!("`payload` can have {MOST_PAYLOAD} bytes at most"), Vec::new()).into());
@@ -264,5 +264,5 @@ impl WorkflowVersion {
 
 /// The refusal for a workflow that does not exist.
 fn missing(workflow: &str) -> Refusal {
-    Refusal::new(WireCode::WorkflowNotFound, format!("Workflow not found: {workflow}"))
+    Refusal::new(ErrorCode::WorkflowNotFound, format!("Workflow not found: {workflow}"))
 }

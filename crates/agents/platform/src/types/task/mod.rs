@@ -32,7 +32,7 @@ use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
 use crate::types::queued;
-use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::{Map, json};
 
@@ -125,8 +125,8 @@ impl PlatformType for Task {
     }
 
     /// The API error code for an id that does not exist.
-    fn not_found_code(&self) -> WireCode {
-        WireCode::TaskNotFound
+    fn not_found_code(&self) -> ErrorCode {
+        ErrorCode::TaskNotFound
     }
 
     /// Accepts `title` in a request as an alias of `name`.
@@ -164,7 +164,7 @@ impl PlatformType for Task {
                 "Task '{}' waits for an approval, so its payload cannot change. Approve or reject '{approval}' first.",
                 context.id
             );
-            return Err(Refusal::new(WireCode::TaskTransitionConflict, message).into());
+            return Err(Refusal::new(ErrorCode::TaskTransitionConflict, message).into());
         }
         let workflow = context.after.get("workflow_id").and_then(Json::as_str).unwrap_or_default();
         let machine = if let Some(version) = context.system.get(PINNED).and_then(Json::as_u64) {
@@ -205,13 +205,13 @@ fn resolve_alias(members: &mut Map<String, Json>, alias: &str, field: &str) -> R
         return Ok(());
     }
     let message = format!("`{alias}` is another name for `{field}`: send only one of them");
-    Err(Refusal::new(WireCode::ValidationFailed, message))
+    Err(Refusal::new(ErrorCode::ValidationFailed, message))
 }
 
 fn check_length(properties: Node<'_>, name: &str, longest: usize, findings: &mut Findings) {
     let text = properties.member(name).and_then(Node::known_text);
     if text.is_some_and(|text| text.chars().count() > longest) {
         let message = format!("`{name}` can have {longest} characters at most");
-        findings.error(DiagnosticCode::InputTooLarge, Path::of([name]), message);
+        findings.error(ErrorCode::InputTooLarge, Path::of([name]), message);
     }
 }

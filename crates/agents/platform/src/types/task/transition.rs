@@ -12,7 +12,7 @@ use crate::findings::Refusal;
 use crate::json_logic;
 use crate::route::ActionField;
 use crate::view::representation;
-use formwork_core_model::{ActorId, InstanceKey, Json, Kind, WireCode};
+use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, Kind};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::{Map, json};
@@ -112,7 +112,7 @@ fn conflict(machine: &WorkflowVersion, task_state: &TaskState, message: String) 
     let can_move = task_state.status == Status::Open && task_state.gate.is_none();
     let possible = if can_move { machine.leading_from(&task_state.state) } else { Vec::new() };
     let meta = json!({ "state": task_state.state, "possible": possible });
-    Refusal::new(WireCode::TaskTransitionConflict, message).meta(meta).into()
+    Refusal::new(ErrorCode::TaskTransitionConflict, message).meta(meta).into()
 }
 
 /// Takes a transition. A refusal comes before any write, so a caller may go on with its transaction.
@@ -132,7 +132,7 @@ pub(crate) fn transition(
         let workflow = task.doc["properties"]["workflow_id"].as_str().unwrap_or_default();
         let message =
             format!("Workflow '{workflow}' has no transition '{name}' at version {}.", machine.version());
-        return Err(Refusal::new(WireCode::TaskTransitionNotFound, message).into());
+        return Err(Refusal::new(ErrorCode::TaskTransitionNotFound, message).into());
     };
     // The task must be open, wait for no approval (its gate), and be in a state that the transition leaves.
     let problem = match &task_state.gate {
@@ -174,7 +174,7 @@ pub(crate) fn transition(
     };
     if let Some(problem) = problem {
         let message = format!("The guard of transition '{name}' for task '{id}' {problem}.");
-        return Err(Refusal::new(WireCode::TaskGuardRejected, message).into());
+        return Err(Refusal::new(ErrorCode::TaskGuardRejected, message).into());
     }
     // The writes begin here, after all checks.
     let task = match &request.payload {

@@ -3,7 +3,7 @@
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::types::check_known;
-use formwork_core_model::{DiagnosticCode, Path};
+use formwork_core_model::{ErrorCode, Path};
 
 /// Members that name no credential: everything else in `auth` is kept sealed.
 pub(super) const PUBLIC: &[&str] = &["type", "region", "service", "scopes"];
@@ -21,12 +21,12 @@ pub(super) fn check(request: Node<'_>, at: &Path, findings: &mut Findings) {
         .is_some_and(|mode| !mode.is_expression() && !matches!(mode.text(), Some("json" | "multipart")))
     {
         let message = format!("`{at}.body_mode` must be one of: json, multipart");
-        findings.error(DiagnosticCode::InvalidValue, at.key("body_mode"), message);
+        findings.error(ErrorCode::InvalidValue, at.key("body_mode"), message);
     }
     let Some(auth) = request.member("auth").filter(|auth| !auth.is_expression()) else { return };
     let path = at.key("auth");
     if !auth.is_object() {
-        findings.error(DiagnosticCode::WrongType, path.clone(), format!("`{path}` must be an object"));
+        findings.error(ErrorCode::WrongType, path.clone(), format!("`{path}` must be an object"));
         return;
     }
     // The type decides which members are required. If it is an expression, they cannot be checked yet.
@@ -42,7 +42,7 @@ pub(super) fn check(request: Node<'_>, at: &Path, findings: &mut Findings) {
             }
             if body_mode.and_then(Node::text) == Some("multipart") {
                 let message = format!("{path} of type {SIGV4} cannot be combined with body_mode multipart.");
-                findings.error(DiagnosticCode::ConflictingProperties, path, message);
+                findings.error(ErrorCode::ConflictingProperties, path, message);
             }
         }
         Some(kind) if kind.text() == Some(GCP) => {
@@ -52,7 +52,7 @@ pub(super) fn check(request: Node<'_>, at: &Path, findings: &mut Findings) {
         }
         _ => {
             let message = format!("{path}.type must be one of: {SIGV4}, {GCP}");
-            findings.error(DiagnosticCode::InvalidValue, path, message);
+            findings.error(ErrorCode::InvalidValue, path, message);
         }
     }
 }
@@ -60,7 +60,7 @@ pub(super) fn check(request: Node<'_>, at: &Path, findings: &mut Findings) {
 fn require_text(auth: Node<'_>, name: &str, at: &Path, findings: &mut Findings) {
     if !auth.member(name).is_some_and(Node::may_be_text) {
         let message = format!("{at}.{name} is required and must be a non-empty string.");
-        findings.error(DiagnosticCode::InvalidValue, at.clone(), message);
+        findings.error(ErrorCode::InvalidValue, at.clone(), message);
     }
 }
 
@@ -71,6 +71,6 @@ fn require_scopes(auth: Node<'_>, at: &Path, findings: &mut Findings) {
     });
     if !holds {
         let message = format!("{at}.scopes is required and must be a non-empty array of strings.");
-        findings.error(DiagnosticCode::InvalidValue, at.clone(), message);
+        findings.error(ErrorCode::InvalidValue, at.clone(), message);
     }
 }

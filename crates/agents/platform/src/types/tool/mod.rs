@@ -14,9 +14,7 @@ use crate::node::Node;
 use crate::not_running::is_absent_action;
 use crate::references::{self, RefKind, Reference};
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{
-    DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
-};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
 
 pub(crate) use pipeline::for_each_tool;
@@ -48,7 +46,7 @@ static DEPENDENTS: [Dependents; 1] = [Dependents {
     type_name: "ingestion_rule",
     fields: &["tool_id"],
     rule: DependentRule::Block {
-        code: WireCode::ToolHasDependents,
+        code: ErrorCode::ToolHasDependents,
         count: "ingestionRuleCount",
         force: false,
     },
@@ -161,7 +159,7 @@ impl PlatformType for Tool {
                     "Pipeline step '{step}' references a client tool; client tools cannot be executed \
                      server-side."
                 );
-                return Err(Refusal::new(WireCode::PipelineInvalidStep, message).into());
+                return Err(Refusal::new(ErrorCode::PipelineInvalidStep, message).into());
             }
         }
         Ok(())
@@ -173,7 +171,7 @@ fn check_type(properties: Node<'_>, findings: &mut Findings) {
     if !TYPES.contains(&type_name) {
         let supported = TYPES.join(", ");
         let message = format!("Unsupported tool type '{type_name}'. Supported types: {supported}");
-        findings.error(DiagnosticCode::InvalidValue, Path::of(["type"]), message);
+        findings.error(ErrorCode::InvalidValue, Path::of(["type"]), message);
     }
 }
 
@@ -189,7 +187,7 @@ fn check_request(tool: Node<'_>, part: &str, at: &Path, findings: &mut Findings)
     for name in ["url", "method"] {
         if request.member(name).is_some_and(|value| !value.may_be_text()) {
             let message = format!("`{path}.{name}` must be a non-empty string");
-            findings.error(DiagnosticCode::InvalidValue, path.key(name), message);
+            findings.error(ErrorCode::InvalidValue, path.key(name), message);
         }
     }
     match request.member("headers") {
@@ -198,7 +196,7 @@ fn check_request(tool: Node<'_>, part: &str, at: &Path, findings: &mut Findings)
         }
         Some(headers) if !headers.is_expression() => {
             let message = format!("`{path}.headers` must be an object");
-            findings.error(DiagnosticCode::WrongType, path.key("headers"), message);
+            findings.error(ErrorCode::WrongType, path.key("headers"), message);
         }
         _ => {}
     }
@@ -222,7 +220,7 @@ fn check_actions(properties: Node<'_>, is_callable: fn(&str) -> bool, findings: 
     let unknown: Vec<&str> = named.filter(|name| !is_callable(name) && !is_absent_action(name)).collect();
     if !unknown.is_empty() {
         let message = format!("Unknown SOAT action(s): {}", unknown.join(", "));
-        findings.error(DiagnosticCode::InvalidValue, at, message);
+        findings.error(ErrorCode::InvalidValue, at, message);
     }
 }
 
@@ -235,6 +233,6 @@ fn check_context_keys(properties: Node<'_>, findings: &mut Findings) {
     let bad: Vec<String> = named.filter(|key| !is_header_name(key)).map(|key| format!("'{key}'")).collect();
     if !bad.is_empty() {
         let message = format!("context_keys entries must be valid header names; invalid: {}", bad.join(", "));
-        findings.error(DiagnosticCode::InvalidValue, at, message);
+        findings.error(ErrorCode::InvalidValue, at, message);
     }
 }

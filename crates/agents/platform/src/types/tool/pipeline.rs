@@ -6,7 +6,7 @@ use crate::findings::Findings;
 use crate::json_logic::variables;
 use crate::node::Node;
 use crate::types::check_known_as;
-use formwork_core_model::{DiagnosticCode, Json, Path, WireCode};
+use formwork_core_model::{ErrorCode, Json, Path};
 use std::collections::BTreeSet;
 
 /// The form of a step's id, as messages show it.
@@ -57,12 +57,12 @@ fn at() -> Path {
 }
 
 fn report(message: impl Into<String>, findings: &mut Findings) {
-    findings.coded(WireCode::PipelineInvalidStep, DiagnosticCode::InvalidValue, at(), message);
+    findings.coded(ErrorCode::PipelineInvalidStep, ErrorCode::InvalidValue, at(), message);
 }
 
 /// Reports unknown members of an object in a pipeline.
 fn known(bag: Node<'_>, fields: &[&str], at: &Path, findings: &mut Findings) {
-    check_known_as(WireCode::PipelineInvalidStep, bag, fields, at, findings);
+    check_known_as(ErrorCode::PipelineInvalidStep, bag, fields, at, findings);
 }
 
 /// Checks that steps have unique ids and a tool, and that expressions refer only to earlier steps.
@@ -236,7 +236,7 @@ fn warn_of_unused_parameters(tool: Node<'_>, pipeline: Node<'_>, findings: &mut 
         };
         if !used.iter().any(read) {
             let message = format!("Pipeline parameter '{name}' is never referenced by a step.");
-            findings.warning(DiagnosticCode::UnusedParameter, at(), message);
+            findings.warning(ErrorCode::UnusedParameter, at(), message);
         }
     }
 }

@@ -3,7 +3,7 @@
 
 use crate::findings::Findings;
 use crate::node::{GAP, Node};
-use formwork_core_model::{DiagnosticCode, Path, WireCode};
+use formwork_core_model::{ErrorCode, Path};
 
 /// One token of a text, braces left off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,7 +93,7 @@ pub(super) fn check(part: Node<'_>, at: &Path, findings: &mut Findings) {
 }
 
 fn report(at: &Path, message: String, findings: &mut Findings) {
-    findings.coded(WireCode::InvalidTemplateToken, DiagnosticCode::InvalidValue, at.clone(), message);
+    findings.coded(ErrorCode::InvalidTemplateToken, ErrorCode::InvalidValue, at.clone(), message);
 }
 
 /// The ids of the secrets that tokens in a value name.

@@ -5,7 +5,7 @@ use crate::findings::Findings;
 use crate::json_logic;
 use crate::node::Node;
 use crate::types::{check_known_as, task::unknown_reads};
-use formwork_core_model::{DiagnosticCode, Path};
+use formwork_core_model::{ErrorCode, Path};
 use std::collections::BTreeSet;
 
 /// The most bytes of a guard.
@@ -64,7 +64,7 @@ pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {
     }
 }
 
-pub(super) fn report(findings: &mut Findings, code: DiagnosticCode, path: Path, message: impl Into<String>) {
+pub(super) fn report(findings: &mut Findings, code: ErrorCode, path: Path, message: impl Into<String>) {
     findings.coded(INVALID, code, path, message);
 }
 
@@ -78,7 +78,7 @@ fn check_initial(states: Node<'_>, findings: &mut Findings) {
     let states = states.items();
     if states.is_empty() {
         let message = "A workflow must define at least one state.";
-        return report(findings, DiagnosticCode::InvalidValue, Path::of(["states"]), message);
+        return report(findings, ErrorCode::InvalidValue, Path::of(["states"]), message);
     }
     let is_open =
         |state: &Node<'_>| state.is_expression() || state.member("initial").is_some_and(Node::is_expression);
@@ -92,7 +92,7 @@ fn check_initial(states: Node<'_>, findings: &mut Findings) {
     let count = states.iter().filter(is_initial).count();
     if count != 1 {
         let message = format!("A workflow must have exactly one initial state (found {count}).");
-        report(findings, DiagnosticCode::InvalidValue, Path::of(["states"]), message);
+        report(findings, ErrorCode::InvalidValue, Path::of(["states"]), message);
     }
 }
 
@@ -114,12 +114,12 @@ fn each_named<'a>(
         let known = name.and_then(Node::text).filter(|name| !name.is_empty());
         if !name.is_some_and(Node::may_be_text) {
             let message = format!("{noun} at index {index} must be an object with a name.");
-            report(findings, DiagnosticCode::MissingProperty, at.key("name"), message);
+            report(findings, ErrorCode::MissingProperty, at.key("name"), message);
             continue;
         }
         if known.is_some_and(|name| !seen.insert(name)) {
             let message = format!("Duplicate {} name '{}'.", noun.to_lowercase(), known.unwrap_or_default());
-            report(findings, DiagnosticCode::DuplicateKey, at.key("name"), message);
+            report(findings, ErrorCode::DuplicateKey, at.key("name"), message);
         }
         visit(entry, known.unwrap_or("?"), &at, findings);
     }
@@ -137,7 +137,7 @@ fn check_transition(
     let from = transition.member("from");
     if !from.is_some_and(|from| from.is_expression() || !from.items().is_empty()) {
         let message = format!("Transition '{name}' must list at least one `from` state.");
-        report(findings, DiagnosticCode::MissingProperty, at.key("from"), message);
+        report(findings, ErrorCode::MissingProperty, at.key("from"), message);
     }
     for (index, state) in from.map(Node::items).unwrap_or_default().into_iter().enumerate() {
         check_state_name(state, "from", name, &at.key("from").index(index), states, findings);
@@ -146,7 +146,7 @@ fn check_transition(
         check_state_name(to, "to", name, &at.key("to"), states, findings);
     } else {
         let message = format!("Transition '{name}' must name a `to` state.");
-        report(findings, DiagnosticCode::MissingProperty, at.key("to"), message);
+        report(findings, ErrorCode::MissingProperty, at.key("to"), message);
     }
     if let Some(guard) = transition.member("guard").filter(|guard| !guard.is_expression()) {
         if guard.is_object() {
@@ -155,11 +155,11 @@ fn check_transition(
             check_costs(guard, name, &at.key("guard"), findings);
             for problem in unknown_reads(guard) {
                 let message = format!("Transition '{name}' guard {problem}.");
-                report(findings, DiagnosticCode::UnknownReference, at.key("guard"), message);
+                report(findings, ErrorCode::UnknownReference, at.key("guard"), message);
             }
         } else {
             let message = format!("Transition '{name}' guard must be a JSON Logic object.");
-            report(findings, DiagnosticCode::WrongType, at.key("guard"), message);
+            report(findings, ErrorCode::WrongType, at.key("guard"), message);
         }
     }
     let approval = transition.member("requires_approval");
@@ -168,7 +168,7 @@ fn check_transition(
     };
     if approval.is_some_and(|value| !is_flag(value)) {
         let message = format!("Transition '{name}' requires_approval must be a boolean.");
-        report(findings, DiagnosticCode::WrongType, at.key("requires_approval"), message);
+        report(findings, ErrorCode::WrongType, at.key("requires_approval"), message);
     }
 }
 
@@ -184,7 +184,7 @@ fn check_costs(guard: Node<'_>, name: &str, at: &Path, findings: &mut Findings) 
         return;
     };
     let message = format!("Transition '{name}' guard {problem}.");
-    report(findings, DiagnosticCode::InvalidValue, at.clone(), message);
+    report(findings, ErrorCode::InvalidValue, at.clone(), message);
 }
 
 /// Checks that one `end` of a transition (`from` or `to`) names a state.
@@ -199,10 +199,10 @@ fn check_state_name(
     match state.text() {
         Some(name) if states.lack(name) => {
             let message = format!("Transition '{transition}' references unknown {end}-state '{name}'.");
-            report(findings, DiagnosticCode::UnknownReference, at.clone(), message);
+            report(findings, ErrorCode::UnknownReference, at.clone(), message);
         }
         None if !state.is_expression() => {
-            report(findings, DiagnosticCode::WrongType, at.clone(), format!("`{at}` must be a string."));
+            report(findings, ErrorCode::WrongType, at.clone(), format!("`{at}` must be a string."));
         }
         _ => {}
     }

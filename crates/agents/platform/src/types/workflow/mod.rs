@@ -11,12 +11,12 @@ use crate::node::Node;
 use crate::references::{self, RefKind, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::version;
-use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, PropertySchema};
 use formwork_store_core::UniqueKey;
 
 pub(crate) struct Workflow;
 
-const INVALID: WireCode = WireCode::WorkflowValidationFailed;
+const INVALID: ErrorCode = ErrorCode::WorkflowValidationFailed;
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "workflow",
@@ -38,7 +38,7 @@ static DEPENDENTS: [Dependents; 2] = [
         type_name: "task",
         fields: &["open_in"],
         rule: DependentRule::Block {
-            code: WireCode::WorkflowHasOpenTasks,
+            code: ErrorCode::WorkflowHasOpenTasks,
             count: "openTaskCount",
             force: false,
         },
@@ -101,8 +101,8 @@ impl PlatformType for Workflow {
     }
 
     /// The API error code for an id that does not exist.
-    fn not_found_code(&self) -> WireCode {
-        WireCode::WorkflowNotFound
+    fn not_found_code(&self) -> ErrorCode {
+        ErrorCode::WorkflowNotFound
     }
 
     /// Checks the states, the transitions and the schema of the payload.

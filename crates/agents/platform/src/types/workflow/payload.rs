@@ -3,7 +3,7 @@
 use super::machine::report;
 use crate::findings::Findings;
 use crate::node::Node;
-use formwork_core_model::{DiagnosticCode, Path};
+use formwork_core_model::{ErrorCode, Path};
 use formwork_json_schema::{JsonSchema, SchemaError};
 
 /// The most bytes of a schema.
@@ -22,17 +22,17 @@ pub(super) fn check(schema: Node<'_>, findings: &mut Findings) {
     let at = Path::of(["payload_schema"]);
     if let Some(name) = first_recursive_keyword(schema) {
         let message = format!("payload_schema cannot use '{name}'.");
-        return report(findings, DiagnosticCode::InvalidValue, at, message);
+        return report(findings, ErrorCode::InvalidValue, at, message);
     }
     let Some(schema) = schema.json() else { return };
     if schema.to_string().len() > MOST {
         let message = format!("payload_schema can have {MOST} bytes at most.");
-        return report(findings, DiagnosticCode::InputTooLarge, at, message);
+        return report(findings, ErrorCode::InputTooLarge, at, message);
     }
     if let Err(error) = JsonSchema::read(schema) {
         let code = match error {
-            SchemaError::Invalid(_) => DiagnosticCode::InvalidValue,
-            SchemaError::TooLarge | SchemaError::Patterns(_) => DiagnosticCode::InputTooLarge,
+            SchemaError::Invalid(_) => ErrorCode::InvalidValue,
+            SchemaError::TooLarge | SchemaError::Patterns(_) => ErrorCode::InputTooLarge,
         };
         report(findings, code, at, format!("payload_schema {error}"));
     }

@@ -4,7 +4,7 @@ use super::machine::{Names, known, report};
 use crate::findings::Findings;
 use crate::json_logic;
 use crate::node::Node;
-use formwork_core_model::{DiagnosticCode, Json, Path};
+use formwork_core_model::{ErrorCode, Json, Path};
 
 /// Each kind of dispatch with the property that names its target.
 const DISPATCHES: &[(&str, &str)] =
@@ -27,27 +27,27 @@ pub(super) fn check(
         let is_flag = |value: Node<'_>| value.is_expression() || value.json().is_some_and(Json::is_boolean);
         if state.member(flag).is_some_and(|value| !is_flag(value)) {
             let message = format!("State '{name}' {flag} must be a boolean.");
-            report(findings, DiagnosticCode::WrongType, at.key(flag), message);
+            report(findings, ErrorCode::WrongType, at.key(flag), message);
         }
     }
     let kind = state.member("kind");
     if kind.is_some_and(|kind| !kind.is_expression() && kind.text() != Some("human")) {
         let message = format!("State '{name}' kind must be 'human'.");
-        report(findings, DiagnosticCode::InvalidValue, at.key("kind"), message);
+        report(findings, ErrorCode::InvalidValue, at.key("kind"), message);
     }
     let is_positive = |value: Node<'_>| {
         value.is_expression() || value.json().and_then(Json::as_f64).is_some_and(|seconds| seconds > 0.0)
     };
     if state.member("stalled_after").is_some_and(|value| !is_positive(value)) {
         let message = format!("State '{name}' stalled_after must be a positive number of seconds.");
-        report(findings, DiagnosticCode::InvalidValue, at.key("stalled_after"), message);
+        report(findings, ErrorCode::InvalidValue, at.key("stalled_after"), message);
     }
     // The rest concerns the state's automation, which a state that waits for a person cannot have.
     let Some(on_enter) = state.member("on_enter") else { return };
     let at = at.key("on_enter");
     if kind.and_then(Node::text) == Some("human") {
         let message = format!("Human state '{name}' cannot declare on_enter automation.");
-        return report(findings, DiagnosticCode::ConflictingProperties, at, message);
+        return report(findings, ErrorCode::ConflictingProperties, at, message);
     }
     if !on_enter.is_expression() {
         known(on_enter, &["dispatch", "retry", "on_complete", "on_failure"], &at, findings);
@@ -62,7 +62,7 @@ fn check_dispatch(on_enter: Node<'_>, name: &str, at: &Path, findings: &mut Find
     let at = at.key("dispatch");
     let Some(dispatch) = on_enter.member("dispatch") else {
         let message = format!("State '{name}' on_enter is missing a dispatch.");
-        return report(findings, DiagnosticCode::MissingProperty, at, message);
+        return report(findings, ErrorCode::MissingProperty, at, message);
     };
     known(dispatch, DISPATCH, &at, findings);
     let kind = dispatch.member("kind");
@@ -75,17 +75,17 @@ fn check_dispatch(on_enter: Node<'_>, name: &str, at: &Path, findings: &mut Find
     let Some((kind, property)) = dispatched else {
         let message =
             format!("State '{name}' dispatch kind must be one of 'agent', 'orchestration', 'tool'.");
-        return report(findings, DiagnosticCode::InvalidValue, at.key("kind"), message);
+        return report(findings, ErrorCode::InvalidValue, at.key("kind"), message);
     };
     if !dispatch.member(property).is_some_and(Node::may_be_text) {
         let message = format!("State '{name}' {kind} dispatch is missing {property}.");
-        report(findings, DiagnosticCode::MissingProperty, at.key(*property), message);
+        report(findings, ErrorCode::MissingProperty, at.key(*property), message);
     }
     for mapping in ["input_mapping", "payload_writes"] {
         let value = dispatch.member(mapping).filter(|value| !value.is_expression());
         if value.is_some_and(|value| !value.is_object()) {
             let message = format!("State '{name}' dispatch {mapping} must be an object.");
-            report(findings, DiagnosticCode::WrongType, at.key(mapping), message);
+            report(findings, ErrorCode::WrongType, at.key(mapping), message);
         }
     }
 }
@@ -97,7 +97,7 @@ fn check_retry(on_enter: Node<'_>, name: &str, at: &Path, findings: &mut Finding
     if !retry.is_object() {
         return report(
             findings,
-            DiagnosticCode::WrongType,
+            ErrorCode::WrongType,
             at,
             format!("State '{name}' retry must be an object."),
         );
@@ -112,7 +112,7 @@ fn check_retry(on_enter: Node<'_>, name: &str, at: &Path, findings: &mut Finding
     let mut require = |property: &str, fits: &dyn Fn(Node<'_>) -> bool, what: &str| {
         if retry.member(property).is_some_and(|value| !fits(value)) {
             let message = format!("State '{name}' retry {property} must be {what}.");
-            report(findings, DiagnosticCode::InvalidValue, at.key(property), message);
+            report(findings, ErrorCode::InvalidValue, at.key(property), message);
         }
     };
     require("max_attempts", &attempts, &format!("an integer from 1 to {MOST_ATTEMPTS}"));
@@ -127,18 +127,18 @@ fn check_routes(on_enter: Node<'_>, name: &str, at: &Path, transitions: &Names<'
     {
         Some(transition) if transitions.lack(transition) => {
             let message = format!("State '{name}' {property} references unknown transition '{transition}'.");
-            report(findings, DiagnosticCode::UnknownReference, path, message);
+            report(findings, ErrorCode::UnknownReference, path, message);
         }
         None if !target.is_some_and(Node::is_expression) => {
             let message = format!("State '{name}' {property} must name a transition.");
-            report(findings, DiagnosticCode::MissingProperty, path, message);
+            report(findings, ErrorCode::MissingProperty, path, message);
         }
         _ => {}
     };
     let routes = on_enter.member("on_complete");
     if routes.is_some_and(|routes| !routes.is_expression() && !routes.is_array()) {
         let message = format!("State '{name}' on_complete must be an array.");
-        report(findings, DiagnosticCode::WrongType, at.key("on_complete"), message);
+        report(findings, ErrorCode::WrongType, at.key("on_complete"), message);
     }
     for (index, route) in routes.map(Node::items).unwrap_or_default().into_iter().enumerate() {
         let path = at.key("on_complete").index(index);
@@ -151,7 +151,7 @@ fn check_routes(on_enter: Node<'_>, name: &str, at: &Path, transitions: &Names<'
             Some(when) if when.is_object() => json_logic::check(when, &path.key("when"), findings),
             Some(when) if !when.is_expression() && !when.json().is_some_and(Json::is_boolean) => {
                 let message = format!("State '{name}' on_complete when must be a JSON Logic object.");
-                report(findings, DiagnosticCode::WrongType, path.key("when"), message);
+                report(findings, ErrorCode::WrongType, path.key("when"), message);
             }
             _ => {}
         }

@@ -7,7 +7,7 @@ use crate::forma::ApplyForma;
 use crate::forma::plan::left_behind::{LeftoverFinder, destroy_command};
 use crate::forma::stacks::{NamedStack, StackDoc};
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, Matching, Mode, OperationRecord, Ownership, ProjectId, StackDesired,
+    Desired, Diagnostic, ErrorCode, Matching, Mode, OperationRecord, Ownership, ProjectId, StackDesired,
     StackId, StackKey, is_target_stack,
 };
 use formwork_forma_model::Stack;
@@ -148,7 +148,7 @@ pub(in crate::forma) fn in_doubt(request: &ApplyForma, stack: &Stack) -> Control
         "to delete them, run `{}`. To keep them, leave the stack out of this forma, or apply with `--mode patch`",
         destroy_command(&stack.label, request.project_id.as_ref())
     );
-    let error = Diagnostic::error(DiagnosticCode::BlockedDeletion, stack.path.clone(), message)
+    let error = Diagnostic::error(ErrorCode::BlockedDeletion, stack.path.clone(), message)
         .at(request.forma.source_map.place(&stack.path))
         .hint(hint);
     ControlError::validation("Nothing was changed.").with_diagnostics([error])

@@ -23,9 +23,9 @@ use formwork_access::actors::EXPIRER;
 use formwork_access::projects::check_project_known;
 use formwork_access::stacks::DESTROY;
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, Expr, Json, Label, Matching, Mode, OnFailure, OperationKind,
-    Ownership, Path, ProjectId, Row, RowId, SecretSlots, StackDesired, StackId, StackKey, TARGET_STACK,
-    TypeName, WireCode, is_target_stack, target_stack,
+    Desired, Diagnostic, ErrorCode, Expr, Json, Label, Matching, Mode, OnFailure, OperationKind, Ownership,
+    Path, ProjectId, Row, RowId, SecretSlots, StackDesired, StackId, StackKey, TARGET_STACK, TypeName,
+    is_target_stack, target_stack,
 };
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_deploy::assess::guards::modules::check_declared_protection;
@@ -285,7 +285,7 @@ fn listing_dependents(clearance: &Clearance, message: String, mut dependents: Ve
     for hidden in dependents.iter_mut().filter(is_hidden) {
         *hidden = serde_json::json!({ "stack": "(hidden)", "type": "(hidden)", "label": "(hidden)" });
     }
-    ControlError::new(WireCode::StillReferenced, message)
+    ControlError::new(ErrorCode::StillReferenced, message)
         .with_meta(serde_json::json!({ "dependents": dependents }))
 }
 
@@ -294,7 +294,7 @@ fn would_cascade(dependents: usize) -> Diagnostic {
     let message = format!(
         "The destroy would fail: this plan includes {dependents} resource(s) that were not selected, but depend on selected ones"
     );
-    Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message)
+    Diagnostic::warning(ErrorCode::DependentNotDeclared, Path::root(), message)
         .hint("destroy them too with `--on-dependents cascade`")
 }
 

@@ -15,8 +15,8 @@ use declarations::ReferenceResolver;
 use formwork_access::authorise;
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
-    Catalog as _, Certainty, Expr, Object, ProjectId, Ref, RefTarget, Row, RowId, Secret, SecretSlots,
-    StoredLeaf, TypeName, Visibility, WireCode, is_target_stack, target_stack,
+    Catalog as _, Certainty, ErrorCode, Expr, Object, ProjectId, Ref, RefTarget, Row, RowId, Secret,
+    SecretSlots, StoredLeaf, TypeName, Visibility, is_target_stack, target_stack,
 };
 use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose};
 use formwork_engine::OpenedRow;
@@ -81,7 +81,7 @@ impl State {
             let again = self.records(clearance, project, stack).await?;
             if again.revisions() != records.revisions() || again.stack.doc() != records.stack.doc() {
                 let message = format!("The stack '{stack}' changed while it was exported. Export it again.");
-                return Err(ControlError::new(WireCode::OperationInProgress, message));
+                return Err(ControlError::new(ErrorCode::OperationInProgress, message));
             }
             blocking::spawn(move || exporter(&snapshot)).await?.map_err(ControlError::validation)
         })
@@ -98,7 +98,7 @@ impl State {
         let stack = self.stacks.known_stack(project, label).await?;
         let Some(record) = &stack.record else {
             return Err(ControlError::new(
-                WireCode::ResourceNotFound,
+                ErrorCode::ResourceNotFound,
                 format!("There is no stack '{label}'."),
             ));
         };
@@ -233,7 +233,7 @@ impl State {
             };
             let Some(declared) = written.and_then(|written| wire::read_value(written, project).ok()) else {
                 let message = format!("The output '{name}' cannot be read. Apply its stack again.");
-                return Err(ControlError::new(WireCode::SecretUnavailable, message));
+                return Err(ControlError::new(ErrorCode::SecretUnavailable, message));
             };
             self.stacks.load_referred(clearance, project, &declared, &mut resolver.stacks).await?;
             self.fetch_referenced_secrets(clearance, project, &declared, &mut resolver).await?;

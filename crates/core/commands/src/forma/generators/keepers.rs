@@ -3,8 +3,7 @@
 use super::{locate, references, referent};
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::{
-    Action, Desired, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Lifecycle, Path, Plan, ResourceDesired,
-    Stored,
+    Action, Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Lifecycle, Path, Plan, ResourceDesired, Stored,
 };
 use formwork_deploy::shared::steps::key_of;
 use formwork_planner::IgnoredChanges;
@@ -53,7 +52,7 @@ pub(super) fn keeper_warnings(desired: &Desired, plan: &Plan) -> Vec<Diagnostic>
                     let message =
                         format!("`{}.{path}` keeps an earlier value of `{generator}`", resource.label);
                     let (full, place) = locate(desired, resource, path);
-                    let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, full, message).at(place);
+                    let warning = Diagnostic::warning(ErrorCode::InvalidValue, full, message).at(place);
                     warnings.push(warning.hint("for the new one, remove its `setOnce` or `ignoreChanges`"));
                 }
             });

@@ -3,7 +3,7 @@
 
 use crate::forma::Formae;
 use crate::forma::stacks::all_stacks;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, ProjectId, Row, mask};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, ProjectId, Row, mask};
 use formwork_deploy::authorise::Clearance;
 use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
@@ -43,7 +43,7 @@ impl Formae {
             };
             let message =
                 format!("{name} has no object, so it does not get the new value of `{}`", generator.label);
-            let warning = Diagnostic::warning(DiagnosticCode::SecretUnavailable, Path::root(), message);
+            let warning = Diagnostic::warning(ErrorCode::SecretUnavailableDiagnostic, Path::root(), message);
             warnings.push(warning.hint("to create it again, apply the forma that declares it"));
         }
         for row in self.reader.rows(&generator.stack).await? {
@@ -52,7 +52,8 @@ impl Formae {
                     "`{}` has a patched secret, so it does not get the new value of `{}` even if its source uses that",
                     row.label, generator.label
                 );
-                let warning = Diagnostic::warning(DiagnosticCode::SecretUnavailable, Path::root(), message);
+                let warning =
+                    Diagnostic::warning(ErrorCode::SecretUnavailableDiagnostic, Path::root(), message);
                 let flag = formwork_rules::shell_word(row.label.as_str());
                 warnings
                     .push(warning.hint(format!("to end the patch, apply its forma with `--force={flag}`")));

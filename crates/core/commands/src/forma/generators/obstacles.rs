@@ -1,6 +1,6 @@
 //! The reasons why the plan of a rotation cannot run, in a form that can be compared and shown.
 
-use formwork_core_model::{ErrorCode, WireCode};
+use formwork_core_model::ErrorCode;
 use formwork_deploy::assess::AssessedPlan;
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
@@ -63,6 +63,6 @@ impl Obstacle {
 
 /// Whether an error is about the server or the moment.
 fn is_passing(error: &ControlError) -> bool {
-    matches!(error.code, WireCode::InternalError | WireCode::PlanOutdated | WireCode::RateLimited)
-        || error.registered == Some(ErrorCode::StateUnavailable)
+    matches!(error.code, ErrorCode::InternalError | ErrorCode::PlanOutdated | ErrorCode::RateLimited)
+        || error.precise_code == Some(ErrorCode::StateUnavailable)
 }

@@ -6,9 +6,7 @@ use super::rotating::{Rotating, drawn, generator_of, scheduled};
 use super::{key_of_resource, locate, references};
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::state::from_rows::expression;
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Expr, Label, Plan, StackId, is_target_stack,
-};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Expr, Label, Plan, StackId, is_target_stack};
 use formwork_forma_model::extract::from_stored;
 use formwork_services::error::ControlError;
 use std::collections::BTreeMap;
@@ -48,7 +46,7 @@ pub(super) fn check_no_lockout(input: &FormaPlanInput, plan: &Plan) -> Result<()
                         "A rotation of `{generator}` could not update `{}.{path}`: its target `{target}` logs in with the same value",
                         resource.label
                     );
-                    let error = Diagnostic::error(DiagnosticCode::InvalidValue, full, message).at(place);
+                    let error = Diagnostic::error(ErrorCode::InvalidValue, full, message).at(place);
                     found.push(error.hint("give the resource a target with other credentials"));
                 }
             }

@@ -8,7 +8,7 @@ use crate::forma::ApplyForma;
 use crate::forma::plan::checks::CommandChecks;
 use crate::forma::plan::phases::ApplyPlanner;
 use crate::forma::plan::stack_labels;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, ProjectId, RowId};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, ProjectId, RowId};
 use formwork_deploy::assess::AssessRequest;
 use formwork_deploy::authorise::{Clearance, Purpose};
 use formwork_deploy::prepare::PreparedPlan;
@@ -135,7 +135,7 @@ impl PendingRotation {
         } else {
             format!("resolve the following, then run `{command}`")
         };
-        let mut warning = Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message).hint(hint);
+        let mut warning = Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), message).hint(hint);
         warning.notes = obstacles.into_iter().map(|obstacle| obstacle.message).collect();
         warning
     }

@@ -8,7 +8,7 @@ use crate::forma::FormaPlanner;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::stacks::all_stacks;
 use formwork_core_model::{
-    Action, Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Json, Label, Path, Plan, ProjectId,
+    Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Json, Label, Path, Plan, ProjectId,
     ResourceKind, Row, RowId, RowRef, Secret, Step, StoredLeaf,
 };
 use formwork_deploy::authorise::{Clearance, HIDDEN_RESOURCE};
@@ -107,7 +107,7 @@ pub(in crate::forma) async fn check_readers_follow(
     let mut found = Diagnostics::default();
     for reader in input.rotations.readers.values().flatten() {
         let generator = &reader.generator;
-        let error = |message| Diagnostic::error(DiagnosticCode::DependentNotDeclared, Path::root(), message);
+        let error = |message| Diagnostic::error(ErrorCode::DependentNotDeclared, Path::root(), message);
         if !reader.follows(plan) {
             let name = name_for(planner, clearance, &reader.row).await?;
             let message = format!(

@@ -8,8 +8,8 @@ use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange};
 use formwork_core_model::{
-    Action, Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Label, Patch, Path, Plan, PlannedLeaf,
-    Segment, Step,
+    Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Label, Patch, Path, Plan, PlannedLeaf, Segment,
+    Step,
 };
 use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_planner::is_create_only;
@@ -48,7 +48,7 @@ pub(super) fn check_no_replacement(
                 let (full, place) = locate(&input.desired, resource, path);
                 let message = finding.message(&resource.label, path);
                 found.push(
-                    Diagnostic::error(DiagnosticCode::ImmutableProperty, full, message)
+                    Diagnostic::error(ErrorCode::ImmutableProperty, full, message)
                         .at(place)
                         .hint(finding.hint()),
                 );

@@ -10,9 +10,9 @@ use crate::forma::plan::FormaPlanInput;
 use crate::forma::state::from_rows::{expression, names, point_at, relabel};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
-    Catalog as _, Desired, Expr, ExprLeaf, InstanceKey, Json, Mode, Part, Path, ProjectId, Ref, RefPath,
-    RefTarget, ResourceDesired, Row, RowId, Secret, SecretSlots, Segment, StackId, StackKey, Stored,
-    StoredLeaf, Tree, Visibility, WireCode, digest_of,
+    Catalog as _, Desired, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Mode, Part, Path, ProjectId, Ref,
+    RefPath, RefTarget, ResourceDesired, Row, RowId, Secret, SecretSlots, Segment, StackId, StackKey, Stored,
+    StoredLeaf, Tree, Visibility, digest_of,
 };
 use formwork_deploy::shared::secrets::kept_secrecy::rewritten;
 use formwork_deploy::shared::steps::ResourceKey;
@@ -235,7 +235,7 @@ impl TextReader {
                          forma that declares it, then try again.",
                         row.label
                     );
-                    return Err(ControlError::new(WireCode::SecretUnavailable, message));
+                    return Err(ControlError::new(ErrorCode::SecretUnavailable, message));
                 }
                 None => {}
             }

@@ -8,7 +8,7 @@ use super::rotating::{Rotating, drawn, scheduled};
 use super::{key_of_resource, locate};
 use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::{
-    Action, Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Expr, Json, Path, Plan, Segment, Step,
+    Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Expr, Json, Path, Plan, Segment, Step,
 };
 use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_services::error::ControlError;
@@ -73,9 +73,7 @@ pub(super) fn check_values_taken(
                         "give it a value that no rotation changes, or add it to `ignoreChanges`".to_owned()
                     }
                 };
-                found.push(
-                    Diagnostic::error(DiagnosticCode::InvalidValue, full, message).at(place).hint(hint),
-                );
+                found.push(Diagnostic::error(ErrorCode::InvalidValue, full, message).at(place).hint(hint));
             }
         }
     }

@@ -7,7 +7,7 @@
 
 use super::{DataLookups, LookUp};
 use formwork_core_model::target::TargetEffect;
-use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, ProjectId, Row, Step};
+use formwork_core_model::{Action, Diagnostic, ErrorCode, Path, Plan, ProjectId, Row, Step};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::shared::steps::stack_name;
 use formwork_forma_model::{Annotations, Forma, Lookup};
@@ -76,7 +76,7 @@ pub(in crate::forma) fn check_no_loss_by_guess(
                     "The plan would delete `{}`, but its source `{source}` had to guess what the target `{target}` offers",
                     step.label
                 );
-                let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
+                let error = Diagnostic::error(ErrorCode::EvaluationFailed, Path::root(), message)
                     .refined(ErrorCode::LookupFailed)
                     .hint("remove the cause that the source's warning names, or apply other resources with `--only`");
                 return Err(ControlError::validation("Nothing was changed.").with_diagnostics([error]));
@@ -115,7 +115,7 @@ pub(in crate::forma) fn check_no_loss_by_sight(
                     "The plan would delete `{}`, which the source `{source}` leaves out only because it exists",
                     step.label
                 );
-                let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
+                let error = Diagnostic::error(ErrorCode::EvaluationFailed, Path::root(), message)
                     .refined(ErrorCode::LookupFailed)
                     .hint(
                         "first move it to the source's stack with `formwork state mv`, and allow the caller \

@@ -34,7 +34,7 @@ pub(super) use planned::{OutputForecast, watched_references};
 pub(super) use records::{check_undisturbed, cover, kept};
 pub(super) use saved_reads::SavedRead;
 
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Json, Path, ProjectId, Secret};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, ProjectId, Secret};
 use formwork_forma_model::{Lookup, LookupKind};
 use formwork_services::error::ControlError;
 
@@ -57,15 +57,15 @@ pub struct LookUp {
 
 /// The error for a lookup without a complete answer.
 pub fn failed(asked: &Lookup, why: &str, hint: &str) -> ControlError {
-    error(DiagnosticCode::EvaluationFailed, ErrorCode::LookupFailed, asked, why, hint)
+    error(ErrorCode::EvaluationFailed, ErrorCode::LookupFailed, asked, why, hint)
 }
 
 /// The error for a lookup that depends on something which is still to be created or changed.
 pub fn too_early(asked: &Lookup, why: &str, hint: &str) -> ControlError {
-    error(DiagnosticCode::UnknownReference, ErrorCode::LookupTooEarly, asked, why, hint)
+    error(ErrorCode::UnknownReference, ErrorCode::LookupTooEarly, asked, why, hint)
 }
 
-fn error(code: DiagnosticCode, precise: ErrorCode, asked: &Lookup, why: &str, hint: &str) -> ControlError {
+fn error(code: ErrorCode, precise: ErrorCode, asked: &Lookup, why: &str, hint: &str) -> ControlError {
     let error = Diagnostic::error(code, Path::root(), format!("Cannot look up {asked}: {why}"));
     ControlError::validation("Nothing was changed.").with_diagnostics([error.refined(precise).hint(hint)])
 }

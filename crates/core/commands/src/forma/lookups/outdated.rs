@@ -4,7 +4,7 @@ use super::{DataLookups, OutputLookups, WantedOutputs};
 use crate::conventions::FormationNames;
 use crate::forma::stacks::StackDoc;
 use crate::forma::{FormaPlanner, FormaStacks};
-use formwork_core_model::{Action, Json, Plan, ProjectId, WireCode, sha256_hex};
+use formwork_core_model::{Action, ErrorCode, Json, Plan, ProjectId, sha256_hex};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id};
 use formwork_services::error::ControlError;
@@ -82,7 +82,7 @@ impl SavedLookups {
                 self.check_source_idle(&plan.project, lookup).await?;
                 let message =
                     format!("The plan was made with {lookup}, which have changed since. Plan again.");
-                return Err(ControlError::new(WireCode::PlanOutdated, message));
+                return Err(ControlError::new(ErrorCode::PlanOutdated, message));
             }
         }
         Ok(())
@@ -100,7 +100,7 @@ impl SavedLookups {
         }
         let message =
             format!("An operation is changing {lookup}, which the plan uses. Try again when it has ended.");
-        Err(ControlError::new(WireCode::OperationInProgress, message))
+        Err(ControlError::new(ErrorCode::OperationInProgress, message))
     }
 
     /// The answer that a lookup of outputs would get. If it would fail, a list with the answer for each output alone, or else
@@ -145,7 +145,7 @@ impl SavedLookups {
         };
         match answer {
             Ok(answer) => Ok(Some(answer.values)),
-            Err(error) if error.code == WireCode::ValidationFailed => Ok(None),
+            Err(error) if error.code == ErrorCode::ValidationFailed => Ok(None),
             Err(error) => Err(error),
         }
     }

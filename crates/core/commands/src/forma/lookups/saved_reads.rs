@@ -8,7 +8,7 @@ use super::{LookUp, SavedLookups};
 use crate::forma::ApplyForma;
 use crate::forma::plan::losses::{ValueSources, destroying_steps};
 use crate::forma::stacks::outputs::references;
-use formwork_core_model::{Json, Plan, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, Step, WireCode};
+use formwork_core_model::{ErrorCode, Json, Plan, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, Step};
 use formwork_deploy::authorise::Purpose;
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_forma_model::{Forma, LookupKind, Resource, stack_id, wire};
@@ -104,7 +104,7 @@ impl SavedLookups {
             match self.present_answer(principal, &plan.project, &read).await {
                 Ok(values) => read.values = values,
                 // Only its plan can read it, for example at a target that this plan creates.
-                Err(error) if matches!(error.code, WireCode::ValidationFailed | WireCode::Forbidden) => {
+                Err(error) if matches!(error.code, ErrorCode::ValidationFailed | ErrorCode::Forbidden) => {
                     continue;
                 }
                 Err(error) => return Err(error),
@@ -130,7 +130,7 @@ impl SavedLookups {
             match self.present_answer(principal, project, read).await {
                 Ok(first) if first == read.values => {}
                 Ok(first) => differing.push((read, first)),
-                Err(error) if is_preview && error.code == WireCode::Forbidden => {}
+                Err(error) if is_preview && error.code == ErrorCode::Forbidden => {}
                 Err(error) => return Err(error),
             }
         }
@@ -144,7 +144,7 @@ impl SavedLookups {
                     "The plan can lose data, and was made with an answer of `{}` that has changed since. Plan again.",
                     read.type_name
                 );
-                return Err(ControlError::new(WireCode::PlanOutdated, message));
+                return Err(ControlError::new(ErrorCode::PlanOutdated, message));
             }
         }
         Ok(())

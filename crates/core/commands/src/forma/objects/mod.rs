@@ -14,7 +14,7 @@ mod steps;
 
 use super::state::address::{Address, find, is_named};
 use super::state::{ListedRow, address, find_row};
-use formwork_core_model::{Failure, Object, WireCode};
+use formwork_core_model::{ErrorCode, Failure, Object};
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
@@ -85,7 +85,7 @@ fn settled_object(listed: &ListedRow) -> Result<&Object, ControlError> {
              `--discard` if that asks for it.",
             address(listed).full()
         );
-        ControlError::new(WireCode::OutcomeUnknown, message)
+        ControlError::new(ErrorCode::OutcomeUnknown, message)
     })
 }
 

@@ -7,7 +7,7 @@ use crate::forma::state::{ListedRow, StateEntry, entry};
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_core_model::group::{Edit, RESOURCES};
-use formwork_core_model::{NativeId, Path, ProjectId, Stored, WireCode, mask, omitted_secrets};
+use formwork_core_model::{ErrorCode, NativeId, Path, ProjectId, Stored, mask, omitted_secrets};
 use formwork_deploy::authorise::{Effects, Purpose};
 use formwork_deploy::import::group_edits::EditContext;
 use formwork_deploy::shared::secrets::attributes::shown_inner_attributes;
@@ -69,7 +69,7 @@ impl NamedObjects<'_> {
         let (stack, row) = self.group;
         let message =
             format!("Showing the objects of `{}` needs the permission to plan `{stack}`.", row.label);
-        Err(ControlError::new(WireCode::Forbidden, message))
+        Err(ControlError::new(ErrorCode::Forbidden, message))
     }
 }
 

@@ -5,7 +5,7 @@ use crate::forma::state::ListedRow;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::reserved::APPLIED_CONTENT;
 use formwork_core_model::{
-    Cause, EditRole, Label, OMITTED_SECRETS, Object, Path, Row, Secret, Step, Stored, WireCode,
+    Cause, EditRole, ErrorCode, Label, OMITTED_SECRETS, Object, Path, Row, Secret, Step, Stored,
 };
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::stand_ins::stand_in;
@@ -109,7 +109,7 @@ pub(super) fn edited_group(
     origin: Option<&Stored>,
 ) -> Result<(Object, Private), ControlError> {
     let private = answer.private.clone().ok_or_else(|| {
-        ControlError::new(WireCode::InternalError, "The plugin has returned no state for the edited call.")
+        ControlError::new(ErrorCode::InternalError, "The plugin has returned no state for the edited call.")
     })?;
     let objects_at = |root: &Path| {
         let members = answer.properties.at(root).and_then(|objects| objects.members()).unwrap_or_default();

@@ -9,7 +9,7 @@ use crate::forma::generators::new_followers;
 use crate::forma::stacks::StackDoc;
 use crate::forma::state::from_rows::Rows;
 use formwork_core_model::{
-    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, GainedSafeguard, Matching, Mode, OnFailure,
+    Action, Desired, Diagnostic, Diagnostics, ErrorCode, GainedSafeguard, Matching, Mode, OnFailure,
     Ownership, Path, Plan, Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK,
     is_target_stack, stricter, target_stack,
 };
@@ -237,8 +237,7 @@ impl FormaPlanner {
                 };
                 let message =
                     format!("This plan does not repair {dependent}, which may have been lost with `{label}`");
-                let warning =
-                    Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message);
+                let warning = Diagnostic::warning(ErrorCode::DependentNotDeclared, Path::root(), message);
                 warnings.push(warning.hint("apply its stack afterwards"));
             }
         }
@@ -351,13 +350,13 @@ fn formation_dependent_error(row: &Row) -> Diagnostic {
          updated without its template",
         row.label, row.stack
     );
-    Diagnostic::error(DiagnosticCode::DependentNotDeclared, Path::root(), message)
+    Diagnostic::error(ErrorCode::DependentNotDeclared, Path::root(), message)
         .hint("deploy the formation without that reference first")
 }
 
 fn hidden_error() -> Diagnostic {
     let message = format!("This change would also affect {HIDDEN_RESOURCE}");
-    Diagnostic::error(DiagnosticCode::DependentNotDeclared, Path::root(), message)
+    Diagnostic::error(ErrorCode::DependentNotDeclared, Path::root(), message)
         .hint("ask an admin to plan this change")
 }
 
@@ -366,7 +365,7 @@ fn unknown_outcome_error(row: &Row) -> Diagnostic {
         "`{}` refers to a resource that is being replaced, and has an earlier call whose outcome is unknown",
         row.label
     );
-    Diagnostic::error(DiagnosticCode::OutcomeUnknown, Path::root(), message)
+    Diagnostic::error(ErrorCode::OutcomeUnknownDiagnostic, Path::root(), message)
         .hint("apply the forma that declares it first")
 }
 

@@ -4,9 +4,7 @@ use super::stored_variables::StoredVariables;
 use crate::forma::FormaPlanner;
 use crate::forma::stacks::NamedStack;
 use formwork_core_model::group::{CallView, is_module_call};
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Mode, OnFailure, Path, ProjectId, Row, RowId, WireCode,
-};
+use formwork_core_model::{Diagnostic, ErrorCode, Mode, OnFailure, Path, ProjectId, Row, RowId};
 use formwork_deploy::authorise::Clearance;
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_services::error::ControlError;
@@ -65,15 +63,15 @@ impl FormaPlanner {
         let stored: Vec<&Row> = all.iter().flat_map(|(_, rows)| rows).collect();
         let going: Vec<&Row> = stored.iter().copied().filter(|row| to_delete.contains(&row.id)).collect();
         match self.declare_roots(clearance, project, forma, &going, &stored).await {
-            Err(mut error) if error.code == WireCode::Forbidden && is_saved => {
+            Err(mut error) if error.code == ErrorCode::Forbidden && is_saved => {
                 error
                     .message
                     .push_str(" To destroy with the last applied code, plan with `destroy --stack NAME`.");
                 Err(error)
             }
-            Err(error) if error.code == WireCode::Forbidden => {
+            Err(error) if error.code == ErrorCode::Forbidden => {
                 let message = "Root modules are destroyed with their last applied code, since you may not run this version";
-                Ok(vec![Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message)])
+                Ok(vec![Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), message)])
             }
             declared => declared,
         }
@@ -101,7 +99,7 @@ pub(super) fn policy_warnings(forma: &Forma, stacks: &[NamedStack]) -> Vec<Diagn
                  fail unless the server has `TF_VAR_{name}`",
                 root.label, root.stack
             );
-            warnings.push(Diagnostic::warning(DiagnosticCode::InvalidValue, root.path.clone(), message));
+            warnings.push(Diagnostic::warning(ErrorCode::InvalidValue, root.path.clone(), message));
         }
     }
     warnings

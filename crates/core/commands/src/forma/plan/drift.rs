@@ -3,9 +3,7 @@
 use super::forced::names_in_flags;
 use crate::forma::Rotate;
 use formwork_core_model::group::inner_path;
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Plan, Row, RowRef, WireCode, as_text, same,
-};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Json, Path, Plan, Row, RowRef, as_text, same};
 use formwork_deploy::assess::GuardContext;
 use formwork_deploy::assess::overwrite::Overwrite;
 use formwork_deploy::observe::drift::{DriftChange, DriftFound, ResourceDrift};
@@ -57,7 +55,7 @@ fn note_on_keeping(forma: &Forma, plan: &Plan, unforced: &[&Overwrite]) -> Optio
 pub(super) fn rollback_drift_error(context: &GuardContext<'_>, unforced: &[&Overwrite]) -> ControlError {
     if context.intent == Intent::Review {
         let message = "The rollback would overwrite drift. To submit it anyway, add `--force`.";
-        return ControlError::new(WireCode::Drifted, message);
+        return ControlError::new(ErrorCode::Drifted, message);
     }
     error_with_hints(&Forma::default(), context.prepared, unforced, |resource, name, _| {
         format!("`--exclude {resource}` keeps the change, `--force={name}` overwrites it")
@@ -72,7 +70,7 @@ pub(super) fn rotation_drift_error(request: &Rotate, unforced: &[&Overwrite]) ->
         labels.join("`, `"),
         shell_word(&request.generator)
     );
-    ControlError::new(WireCode::Drifted, message)
+    ControlError::new(ErrorCode::Drifted, message)
 }
 
 /// An error with a diagnostic for each change. `hint` gets the resource's name, that of the changed object, and the edit
@@ -126,7 +124,7 @@ fn error_with_hints(
             });
             let path = path.map_or_else(|| at.clone(), |path| at.key("Properties").join(path));
             let place = forma.source_map.place(&path);
-            let mut error = Diagnostic::error(DiagnosticCode::Drifted, path, message).at(place);
+            let mut error = Diagnostic::error(ErrorCode::DriftedDiagnostic, path, message).at(place);
             if !at.is_root() {
                 error.notes.extend(notes_on_renaming(&prepared.plan, overwrite, name));
             }
@@ -155,7 +153,7 @@ fn error_with_hints(
             found.push(error.hint(hint(&resource, name, edit)));
         }
     }
-    ControlError::new(WireCode::Drifted, message).with_diagnostics(found.errors().cloned())
+    ControlError::new(ErrorCode::Drifted, message).with_diagnostics(found.errors().cloned())
 }
 
 /// The way to follow an object that is gone while its declaration has changed, as after a rename by hand.

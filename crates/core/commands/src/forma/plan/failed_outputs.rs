@@ -3,8 +3,8 @@
 use super::phases::ApplyPlanner;
 use crate::forma::stacks::outputs::{StackRows, is_secret, shown};
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Formula, FormulaError, Operand, Part,
-    Plan, Ref, RefTarget,
+    Action, Diagnostic, Diagnostics, ErrorCode, Expr, ExprLeaf, Formula, FormulaError, Operand, Part, Plan,
+    Ref, RefTarget,
 };
 use formwork_forma_model::{Forma, Output, stack_id};
 use formwork_identity::Principal;
@@ -64,7 +64,7 @@ impl ApplyPlanner {
                 let subject = format!("the output `{name}`");
                 let message = error.message(&subject, &FormulaError::names(references), is_secret(value));
                 let place = forma.source_map.place(&path);
-                found.push(Diagnostic::error(DiagnosticCode::InvalidValue, path.clone(), message).at(place));
+                found.push(Diagnostic::error(ErrorCode::InvalidValue, path.clone(), message).at(place));
             }
         }
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }

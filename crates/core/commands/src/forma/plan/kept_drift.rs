@@ -8,8 +8,8 @@ use super::FormaPlanInput;
 use crate::forma::FormaPlanner;
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{
-    Action, BoundRef, Diagnostic, DiagnosticCode, InputLeaf, InputPart, Json, Observation, Path, Plan,
-    RefPath, Row, RowId, RowRef, Segment, Stored, WireCode, same,
+    Action, BoundRef, Diagnostic, ErrorCode, InputLeaf, InputPart, Json, Observation, Path, Plan, RefPath,
+    Row, RowId, RowRef, Segment, Stored, same,
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::observe::drift::read_marks::is_unwritten;
@@ -150,7 +150,7 @@ impl FormaPlanner {
             let (Some(message), Some(path)) = (message(&drift, live), paths.remove(&row)) else { continue };
             let Some(observation) = input.observed.remove(&row) else { continue };
             let place = input.desired.source_map.place(&path);
-            let warning = Diagnostic::warning(DiagnosticCode::Drifted, path, message).at(place);
+            let warning = Diagnostic::warning(ErrorCode::DriftedDiagnostic, path, message).at(place);
             input.consultation.keep_drift(&row);
             input.exclusion.unread.insert(row.clone());
             let object = rows.iter().find(|other| other.id == row).and_then(|own| own.current.as_ref());
@@ -233,7 +233,7 @@ impl KeptDrift {
         if !self.needed_by(plan).is_empty() {
             let message =
                 "A drifted resource must follow another's change. To see its drift, pass `--on-drift stop`.";
-            return Err(ControlError::new(WireCode::Drifted, message));
+            return Err(ControlError::new(ErrorCode::Drifted, message));
         }
         let mut warnings: Vec<_> = self.hidden.into_values().map(|kept| kept.warning).collect();
         warnings.extend(self.objects);

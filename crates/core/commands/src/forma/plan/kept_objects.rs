@@ -10,7 +10,7 @@ use formwork_core_model::group::{
     CallView, GroupChanges, InnerAction, OUTPUTS, ObjectChange, RESOURCES, inner_path, is_module_call,
 };
 use formwork_core_model::{
-    Action, Desired, Diagnostic, DiagnosticCode, Json, Patch, PatchOp, Path, Plan, Planned, PlannedLeaf,
+    Action, Desired, Diagnostic, ErrorCode, Json, Patch, PatchOp, Path, Plan, Planned, PlannedLeaf,
     ResourceDesired, Segment, Step, same,
 };
 use formwork_deploy::authorise::Clearance;
@@ -116,7 +116,7 @@ impl FormaPlanner {
             } else {
                 format!("`{name}` depends on a drifted object, so `--on-drift keep` leaves it out too")
             };
-            let warning = Diagnostic::warning(DiagnosticCode::Drifted, path.clone(), message);
+            let warning = Diagnostic::warning(ErrorCode::DriftedDiagnostic, path.clone(), message);
             warning.at(place.clone()).hint("`formwork drift` shows the change")
         };
         let of_output = |name: &String| {
@@ -124,7 +124,7 @@ impl FormaPlanner {
                 "the output `{name}` of `{}` depends on a drifted object, so `--on-drift keep` leaves it as it is",
                 step.label.as_str()
             );
-            Diagnostic::warning(DiagnosticCode::Drifted, path.clone(), message).at(place.clone())
+            Diagnostic::warning(ErrorCode::DriftedDiagnostic, path.clone(), message).at(place.clone())
         };
         // Without an edit, an output would at most return to the value that it has.
         let of_outputs = outputs.iter().filter(|_| has_edit).map(of_output);

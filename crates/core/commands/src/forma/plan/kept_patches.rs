@@ -4,7 +4,7 @@ use super::FormaPlanInput;
 use super::forced::by_names;
 use crate::forma::FormaPlanner;
 use formwork_core_model::{
-    Amend, Amendment, Desired, Diagnostic, DiagnosticCode, Expr, Json, Observation, Path, ResourceDesired,
+    Amend, Amendment, Desired, Diagnostic, ErrorCode, Expr, Json, Observation, Path, ResourceDesired,
     Segment, Step, Stored, amend, mask,
 };
 use formwork_deploy::assess::overwrite::patches::{MissingPatch, missing_patches};
@@ -56,7 +56,7 @@ pub(super) async fn keep(
             "`{}` has a patch that the source lacks; `--on-drift keep` leaves it so",
             missing.row.label
         );
-        let warning = Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["Selection"]), message);
+        let warning = Diagnostic::warning(ErrorCode::DriftedDiagnostic, Path::of(["Selection"]), message);
         warnings.push(warning.hint("`formwork drift` shows the change"));
     }
     if forma.selection.keep_drift {
@@ -106,7 +106,7 @@ fn keep_omitted(
         "`formwork drift --absorb` writes them into the source; `--force={}` leaves them and ends the drift",
         shell_word(resource.label.as_str())
     );
-    Some(Diagnostic::warning(DiagnosticCode::Drifted, resource.path.clone(), message).hint(hint))
+    Some(Diagnostic::warning(ErrorCode::DriftedDiagnostic, resource.path.clone(), message).hint(hint))
 }
 
 fn declaration<'d>(step: &Step, desired: &'d mut Desired) -> Option<&'d mut ResourceDesired> {

@@ -6,9 +6,7 @@ use crate::forma::stacks::origin::Origin;
 use crate::forma::{ApplyForma, FormaStacks};
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Mode, Path, Plan, ProjectId, Row, RowId, StackId,
-};
+use formwork_core_model::{Diagnostic, ErrorCode, Mode, Path, Plan, ProjectId, Row, RowId, StackId};
 use formwork_forma_model::{Forma, Stack};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -75,7 +73,7 @@ impl LeftoverFinder {
                 "The stack `{label}` is declared without resources, so it is left as it is and keeps its {}",
                 resources(count)
             );
-            let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, stack.path.clone(), message)
+            let warning = Diagnostic::warning(ErrorCode::BlockedDeletion, stack.path.clone(), message)
                 .refined(ErrorCode::EmptyStack);
             let command = destroy_command(label, request.project_id.as_ref());
             let hint = format!("to delete the stack's resources, run `{command}`");
@@ -124,7 +122,7 @@ impl LeftoverFinder {
             let declared = run.forma.stacks.iter().find(|stack| *stack.label == **label);
             let command = destroy_command(label, run.project_id);
             warnings.push(
-                warning(DiagnosticCode::BlockedDeletion, run.forma, declared, message)
+                warning(ErrorCode::BlockedDeletion, run.forma, declared, message)
                     .refined(ErrorCode::ResourcesRemain)
                     .hint(format!("to delete the whole stack, run `{command}`")),
             );
@@ -230,13 +228,13 @@ fn undeclared_stack(
         }
         None => format!("{delete}; if it has moved to another file, apply that file with `--take-over` once"),
     };
-    warning(DiagnosticCode::LooksRenamed, run.forma, successor, message)
+    warning(ErrorCode::LooksRenamed, run.forma, successor, message)
         .refined(ErrorCode::StackLeftBehind)
         .hint(hint)
 }
 
 /// A warning at the declaration of a stack, if there is one.
-fn warning(code: DiagnosticCode, forma: &Forma, stack: Option<&Stack>, message: String) -> Diagnostic {
+fn warning(code: ErrorCode, forma: &Forma, stack: Option<&Stack>, message: String) -> Diagnostic {
     let path = stack.map_or_else(|| Path::of(["Stacks"]), |stack| stack.path.clone());
     Diagnostic::warning(code, path, message).at(stack.and_then(|stack| forma.source_map.place(&stack.path)))
 }

@@ -7,8 +7,8 @@ use super::FormaPlanInput;
 use super::former_rows::{FormerRowFinder, declares};
 use crate::forma::stacks::StackDoc;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, OperationRecord, Row, StackDesired, StackId,
-    TypeName, is_target_stack,
+    Diagnostic, Diagnostics, ErrorCode, Label, OperationRecord, Row, StackDesired, StackId, TypeName,
+    is_target_stack,
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::shared::history::{EarlierRows, HistorySubject, read_entry};
@@ -87,7 +87,7 @@ impl FormerRowFinder {
                     away.stack
                 );
                 found.push(
-                    Diagnostic::error(DiagnosticCode::LooksRenamed, resource.path.clone(), message)
+                    Diagnostic::error(ErrorCode::LooksRenamed, resource.path.clone(), message)
                         .refined(ErrorCode::AmbiguousRename)
                         .at(desired.source_map.place(&resource.path))
                         .hint(hint),

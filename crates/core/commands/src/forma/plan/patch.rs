@@ -6,7 +6,7 @@ use super::patch_references::{Referents, is_required, lost_references, restore_r
 use crate::forma::state::from_rows::{Rows, expression};
 use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::{
-    Catalog as _, Diagnostic, DiagnosticCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
+    Catalog as _, Diagnostic, ErrorCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
     Ownership, Path, RefTarget, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,
 };
 use formwork_deploy::authorise::Clearance;
@@ -290,6 +290,6 @@ fn kept_drift_warning(resource: &ResourceDesired, name: &str) -> Diagnostic {
         "`{}.{name}` was changed out of band; this patch keeps the change, which stays drift until the source has it",
         resource.label
     );
-    Diagnostic::warning(DiagnosticCode::Drifted, resource.path.clone(), message)
+    Diagnostic::warning(ErrorCode::DriftedDiagnostic, resource.path.clone(), message)
         .hint("to revert it, set it in the patch")
 }

@@ -3,7 +3,7 @@
 use super::FormaPlanInput;
 use crate::forma::FormaStacks;
 use crate::forma::stacks::NamedStack;
-use formwork_core_model::{Action, Diagnostic, DiagnosticCode, Ownership, Path, Plan, Row, RowId};
+use formwork_core_model::{Action, Diagnostic, ErrorCode, Ownership, Path, Plan, Row, RowId};
 use formwork_deploy::shared::steps::key_of;
 use formwork_forma_model::PolicyView;
 use formwork_planner::PatchMark;
@@ -46,7 +46,7 @@ pub(super) async fn policy_warnings(
                 "The auto-reconcile policy of stack `{}` keeps this patch, and restores its values from now on",
                 stack.label
             );
-            let warning = Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["Stacks"]), message);
+            let warning = Diagnostic::warning(ErrorCode::DriftedDiagnostic, Path::of(["Stacks"]), message);
             warnings.push(warning.hint(
                 "the patch is drift until the source has it: `formwork drift --absorb` writes it there",
             ));

@@ -28,8 +28,8 @@ use crate::forma::{ApplyForma, FormaPlanner, FormaStacks, lookups};
 use crate::planning::admit_declarations;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
-    Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode,
-    Mode, Plan, ProjectId, Row, StackId, is_target_stack, target_stack,
+    Action, Catalog as _, Desired, Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Mode, Plan,
+    ProjectId, Row, StackId, is_target_stack, target_stack,
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::consult::Consultation;
@@ -434,7 +434,7 @@ impl ApplyPlanner {
                 let message = format!("The stack `{}` does not exist", named.label);
                 let place = source.place(&named.path);
                 let path = named.path.clone();
-                let diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message);
+                let diagnostic = Diagnostic::error(ErrorCode::UnknownReference, path, message);
                 let detail = DiagnosticDetail::MissingInStack { stack: named.label.to_string().into() };
                 found.push(diagnostic.refined(ErrorCode::UnknownStack).detail(detail).at(place));
             }
@@ -445,7 +445,7 @@ impl ApplyPlanner {
                 let path = declared.map(|stack| stack.path.clone()).unwrap_or_default();
                 let place = source.place(&path);
                 let message = format!("The stack `{}` does not exist, so it can't be patched", stack.label);
-                let diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message)
+                let diagnostic = Diagnostic::error(ErrorCode::UnknownReference, path, message)
                     .refined(ErrorCode::UnknownStack)
                     .detail(DiagnosticDetail::MissingInStack { stack: stack.label.as_str().into() });
                 found.push(diagnostic.at(place).hint("apply it with `--mode reconcile` first"));

@@ -2,7 +2,7 @@
 
 use super::FormaPlanInput;
 use crate::forma::FormaPlanner;
-use formwork_core_model::{Desired, Diagnostic, DiagnosticCode, RowId};
+use formwork_core_model::{Desired, Diagnostic, ErrorCode, RowId};
 use formwork_deploy::authorise::Clearance;
 use formwork_planner::PlanOutput;
 use formwork_services::error::ControlError;
@@ -37,7 +37,7 @@ fn leave_out_lost(desired: &mut Desired, error: &ControlError) -> bool {
     let lost: Vec<&Diagnostic> = error
         .diagnostics
         .iter()
-        .filter(|diagnostic| diagnostic.code == DiagnosticCode::SecretUnavailable)
+        .filter(|diagnostic| diagnostic.code == ErrorCode::SecretUnavailableDiagnostic)
         .collect();
     for diagnostic in &lost {
         tracing::warn!(

@@ -5,9 +5,7 @@
 use super::FormaPlanInput;
 use crate::forma::ApplyForma;
 use crate::forma::stacks::{NamedStack, StackDoc, StackRecord};
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, Mode, Path, Row, stricter,
-};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Mode, Path, Row, stricter};
 use formwork_forma_model::{Forma, Safeguards};
 use formwork_services::error::ControlError;
 use std::collections::HashMap;
@@ -61,7 +59,7 @@ pub(in crate::forma) fn inherit(
                 rows.len(),
                 own.label
             );
-            let warning = Diagnostic::warning(DiagnosticCode::ProtectedResource, own.path.clone(), message)
+            let warning = Diagnostic::warning(ErrorCode::ProtectedResource, own.path.clone(), message)
                 .refined(ErrorCode::SafeguardNotApplied);
             warnings.push(
                 warning.at(forma.source_map.place(&own.path)).hint("apply the stack with `--mode reconcile`"),
@@ -173,7 +171,7 @@ pub(in crate::forma) fn add_pending(
 pub(in crate::forma) fn unplannable(found: &Diagnostics) -> ControlError {
     let reworded = |diagnostic: &Diagnostic| {
         let hint = match (diagnostic.code, &diagnostic.detail) {
-            (DiagnosticCode::ProtectedResource, None) => {
+            (ErrorCode::ProtectedResource, None) => {
                 Some("apply it with `protect = false` first, or keep the object and run `formwork state rm`")
             }
             (_, Some(DiagnosticDetail::StaleImport)) => Some("remove `importId`"),

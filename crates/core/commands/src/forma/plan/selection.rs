@@ -4,8 +4,8 @@ use crate::forma::objects::only::OnlySelection;
 use crate::forma::objects::requests;
 use crate::forma::state::address::{Address, find};
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Label, Mode, Path, ProjectId, Ref,
-    RefTarget, StackId, TypeName,
+    Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Label, Mode, Path, ProjectId, Ref, RefTarget, StackId,
+    TypeName,
 };
 use formwork_deploy::authorise::each_ref;
 use formwork_deploy::shared::request::decisions::Decisions;
@@ -179,7 +179,7 @@ pub(crate) fn apply(forma: &Forma, desired: &mut Desired) -> Result<Option<Diagn
 
 /// The warning that a flag has narrowed a plan.
 pub(in crate::forma) fn partial_plan(message: String, flag: &str) -> Diagnostic {
-    Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::of(["Selection"]), message)
+    Diagnostic::warning(ErrorCode::DependentNotDeclared, Path::of(["Selection"]), message)
         .refined(ErrorCode::PartialPlan)
         .hint(format!("apply without `{flag}` to bring the rest up to date"))
 }

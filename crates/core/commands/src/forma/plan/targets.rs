@@ -3,8 +3,8 @@
 use crate::forma::stacks::origin::Origin;
 use formwork_core_model::target::{TargetView, config_path};
 use formwork_core_model::{
-    Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, InstanceKey, Path,
-    Plan, Row, RowId, TARGET_STACK, is_target_stack,
+    Action, Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, InstanceKey, Path, Plan, Row, RowId,
+    TARGET_STACK, is_target_stack,
 };
 use formwork_deploy::shared::targets::adjustment::only_renames_checkout;
 use formwork_deploy::shared::targets::replacement::changed_keys;
@@ -91,7 +91,7 @@ impl TargetComparer {
                  deleted there",
                 target.label
             );
-            let mut diagnostic = severity(DiagnosticCode::ImmutableProperty, target.path.clone(), message)
+            let mut diagnostic = severity(ErrorCode::ImmutableProperty, target.path.clone(), message)
                 .refined(ErrorCode::TargetMismatch);
             if origin.is_restricted() {
                 diagnostic =
@@ -159,7 +159,7 @@ fn another_namespace(forma: &Forma, target: &Target, before: &str) -> Diagnostic
         target.label, target.namespace
     );
     let place = forma.source_map.place(&target.path);
-    Diagnostic::error(DiagnosticCode::ImmutableProperty, target.path.clone(), message)
+    Diagnostic::error(ErrorCode::ImmutableProperty, target.path.clone(), message)
         .at(place)
         .hint("declare it under another label")
 }

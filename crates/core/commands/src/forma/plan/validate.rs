@@ -5,9 +5,8 @@ use crate::forma::Formae;
 use formwork_access::authorise;
 use formwork_core_model::group::{is_module_call, may_borrow_target};
 use formwork_core_model::{
-    Catalog, CheckContext, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json,
-    LookupRule, Mode, OnFailure, ProjectId, ResourceDesired, Row, TypeRules, WireCode, is_target_stack,
-    target_stack,
+    Catalog, CheckContext, Desired, Diagnostic, Diagnostics, ErrorCode, Expr, Json, LookupRule, Mode,
+    OnFailure, ProjectId, ResourceDesired, Row, TypeRules, is_target_stack, target_stack,
 };
 use formwork_deploy::authorise::Purpose;
 use formwork_deploy::consult::root_validation::RootValidation;
@@ -72,7 +71,7 @@ impl Formae {
         Box::pin(async move {
             if is_limited(principal) {
                 let message = "Only an admin can validate a root on a server. Run `formwork validate`, which does that locally.";
-                return Err(ControlError::new(WireCode::Forbidden, message));
+                return Err(ControlError::new(ErrorCode::Forbidden, message));
             }
             let request = DesireRequest {
                 project,
@@ -146,7 +145,7 @@ fn no_terraform(call: &ResourceDesired) -> Diagnostic {
         "Cannot run `{}`: the server has no Terraform module or provider installed, and does not accept code that is sent",
         call.label
     );
-    Diagnostic::error(DiagnosticCode::UnknownType, call.path.clone(), message).hint(
+    Diagnostic::error(ErrorCode::UnknownType, call.path.clone(), message).hint(
         "restart the server with `FORMWORK_SENT_CODE=on` and `FORMWORK_ALLOWED_PROVIDERS=TERRAFORM`, and attach a policy \
          with `targets:SendCode`. Or run `formwork module install` there, and restart it. Without a server, \
          run the command again",
@@ -185,11 +184,7 @@ fn rule_violations(
         if let Some(why) = rules.unavailable() {
             if reported.insert(why.to_owned()) {
                 let message = format!("`{}` cannot be used now: {why}", resource.type_name);
-                found.push(Diagnostic::error(
-                    DiagnosticCode::TypeUnavailable,
-                    resource.path.clone(),
-                    message,
-                ));
+                found.push(Diagnostic::error(ErrorCode::TypeUnavailable, resource.path.clone(), message));
             }
             continue;
         }
@@ -208,7 +203,7 @@ fn misplaced(
     namespaces: &BTreeMap<&str, String>,
 ) -> Option<Diagnostic> {
     let ResourceDesired { label, type_name, target, path, .. } = resource;
-    let error = |message| Diagnostic::error(DiagnosticCode::InvalidValue, path.key("Target"), message);
+    let error = |message| Diagnostic::error(ErrorCode::InvalidValue, path.key("Target"), message);
     let Some(needs) = rules.target_namespace() else {
         let message =
             || format!("`{label}` has a target, but a resource of type `{type_name}` does not accept one");
@@ -262,12 +257,9 @@ fn declared_twice(desired: &Desired, catalog: &dyn Catalog) -> Vec<Diagnostic> {
             "`{}` and `{}` are the same object: both have the {path} `{}`",
             resource.label, other.label, key.2
         );
-        let twice = Diagnostic::error(
-            DiagnosticCode::ConflictingProperties,
-            resource.properties_path.join(path),
-            message,
-        )
-        .refined(ErrorCode::DuplicateObject);
+        let twice =
+            Diagnostic::error(ErrorCode::ConflictingProperties, resource.properties_path.join(path), message)
+                .refined(ErrorCode::DuplicateObject);
         found.push(twice.at(place(resource)).related(format!("`{}` has it here", other.label), place(other)));
     }
     found

@@ -4,7 +4,7 @@ use super::before::Before;
 use super::records::EarlierRecords;
 use super::{Restorer, limits};
 use formwork_core_model::restore::RestoreRole;
-use formwork_core_model::{Action, InstanceKey, Json, ProjectId, Row, RowId, Sealed, Secret, WireCode};
+use formwork_core_model::{Action, ErrorCode, InstanceKey, Json, ProjectId, Row, RowId, Sealed, Secret};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
@@ -49,7 +49,7 @@ impl RestoreInputs {
     /// Decrypts the inputs from the note that an apply has stored for its restore.
     pub(super) fn open(key: &InstanceKey, note: &RestoreNote) -> Result<Self, ControlError> {
         let unreadable =
-            || ControlError::new(WireCode::SecretNotDecryptable, "Its record cannot be decrypted.");
+            || ControlError::new(ErrorCode::SecretNotDecryptable, "Its record cannot be decrypted.");
         let opened = key.open(&associated_data(&note.project), &note.inputs).map_err(|_| unreadable())?;
         let stored: StoredInputs = serde_json::from_slice(opened.expose()).map_err(|_| unreadable())?;
         let StoredInputs { secrets, texts, before, records, data_sources, environment, project_rules } =

@@ -9,7 +9,7 @@ use crate::forma::generators::is_inner_holder;
 use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES, destroyed_objects};
 use formwork_core_model::{
-    Action, DiagnosticCode, Observation, Patch, PatchOp, Path, Plan, Planned, Row, RowId, Step,
+    Action, ErrorCode, Observation, Patch, PatchOp, Path, Plan, Planned, Row, RowId, Step,
 };
 use formwork_deploy::assess::guards::restore_losses::{refuse, refuse_as};
 use formwork_services::error::ControlError;
@@ -52,7 +52,7 @@ impl Survey {
                 None => (row.clone(), format!("it could not be read: {message}")),
             });
         }
-        refuse_as(DiagnosticCode::UnreadableResource, reasons)
+        refuse_as(ErrorCode::UnreadableResource, reasons)
     }
 
     /// Refuses each step that would delete an object which the apply has not created.

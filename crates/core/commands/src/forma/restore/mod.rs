@@ -33,7 +33,7 @@ use crate::forma::generators::TextReader;
 use formwork_core_model::restore::{RestoreRole, restore_id, restored_apply};
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
-    Action, ErrorCode, Guard, InstanceKey, OperationId, OperationRecord, Plan, StackId, WireCode,
+    Action, ErrorCode, Guard, InstanceKey, OperationId, OperationRecord, Plan, StackId,
 };
 use formwork_deploy::approval::ReviewRecord;
 use formwork_deploy::authorise::{Effects, Purpose};
@@ -264,7 +264,7 @@ impl Restorer {
                 let attempt = Box::pin(self.restore_once(apply, deletes, unreachable));
                 let Err(error) = VersionChoice::default().scope(attempt).await else { return Ok(()) };
                 let is_unreachable = is_about_access(&error);
-                if error.code == WireCode::ShuttingDown
+                if error.code == ErrorCode::ShuttingDown
                     || is_unreachable && unreachable == Unreachable::Postpone
                 {
                     return Err(error);
@@ -366,7 +366,7 @@ impl Restorer {
         let mut caller = match self.authenticator.resume(&apply.actor, self.clock.now()).await {
             Err(IdentityError::InvalidToken) => {
                 let message = "The credential of the apply has expired or was revoked.";
-                return Err(ControlError::new(WireCode::Unauthorized, message));
+                return Err(ControlError::new(ErrorCode::Unauthorized, message));
             }
             found => found?,
         };
@@ -391,12 +391,12 @@ impl Restorer {
 fn max_retries(error: &ControlError) -> u32 {
     match error.code {
         // An operation on another stack may be using a target that is to be restored.
-        WireCode::OperationInProgress | WireCode::RateLimited => 60,
-        _ if error.registered == Some(ErrorCode::TooManyOperations) => 60,
-        WireCode::PlanOutdated
-        | WireCode::InternalError
-        | WireCode::RequestTimeout
-        | WireCode::ShuttingDown => 6,
+        ErrorCode::OperationInProgress | ErrorCode::RateLimited => 60,
+        _ if error.precise_code == Some(ErrorCode::TooManyOperations) => 60,
+        ErrorCode::PlanOutdated
+        | ErrorCode::InternalError
+        | ErrorCode::RequestTimeout
+        | ErrorCode::ShuttingDown => 6,
         _ => 0,
     }
 }

@@ -5,16 +5,14 @@ use super::survey::Survey;
 use crate::forma::undo::shared_secrets::{may_take_secret, shared_sources};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::restore::Reinstatement;
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Path, RefTarget, Row, RowId, Stored, StoredLeaf, Subject,
-};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, RefTarget, Row, RowId, Stored, StoredLeaf, Subject};
 use formwork_engine_core::names;
 use formwork_services::error::ControlError;
 
 /// Whether an error says that objects could not be reached, which may pass or be the fault of one command's settings.
 pub(super) fn is_about_access(error: &ControlError) -> bool {
     error.diagnostics.iter().any(|diagnostic| {
-        diagnostic.code == DiagnosticCode::UnreadableResource
+        diagnostic.code == ErrorCode::UnreadableResource
             || diagnostic.precise_code == Some(ErrorCode::WrongCluster)
     })
 }
@@ -217,7 +215,7 @@ fn first_reason(error: &ControlError) -> String {
 fn reason_of(diagnostic: &Diagnostic) -> String {
     if diagnostic.precise_code == Some(ErrorCode::DeclaredContents) {
         "it contains a resource that stays".to_owned()
-    } else if diagnostic.code == DiagnosticCode::ProtectedResource {
+    } else if diagnostic.code == ErrorCode::ProtectedResource {
         "a safeguard keeps it, or an object in it".to_owned()
     } else {
         diagnostic.message.clone()

@@ -3,8 +3,8 @@
 use super::past::Undone;
 use crate::forma::undo::added::{added, sendable};
 use formwork_core_model::{
-    Action, Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Label, OperationId, Patch, Path, Plan, Row,
-    RowId, Segment, Step, Stored, same,
+    Action, Catalog as _, Diagnostic, ErrorCode, Label, OperationId, Patch, Path, Plan, Row, RowId, Segment,
+    Step, Stored, same,
 };
 use formwork_deploy::shared::omitted::ignores_all_of;
 use formwork_deploy::shared::secrets::kept_secrecy::{is_secret_at, sent};
@@ -99,11 +99,8 @@ impl Overridden {
             return None;
         }
         let message = format!("`{label}.{path}` was added later, and is not rolled back: {reason}");
-        let warning = Diagnostic::warning(
-            DiagnosticCode::InvalidValue,
-            Path::of(["resources", label.as_str()]),
-            message,
-        );
+        let warning =
+            Diagnostic::warning(ErrorCode::InvalidValue, Path::of(["resources", label.as_str()]), message);
         Some(
             warning
                 .refined(ErrorCode::CannotRollBack)

@@ -3,9 +3,7 @@
 use super::past::Undone;
 use crate::forma::undo::added::is_blank;
 use formwork_core_model::group::{GroupChanges, RESOURCES};
-use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, ErrorCode, Json, Path, Plan, Segment, Step, same,
-};
+use formwork_core_model::{Action, Diagnostic, ErrorCode, Json, Path, Plan, Segment, Step, same};
 
 /// The warning for a group that gained an input later, if a rollback's plan leaves some of its attributes different.
 pub(super) fn warning(group: &Undone, plan: &Plan) -> Option<Diagnostic> {
@@ -41,7 +39,7 @@ pub(super) fn warning(group: &Undone, plan: &Plan) -> Option<Diagnostic> {
         remaining.join(", ")
     );
     let path = Path::of(["resources", row.label.as_str()]);
-    let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, path, message);
+    let warning = Diagnostic::warning(ErrorCode::InvalidValue, path, message);
     Some(
         warning
             .refined(ErrorCode::CannotRollBack)

@@ -8,8 +8,8 @@ use crate::forma::state::from_rows::by_id;
 use crate::forma::undo::created::{can_put_back, record_of};
 use crate::forma::undo::shared_secrets::{may_take_secret, shared_sources};
 use formwork_core_model::{
-    Action, Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, FindingCode, InstanceKey, Path, Row, RowId,
-    Step, Stored, Subject,
+    Action, Catalog as _, Diagnostic, ErrorCode, FindingCode, InstanceKey, Path, Row, RowId, Step, Stored,
+    Subject,
 };
 use formwork_deploy::shared::secrets::kept_secrecy::sent;
 use formwork_engine_core::names;
@@ -64,7 +64,7 @@ impl LeftAlone {
 
     fn add(&mut self, row: &Row, message: String) {
         let warning = Diagnostic::warning(
-            DiagnosticCode::InvalidValue,
+            ErrorCode::InvalidValue,
             Path::of(["resources", row.label.as_str()]),
             message,
         );

@@ -29,9 +29,9 @@ use crate::forma::AppliedForma;
 use defaults::Overridden;
 use formwork_access::stacks::APPLY;
 use formwork_core_model::{
-    Action, Catalog as _, DeletionPolicy, Desired, Diagnostic, DiagnosticCode, ErrorCode, Label, Matching,
-    Mode, OperationId, OperationKind, Ownership, Path, Plan, PlanOverrides, ProjectId, ResourceDesired, Row,
-    RowId, StackDesired, StackKey, stricter,
+    Action, Catalog as _, DeletionPolicy, Desired, Diagnostic, ErrorCode, Label, Matching, Mode, OperationId,
+    OperationKind, Ownership, Path, Plan, PlanOverrides, ProjectId, ResourceDesired, Row, RowId,
+    StackDesired, StackKey, stricter,
 };
 use formwork_deploy::assess::AssessRequest;
 use formwork_deploy::authorise::{Clearance, Effect, Purpose};
@@ -411,7 +411,7 @@ fn without_excluded(
         let path = Path::of(["resources", label]);
         if takeover.is_some() {
             let message = format!("`{label}` is not rolled back: {reason}");
-            let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, path, message);
+            let warning = Diagnostic::warning(ErrorCode::InvalidValue, path, message);
             kept.insert(
                 resource.row().id.clone(),
                 warning.refined(ErrorCode::CannotRollBack).hint(forget_or_delete(&name)),
@@ -420,7 +420,7 @@ fn without_excluded(
             let message = format!("Cannot roll back `{label}`: {reason}");
             let hint =
                 format!("apply the source of that operation, or leave it as it is with `--exclude {name}`");
-            let error = Diagnostic::error(DiagnosticCode::InvalidValue, path, message);
+            let error = Diagnostic::error(ErrorCode::InvalidValue, path, message);
             refusals.push(error.refined(ErrorCode::CannotRollBack).hint(hint));
         }
     }
@@ -460,7 +460,7 @@ fn source_differs(request: &RollBack) -> Diagnostic {
         "change the source too; `formwork history {}` shows the commit of that operation",
         request.to
     );
-    Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message)
+    Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), message)
         .refined(ErrorCode::SourceDiffers)
         .hint(hint)
 }
@@ -470,7 +470,7 @@ fn reference_differs(label: &Label, path: &Path) -> Diagnostic {
     let message = format!(
         "`{label}.{path}` has its earlier value after this rollback, although the value that it refers to has changed"
     );
-    Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label.as_str()]), message)
+    Diagnostic::warning(ErrorCode::InvalidValue, Path::of(["resources", label.as_str()]), message)
         .refined(ErrorCode::SourceDiffers)
         .hint("the next apply follows the reference again")
 }
@@ -480,7 +480,7 @@ fn reference_followed(label: &Label, path: &Path) -> Diagnostic {
     let message = format!(
         "`{label}.{path}` is not rolled back: another stack has replaced or renamed the object that it named"
     );
-    Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label.as_str()]), message)
+    Diagnostic::warning(ErrorCode::InvalidValue, Path::of(["resources", label.as_str()]), message)
         .refined(ErrorCode::CannotRollBack)
         .hint("to return to that object, roll its stack back")
 }

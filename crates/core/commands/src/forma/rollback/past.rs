@@ -1,7 +1,9 @@
 //! Finds the resources of a stack that have changed since an operation, with their rows as they were then.
 
 use crate::forma::stacks::NamedStack;
-use formwork_core_model::{Object, OperationId, Ownership, ProjectId, Row, RowId, StackId, Stored, WireCode};
+use formwork_core_model::{
+    ErrorCode, Object, OperationId, Ownership, ProjectId, Row, RowId, StackId, Stored,
+};
 use formwork_deploy::shared::history::{EarlierRows, HistorySubject, read_entry};
 use formwork_deploy::shared::takeover::Takeover;
 use formwork_planner::PatchMark;
@@ -181,7 +183,7 @@ async fn since(
             stack.label,
             formwork_rules::shell_word(&stack.label)
         );
-        return Err(ControlError::new(WireCode::ResourceNotFound, message));
+        return Err(ControlError::new(ErrorCode::ResourceNotFound, message));
     }
     let key = HistoryKey::of_stack(project, &stack.label);
     let mut before = None;

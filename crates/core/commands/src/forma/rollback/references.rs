@@ -1,7 +1,7 @@
 //! Rejects a rollback after which a resource would refer to one that does not exist.
 
 use crate::forma::plan::FormaPlanInput;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, RefTarget, StackDesired};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, RefTarget, StackDesired};
 use formwork_deploy::authorise::each_ref;
 use formwork_forma_model::stack_id;
 use formwork_rules::shell_word;
@@ -48,11 +48,8 @@ pub(super) fn check_references(input: &FormaPlanInput) -> Result<(), ControlErro
                 "`{own}` would refer to `{}/{label}`, which does not exist after this rollback",
                 key.name
             );
-            let error = Diagnostic::error(
-                DiagnosticCode::InvalidValue,
-                Path::of(["resources", own.as_str()]),
-                message,
-            );
+            let error =
+                Diagnostic::error(ErrorCode::InvalidValue, Path::of(["resources", own.as_str()]), message);
             refusals.push(error.refined(ErrorCode::CannotRollBack).hint(hint));
         }
     }

@@ -7,8 +7,8 @@ use crate::forma::generators::keep_settings;
 use crate::forma::undo::source_row;
 use formwork_core_model::group::{is_module_call, is_root_variable};
 use formwork_core_model::{
-    Catalog as _, Diagnostic, DiagnosticCode, Digest, Expr, ExprLeaf, InstanceKey, Json, Path,
-    ResourceDesired, Row, RowId, Segment, Stored, StoredLeaf, TargetRev, digest_of, with_value,
+    Catalog as _, Diagnostic, Digest, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Path, ResourceDesired,
+    Row, RowId, Segment, Stored, StoredLeaf, TargetRev, digest_of, with_value,
 };
 use formwork_deploy::shared::secrets::kept_secrecy::{
     StatedSecrets, is_secret_at, own_digest, rewritten, sent, with_secret_literals, with_secret_text,
@@ -285,7 +285,7 @@ fn digest_at(sent: &Stored, path: &Path, key: &InstanceKey) -> Option<Digest> {
 fn not_rolled_back(resource: &ResourceDesired, path: &Path) -> Diagnostic {
     let label = resource.label.as_str();
     let message = format!("The secret `{label}.{path}` is not rolled back: it keeps its present value");
-    Diagnostic::warning(DiagnosticCode::SecretUnavailable, Path::of(["resources", label]), message)
+    Diagnostic::warning(ErrorCode::SecretUnavailableDiagnostic, Path::of(["resources", label]), message)
         .hint("to return to its earlier value, apply the source of that operation with that secret")
 }
 
@@ -293,6 +293,6 @@ fn settings_not_rolled_back(generator: &ResourceDesired) -> Diagnostic {
     let label = generator.label.as_str();
     let message =
         format!("The generator `{label}` is not rolled back: it keeps its present value and settings");
-    Diagnostic::warning(DiagnosticCode::SecretUnavailable, Path::of(["resources", label]), message)
+    Diagnostic::warning(ErrorCode::SecretUnavailableDiagnostic, Path::of(["resources", label]), message)
         .hint("to draw a new value with its earlier settings, apply the source of that operation")
 }

@@ -9,8 +9,8 @@ use crate::forma::state::address::Address;
 use crate::forma::{FormaStacks, State};
 use formwork_access::authorise;
 use formwork_core_model::{
-    Expr, ExprLeaf, Json, Operand, Part, ProjectId, Ref, RefTarget, Sealed, Secret, StackId, Visibility,
-    WireCode, same,
+    ErrorCode, Expr, ExprLeaf, Json, Operand, Part, ProjectId, Ref, RefTarget, Sealed, Secret, StackId,
+    Visibility, same,
 };
 use formwork_deploy::authorise::{Effect, Effects, Purpose};
 use formwork_forma_model::{Forma, stack_id, wire};
@@ -164,12 +164,12 @@ impl State {
             let doc = named.doc().cloned().unwrap_or_default();
             let not_found = || {
                 let message = format!("The stack '{stack}' has no secret output '{name}'.");
-                ControlError::new(WireCode::ResourceNotFound, message)
+                ControlError::new(ErrorCode::ResourceNotFound, message)
             };
             let stored = doc.outputs.get(name).ok_or_else(not_found)?;
             let unavailable = |why: &str| {
                 let message = format!("The output '{name}' has no value: {why}. Apply its stack again.");
-                ControlError::new(WireCode::SecretUnavailable, message)
+                ControlError::new(ErrorCode::SecretUnavailable, message)
             };
             let declared = if is_sealed(stored) {
                 self.stacks.opened(&named.id, name, stored)

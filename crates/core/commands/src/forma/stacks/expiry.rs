@@ -4,7 +4,7 @@ use super::NamedStack;
 use super::policies::effective;
 use super::settings::SettingChange;
 use crate::forma::plan::phases::ApplyPlanner;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Json, Path, ProjectId, Timestamp};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, ProjectId, Timestamp};
 use formwork_forma_model::{Forma, Lifetime, PolicyView};
 use formwork_services::error::ControlError;
 
@@ -64,7 +64,7 @@ impl ApplyPlanner {
                 "The TTL of stack `{}` has already run out, so an agent will destroy the stack as soon as this is applied",
                 stack.label
             );
-            let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["Stacks"]), message)
+            let warning = Diagnostic::warning(ErrorCode::InvalidValue, Path::of(["Stacks"]), message)
                 .refined(ErrorCode::TtlExpired);
             Some(warning.at(change.place.clone()).hint("a TTL counts from the stack's creation: set a longer one"))
         });

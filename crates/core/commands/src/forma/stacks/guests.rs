@@ -6,7 +6,7 @@
 use super::policies::{PolicyDoc, users_of};
 use super::{NamedStack, StackDoc, StackRecord};
 use crate::forma::FormaStacks;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path, ProjectId};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, ProjectId};
 use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::PolicyView;
 use formwork_services::error::ControlError;
@@ -118,8 +118,7 @@ impl FormaStacks {
                     "The stack `{}` does not follow the latest change to the policy `{label}`, whose author may not apply it",
                     stack.label
                 );
-                let warning =
-                    Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["Stacks"]), message);
+                let warning = Diagnostic::warning(ErrorCode::InvalidValue, Path::of(["Stacks"]), message);
                 warnings.push(
                     warning.hint("to follow it, apply the stack once without that policy, and then with it"),
                 );

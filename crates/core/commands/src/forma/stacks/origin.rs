@@ -6,9 +6,7 @@ use super::policies::rewrite;
 use super::{NamedStack, StackDoc, StackRecord, stacks_with};
 use crate::forma::plan::phases::ApplyPlanner;
 use crate::forma::{ApplyForma, FormaStacks};
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, ProjectId, Row, RowId, WireCode,
-};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Mode, Path, ProjectId, Row, RowId};
 use formwork_deploy::assess::GuardContext;
 use formwork_deploy::shared::request::options::{RequestOptions, RequestSource};
 use formwork_deploy::shared::steps::{deletes_for_good, stack_name};
@@ -365,7 +363,7 @@ impl Owners {
                 let message = format!(
                     "The project `{owner}` has taken over the stack `{label}` since the plan was made. Plan again, with `--take-over` to take it back."
                 );
-                return Err(ControlError::new(WireCode::PlanOutdated, message));
+                return Err(ControlError::new(ErrorCode::PlanOutdated, message));
             }
         }
         Ok(())
@@ -433,14 +431,14 @@ pub(in crate::forma) async fn check_plan_deletes(
 
 /// A finding about a stack's origin, at its place in the forma.
 fn finding(
-    severity: fn(DiagnosticCode, Path, String) -> Diagnostic,
+    severity: fn(ErrorCode, Path, String) -> Diagnostic,
     forma: Option<&Forma>,
     label: &str,
     message: String,
 ) -> Diagnostic {
     let path = forma.and_then(|forma| declared_at(forma, label));
     let place = forma.zip(path).and_then(|(forma, path)| forma.source_map.place(path));
-    let diagnostic = severity(DiagnosticCode::AmbiguousName, path.cloned().unwrap_or_default(), message);
+    let diagnostic = severity(ErrorCode::AmbiguousName, path.cloned().unwrap_or_default(), message);
     diagnostic.refined(ErrorCode::StackAppliedElsewhere).at(place)
 }
 

@@ -11,8 +11,8 @@ use formwork_access::authorise;
 use formwork_access::stacks::{LIST, stack_request};
 use formwork_core_model::group::secret_marks_property;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, Expr, ExprLeaf, Formula, Json, Operand, Part,
-    Path, ProjectId, Ref, RefPath, RefTarget, Row, Tree, Visibility,
+    Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Expr, ExprLeaf, Formula, Json, Operand, Part, Path,
+    ProjectId, Ref, RefPath, RefTarget, Row, Tree, Visibility,
 };
 use formwork_deploy::authorise::each_ref;
 use formwork_engine_core::shown_by;
@@ -70,7 +70,7 @@ pub(in crate::forma) fn check_none_lost(
     let message = format!(
         "The stack `{stack}` would lose its output `{name}`, because the top-level `outputs` is ignored"
     );
-    let error = Diagnostic::error(DiagnosticCode::WrongType, Path::root(), message);
+    let error = Diagnostic::error(ErrorCode::WrongType, Path::root(), message);
     let mut found = Diagnostics::default();
     found.push(error.hint("correct `outputs`; or, if it is a helper value, mark it `local` or `hidden`"));
     Err(ControlError::invalid_template(&found))
@@ -294,7 +294,7 @@ impl FormaStacks {
                 let message = format!(
                     "The output `{name}` is left out, because it holds a secret that is set only once"
                 );
-                let warning = Diagnostic::warning(DiagnosticCode::ExposedCredential, path, message);
+                let warning = Diagnostic::warning(ErrorCode::ExposedCredential, path, message);
                 found
                     .push(warning.at(place).hint("refer to the resource's property instead, with `.opaque`"));
                 continue;
@@ -307,13 +307,13 @@ impl FormaStacks {
             if let Some(missing) = elsewhere.iter().find(|reference| row_of(&rows, reference).is_none()) {
                 let message = format!("The output `{name}` refers to `{missing}`, which does not exist");
                 // A top-level `outputs` may be a helper value of a forma that is older than outputs.
-                let report: fn(DiagnosticCode, Path, String) -> Diagnostic =
+                let report: fn(ErrorCode, Path, String) -> Diagnostic =
                     if Path::of(["Stacks"]).contains(&path) {
                         Diagnostic::error
                     } else {
                         Diagnostic::warning
                     };
-                let mut diagnostic = report(DiagnosticCode::UnknownReference, path, message).at(place);
+                let mut diagnostic = report(ErrorCode::UnknownReference, path, message).at(place);
                 if let RefTarget::Resource { stack: Some(stack), .. } = &missing.to {
                     referred.insert(stack.name.to_string());
                     diagnostic.detail =

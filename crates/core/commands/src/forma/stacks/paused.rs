@@ -3,7 +3,7 @@
 
 use super::{NamedStack, StackDoc, StackRecord};
 use formwork_core_model::generator::is_generator;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, WireCode};
+use formwork_core_model::{Diagnostic, ErrorCode, Path};
 use formwork_forma_model::Forma;
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::reported;
@@ -46,7 +46,7 @@ pub fn check_not_paused(stack: &StackRecord) -> Result<(), ControlError> {
         "The policies of stack '{}' are paused since a restore. An admin resumes them with `formwork resume-automation`.",
         stack.doc.label
     );
-    Err(ControlError::new(WireCode::ValidationFailed, message))
+    Err(ControlError::new(ErrorCode::ValidationFailed, message))
 }
 
 /// A warning for each stack whose declared policies will not act.
@@ -57,7 +57,7 @@ pub(in crate::forma) fn warnings(forma: &Forma, stacks: &[NamedStack]) -> Vec<Di
         declared.policies.as_ref().filter(|policies| !policies.is_empty())?;
         stack.doc().or(stack.inherited.as_ref()).filter(|doc| doc.policies_paused)?;
         let message = format!("The policies of stack `{}` are paused since a restore", stack.label);
-        let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["Stacks"]), message);
+        let warning = Diagnostic::warning(ErrorCode::InvalidValue, Path::of(["Stacks"]), message);
         Some(warning.hint("an admin resumes them with `formwork resume-automation`"))
     };
     stacks.iter().filter_map(warning).collect()

@@ -3,7 +3,7 @@
 use crate::forma::State;
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, LIST, READ_SECRETS, stack_request};
-use formwork_core_model::{Json, ProjectId, Secret, WireCode};
+use formwork_core_model::{ErrorCode, Json, ProjectId, Secret};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
@@ -47,7 +47,7 @@ impl State {
             }
             for name in found.secret {
                 let value = match self.secret_output(principal, Some(project), stack, &name).await {
-                    Err(error) if error.code == WireCode::Forbidden => continue,
+                    Err(error) if error.code == ErrorCode::Forbidden => continue,
                     value => value?,
                 };
                 outputs.secret.insert(name, value);

@@ -8,8 +8,8 @@ use crate::forma::plan::FormaPlanInput;
 use crate::forma::state::address::Address;
 use crate::forma::{ApplyForma, FormaStacks};
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, Matching, Mode, Ownership, Path, Plan,
-    ProjectId, StackDesired, StackKey, TypeName,
+    Action, Diagnostic, Diagnostics, ErrorCode, Label, Matching, Mode, Ownership, Path, Plan, ProjectId,
+    StackDesired, StackKey, TypeName,
 };
 use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::{Forma, Stack};
@@ -184,7 +184,7 @@ impl StackRenamer {
 fn outputs_follow(stack: &str) -> Diagnostic {
     let message =
         format!("The outputs of stack `{stack}` refer to a renamed stack, and will use its new label");
-    Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::of(["Stacks"]), message)
+    Diagnostic::warning(ErrorCode::DependentNotDeclared, Path::of(["Stacks"]), message)
         .hint(format!("change that label in the forma of `{stack}` too"))
 }
 
@@ -210,7 +210,7 @@ fn both_exist(forma: &Forma, stack: &Stack, alias: &str) -> ControlError {
     let hint = format!(
         "remove the alias, or destroy the stack that you do not need; to move one resource, give it `alias = \"{alias}/LABEL\"`"
     );
-    let error = Diagnostic::error(DiagnosticCode::ConflictingProperties, path, message);
+    let error = Diagnostic::error(ErrorCode::ConflictingProperties, path, message);
     let mut found = Diagnostics::default();
     found.push(error.refined(ErrorCode::AliasConflict).at(place).hint(hint));
     ControlError::invalid_template(&found)

@@ -22,9 +22,8 @@ use address::{Address, find};
 use formwork_access::authorise;
 use formwork_access::stacks::{DESTROY, PLAN, stack_request};
 use formwork_core_model::{
-    Cause, Certainty, DeletionPolicy, Diagnostic, DiagnosticCode, Json, Mode, NativeId, Object,
-    OperationKind, Path, PluginHints, ProjectId, Row, RowId, RowStatus, Stored, TARGET_STACK, TypeName,
-    WireCode,
+    Cause, Certainty, DeletionPolicy, Diagnostic, ErrorCode, Json, Mode, NativeId, Object, OperationKind,
+    Path, PluginHints, ProjectId, Row, RowId, RowStatus, Stored, TARGET_STACK, TypeName,
 };
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
 use formwork_deploy::authorise::{Clearance, Effects, HIDDEN_RESOURCE, Purpose};
@@ -175,7 +174,7 @@ fn exposed_content(row: &Row, hints: &PluginHints) -> Option<Diagnostic> {
     if let Some(secret) = &content.secret_property {
         remedies.push(format!("apply it with `{secret}` first"));
     }
-    let warning = Diagnostic::warning(DiagnosticCode::ExposedCredential, Path::root(), message);
+    let warning = Diagnostic::warning(ErrorCode::ExposedCredential, Path::root(), message);
     Some(if remedies.is_empty() { warning } else { warning.hint(remedies.join(", or ")) })
 }
 
@@ -372,8 +371,7 @@ impl State {
                 // The store lets a row go only if the operation holds the stacks that name it.
                 planned_stack(Arc::make_mut(&mut prepared.plan), stack);
                 let message = format!("`{stack}/{}` names a removed resource in its `dependsOn`", row.label);
-                let warning =
-                    Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message);
+                let warning = Diagnostic::warning(ErrorCode::DependentNotDeclared, Path::root(), message);
                 warnings.push(warning.hint("when you remove that from the source, remove it there too"));
             }
             // The engine needs the stored rows, not the retained copies that the planner saw.
@@ -437,5 +435,5 @@ fn still_referenced(mut referrers: Vec<String>) -> ControlError {
         "Nothing was removed, because other resources refer to it: {}{more}. Name them too, or apply them without the reference first.",
         referrers.join(", ")
     );
-    ControlError::new(WireCode::StillReferenced, message)
+    ControlError::new(ErrorCode::StillReferenced, message)
 }

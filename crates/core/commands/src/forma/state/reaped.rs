@@ -2,7 +2,7 @@
 //! stay in the state and are skipped until a forma declares the target again.
 
 use crate::forma::FormaStacks;
-use formwork_core_model::{ProjectId, Row, TargetName, WireCode, target_stack};
+use formwork_core_model::{ErrorCode, ProjectId, Row, TargetName, target_stack};
 use formwork_forma_model::{Forma, is_forma_stack};
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
@@ -54,7 +54,7 @@ impl ReapedTargets {
             "The target '{first}' was reaped: it was unreachable for too long. Apply a forma that declares \
              it to manage its resources again."
         );
-        Err(ControlError::new(WireCode::TargetReaped, message)
+        Err(ControlError::new(ErrorCode::TargetReaped, message)
             .with_meta(serde_json::json!({ "targets": self.0 })))
     }
 }

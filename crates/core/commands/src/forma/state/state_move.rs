@@ -13,7 +13,7 @@ use crate::forma::{AppliedForma, State};
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, stack_request};
 use formwork_core_model::{
-    Catalog as _, Label, Mode, OperationKind, ProjectId, Row, StackKey, WireCode, target_stack,
+    Catalog as _, ErrorCode, Label, Mode, OperationKind, ProjectId, Row, StackKey, target_stack,
 };
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
 use formwork_deploy::authorise::reviews::may_apply_own_review;
@@ -211,7 +211,7 @@ fn check_movable(source: &ListedRow, to: Address<'_>, neighbours: &[Row]) -> Res
         let message = format!(
             "Cannot move `{from}`: the outcome of its last call is unknown. Apply its forma first, with `--adopt` or `--discard` if that asks for it."
         );
-        return Err(ControlError::new(WireCode::OutcomeUnknown, message));
+        return Err(ControlError::new(ErrorCode::OutcomeUnknown, message));
     }
     let is_there = |other: &&Row| {
         other.is_live() && other.type_name == row.type_name && other.label.as_str() == to.label
@@ -226,7 +226,7 @@ fn check_movable(source: &ListedRow, to: Address<'_>, neighbours: &[Row]) -> Res
                 "Cannot move `{from}`: `{}` is already in the state. Choose another label, or move that resource first.",
                 to.full()
             );
-            Err(ControlError::new(WireCode::NameConflict, message))
+            Err(ControlError::new(ErrorCode::NameConflict, message))
         }
     }
 }

@@ -8,8 +8,7 @@ use crate::forma::state::address::Address;
 use crate::forma::state::from_rows::by_id;
 use formwork_core_model::reserved::{REPLACED, UNDO};
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, ErrorCode, Generation, Json, Object, Observation, Path, Plan, Row,
-    RowId, Step,
+    Action, Diagnostic, ErrorCode, Generation, Json, Object, Observation, Path, Plan, Row, RowId, Step,
 };
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::steps::{key_of, stack_name};
@@ -140,7 +139,7 @@ pub(in crate::forma) fn unconfirmed_deletes(
             prepared.rows.iter().filter(|other| other.is_live() && other.label == row.label).count() == 1;
         let name = if is_unique { label.to_owned() } else { address.full() };
         let message = format!("The plan deletes `{label}`, which an undo has kept: {}", takeover.reason());
-        let error = Diagnostic::error(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message);
+        let error = Diagnostic::error(ErrorCode::InvalidValue, Path::of(["resources", label]), message);
         let hint = match confirmation {
             Confirmation::Force => forget_or_delete(&shell_word(&name)),
             Confirmation::Query => format!(

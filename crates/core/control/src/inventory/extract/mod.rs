@@ -23,8 +23,8 @@ use formwork_commands::formation::FormationViews;
 use formwork_core_model::generator::{GENERATION, is_generator};
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
-    Catalog as _, DeletionPolicy, InstanceKey, Json, Lifecycle, ProjectId, Row, Stored, TargetName, WireCode,
-    name_problem, target_stack,
+    Catalog as _, DeletionPolicy, ErrorCode, InstanceKey, Json, Lifecycle, ProjectId, Row, Stored,
+    TargetName, name_problem, target_stack,
 };
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
 use formwork_deploy::observe::drift::DriftFound;
@@ -200,7 +200,7 @@ impl Extractor {
             if input.resources.is_empty() {
                 if omits_defaults && !query.is_empty() {
                     let message = "The query matches only the cloud's default objects. To extract them, add `default:true`.";
-                    return Err(ControlError::new(WireCode::ResourceNotFound, message));
+                    return Err(ControlError::new(ErrorCode::ResourceNotFound, message));
                 }
                 return self.extract_formation(principal, &project, &query, &request).await;
             }
@@ -252,7 +252,7 @@ impl Extractor {
     fn writer(&self) -> Result<Arc<dyn ExtractWriter>, ControlError> {
         let missing = || {
             ControlError::new(
-                WireCode::InternalError,
+                ErrorCode::InternalError,
                 "Cannot extract: this server was built without a writer",
             )
         };

@@ -2,7 +2,7 @@
 
 use super::selection::parent_of;
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, template};
-use formwork_core_model::{Catalog as _, Expr, Json, Path, ProjectId, TypeName, WireCode};
+use formwork_core_model::{Catalog as _, ErrorCode, Expr, Json, Path, ProjectId, TypeName};
 use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::{
     ExtractRequest, ExtractWriter, Extracted, ExtractedFile, FoundResource, ImportIds, LinkContext,
@@ -45,7 +45,7 @@ impl Renderer {
         }
         let mut packages = self.read(&input, &dispatch, Schemas::shapes)?;
         let has_platform = input.resources.iter().any(|resource| !resource.has_target());
-        let internal_error = |message: String| ControlError::new(WireCode::InternalError, message);
+        let internal_error = |message: String| ControlError::new(ErrorCode::InternalError, message);
         if has_platform {
             packages.push(self.writer.platform_shapes().map_err(internal_error)?);
         }

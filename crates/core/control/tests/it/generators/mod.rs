@@ -17,7 +17,6 @@ use formwork_core_model::generator::PASSWORD;
 use formwork_core_model::{
     Action, Catalog, ErrorCode, Expr, ExprLeaf, Json, Kind, NativeId, OperationErrorCode, OperationId,
     OperationStatus, Part, PropertySchema, Schema, Secret, Timestamp, TypeCapabilities, TypeName, TypeRules,
-    WireCode,
 };
 use formwork_forma_model::wire;
 use formwork_plugin::Operation;
@@ -318,7 +317,7 @@ async fn a_scheduled_rotation_waits_for_approval_in_a_review() {
     sleep(61 * MINUTE).await;
     let mut timers = RotationTimers::default();
     let error = check(&world, &mut timers).await.remove(0).outcome.unwrap_err();
-    assert_eq!(error.registered, Some(ErrorCode::ApprovalRequired));
+    assert_eq!(error.precise_code, Some(ErrorCode::ApprovalRequired));
     assert!(check(&world, &mut timers).await.is_empty());
     check(&world, &mut RotationTimers::default()).await;
     assert_eq!(password(&world), first);
@@ -351,7 +350,7 @@ async fn assert_outdates_saved_draw(bound: Json) {
     reviews.approve(&world.approver().await, &review.id, None, None).await.unwrap();
     world.apply(stack("c", &[("late", bound)])).await.unwrap();
     let error = reviews.apply(&world.admin, &review.id, &RequestOptions::default()).await.unwrap_err();
-    assert_eq!(error.code, WireCode::PlanOutdated);
+    assert_eq!(error.code, ErrorCode::PlanOutdated);
     assert_eq!(password(&world).len(), 32);
 }
 
@@ -412,7 +411,7 @@ async fn a_rotation_overwrites_no_drift_and_leaves_nobody_out() {
     declared["Selection"] = json!({ "Exclude": ["url"] });
     assert!(world.apply(declared).await.unwrap_err().message.contains("Cannot exclude `url`"));
     world.cloud().objects.get_mut(&NativeId::from("far")).unwrap()["name"] = "edited".into();
-    assert_eq!(rotate(&world).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(rotate(&world).await.unwrap_err().code, ErrorCode::Drifted);
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,7 +2,7 @@
 
 use super::{BUCKET, Server};
 use formwork_control::{BlameQuery, CommandQuery, HistoryFilter, ResourceFilter};
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_model::module_call::MODULE_TYPE;
 use serde_json::json;
 
@@ -16,7 +16,7 @@ async fn objects_are_shown_only_to_those_who_may_plan_their_stack() {
     let call = BlameQuery { address: "a".to_owned(), ..BlameQuery::default() };
     let object = BlameQuery { address: format!("a/{BUCKET}"), ..BlameQuery::default() };
     let filter = HistoryFilter { resource: Some(object.address.clone()), ..HistoryFilter::default() };
-    for (principal, count, refusal) in [(&server.admin, 1, None), (&reader, 0, Some(WireCode::Forbidden))] {
+    for (principal, count, refusal) in [(&server.admin, 1, None), (&reader, 0, Some(ErrorCode::Forbidden))] {
         assert_eq!(control.state().entries(principal, None, None).await.unwrap()[0].objects.len(), count);
         assert_eq!(control.overview().resources(principal, &search, 10, 0).await.unwrap().total, count);
         assert_eq!(control.history().blame(principal, &call).await.unwrap().objects.len(), count);

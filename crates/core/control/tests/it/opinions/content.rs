@@ -2,7 +2,7 @@
 
 use super::{Scene, THING};
 use formwork_control::StackDrift;
-use formwork_core_model::{ContentAttribute, Json, PluginHints, WireCode};
+use formwork_core_model::{ContentAttribute, ErrorCode, Json, PluginHints};
 use serde_json::json;
 
 fn thing(name: &str, value: &str) -> Json {
@@ -51,7 +51,7 @@ async fn changed_content_outlasts_other_edits_and_stops_only_its_overwrite() {
     }
     let release = || scene.request(&thing("renamed", "second"));
     let refused = scene.control.formae().apply(&scene.admin, release()).await;
-    assert_eq!(refused.err().map(|error| error.code), Some(WireCode::Drifted));
+    assert_eq!(refused.err().map(|error| error.code), Some(ErrorCode::Drifted));
 
     let mut forced = release();
     forced.options.force = true;

@@ -4,7 +4,7 @@ use super::{Scene, forma, to};
 use crate::effects::{allow, missing, with};
 use crate::world::World;
 use formwork_control::{ControlError, Principal, Role};
-use formwork_core_model::{Json, Path, WireCode};
+use formwork_core_model::{ErrorCode, Json, Path};
 use formwork_forma_model::export::{Declaration, DeclaredLeaf, Export, Exporter, StackSnapshot};
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
 use serde_json::json;
@@ -85,5 +85,5 @@ async fn a_stack_is_not_exported_during_an_operation() {
     let scene = Scene::with(&json!({ "a": { "name": "a" } })).await;
     scene.start_forma(forma(&json!({ "a": { "name": "a" }, "b": { "value": "slow" } }))).await;
     let refused = scene.export("s", &[allow("stacks:*", "stack:*")]).await.unwrap_err();
-    assert_eq!(refused.code, WireCode::OperationInProgress);
+    assert_eq!(refused.code, ErrorCode::OperationInProgress);
 }

@@ -7,7 +7,7 @@ use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, LookUp, Principal,
     RequestOptions, Role,
 };
-use formwork_core_model::{ErrorCode, Json, Secret, WireCode};
+use formwork_core_model::{ErrorCode, Json, Secret};
 use formwork_forma_model::{Lookup, LookupKind, wire};
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
 use serde_json::json;
@@ -89,7 +89,7 @@ impl Scene {
     async fn assert_follows_region(&self, text: &str) {
         let region = std::mem::replace(&mut self.provider.cloud().region, "changed".to_owned());
         for simulate in [true, false] {
-            assert_eq!(self.apply_saved(text, simulate).await.unwrap_err().code, WireCode::PlanOutdated);
+            assert_eq!(self.apply_saved(text, simulate).await.unwrap_err().code, ErrorCode::PlanOutdated);
         }
         assert_eq!(self.writes(), [""; 0]);
         self.provider.cloud().region = region;
@@ -185,7 +185,7 @@ async fn a_lookup_needs_the_permissions_of_a_reference() {
             async || scene.control.audit_log().entries(&scene.admin, None, 1, 0).await.unwrap().total;
         let before = audited().await;
         let error = scene.control.lookups().read(caller, &request).await.unwrap_err();
-        assert!(error.code == WireCode::Forbidden && error.message.contains(action), "{error}");
+        assert!(error.code == ErrorCode::Forbidden && error.message.contains(action), "{error}");
         assert!(scene.calls().is_empty() && audited().await > before, "{error}");
     }
     scene.control.lookups().read(&developer, &data(own(), json!({}))).await.unwrap();
@@ -255,7 +255,7 @@ async fn a_forma_cannot_change_what_it_has_looked_up() {
         options: RequestOptions::default(),
     };
     let error = formae.destroy(&scene.admin, &DestroyForma { simulate: false, ..destroy }).await.unwrap_err();
-    assert_eq!(error.code, WireCode::StillReferenced);
+    assert_eq!(error.code, ErrorCode::StillReferenced);
     let expected = "This plan deletes objects and removes the outputs of `s`, used by `reader`";
     assert_eq!(error.diagnostics[0].message, expected);
 }
@@ -293,7 +293,7 @@ async fn a_plan_does_not_save_a_read_that_its_author_may_not_make() {
     let planner = scene.allowed("stacks:PlanStack", "*");
     scene.control.formae().plan(&planner, &request).await.unwrap();
     let refused = scene.control.formae().seal_plan(&planner, &request).await.unwrap_err();
-    assert_eq!(refused.code, WireCode::Forbidden);
+    assert_eq!(refused.code, ErrorCode::Forbidden);
 }
 
 #[tokio::test(start_paused = true)]

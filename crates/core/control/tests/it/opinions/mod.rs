@@ -450,7 +450,7 @@ async fn drift_is_found_while_a_target_gets_another_label_or_address() {
         let request =
             World::reconciling(formwork_forma_model::wire::from_json(edited, &scene.project).unwrap());
         let refused = scene.control.formae().apply(&scene.admin, request).await.unwrap_err();
-        assert_eq!(refused.code, formwork_core_model::WireCode::Drifted, "{refused:?}");
+        assert_eq!(refused.code, formwork_core_model::ErrorCode::Drifted, "{refused:?}");
     }
 }
 

@@ -3,7 +3,7 @@
 use super::{Scene, forma, to};
 use crate::world::{Sealed as _, World};
 use formwork_control::{ApplyForma, ApplyPlanFile, RequestOptions};
-use formwork_core_model::{DiagnosticCode, Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -112,7 +112,7 @@ async fn a_safeguard_refuses_only_if_its_object_may_be_lost() {
             let planned =
                 formae.plan(&scene.admin, &scene.with_safeguard(&declared("south"), index, safeguard)).await;
             let code = planned.err().map(|error| error.diagnostics[0].code);
-            assert_eq!(code, may_be_lost.then_some(DiagnosticCode::ProtectedResource), "{safeguard} {index}");
+            assert_eq!(code, may_be_lost.then_some(ErrorCode::ProtectedResource), "{safeguard} {index}");
         }
     }
     let mut as_text = declared("south");
@@ -142,7 +142,7 @@ async fn a_saved_plan_does_not_take_a_later_change_for_its_own() {
         json!("hotfix");
 
     let file = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
-    assert_eq!(formae.apply_plan_file(&scene.admin, file).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(formae.apply_plan_file(&scene.admin, file).await.unwrap_err().code, ErrorCode::Drifted);
     assert_eq!(scene.writes(), [""; 0]);
 }
 
@@ -162,7 +162,7 @@ async fn a_replacement_in_a_group_stops_for_its_user_in_another_stack() {
     for output in ["outputs.name", "outputs.arn", "outputs.nested", "outputs.path"] {
         let scene = Scene::with_user_of(output).await;
         let applied = scene.control.formae().apply(&scene.admin, scene.request(&call("south"))).await;
-        assert_eq!(applied.err().map(|error| error.code), Some(WireCode::StillReferenced), "{output}");
+        assert_eq!(applied.err().map(|error| error.code), Some(ErrorCode::StillReferenced), "{output}");
     }
 }
 

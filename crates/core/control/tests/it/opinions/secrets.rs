@@ -1,7 +1,7 @@
 //! The secrets of a provider that leaves them out of its responses, and those that a data source returns (INV-39).
 
 use super::{Scene, to};
-use formwork_core_model::{Json, WireCode};
+use formwork_core_model::{ErrorCode, Json};
 use serde_json::json;
 
 const TOKEN: &str = "live-token-4711";
@@ -23,7 +23,7 @@ async fn a_secret_that_was_changed_by_hand_is_drift_until_it_is_declared() {
     scene.provider.cloud().objects.values_mut().next().unwrap()["key"] = TOKEN.into();
     let refused =
         scene.control.formae().apply(&scene.admin, scene.request(&declared("placeholder", "1"))).await;
-    assert_eq!(refused.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(refused.unwrap_err().code, ErrorCode::Drifted);
 
     assert_eq!(scene.apply(&declared(TOKEN, "2")).await, None);
     assert_eq!(scene.object("a")["key"], TOKEN);

@@ -168,7 +168,7 @@ async fn a_job_that_may_send_no_code_repeats_only_the_reads_of_the_review_that_i
         // The source is found to be the same, so only the approval is missing.
         scene.configs();
         let error = reviews.apply_if_same(&job, &id, source(name), &options).await.unwrap_err();
-        assert_eq!(error.registered, Some(ErrorCode::ApprovalRequired), "{error}");
+        assert_eq!(error.precise_code, Some(ErrorCode::ApprovalRequired), "{error}");
         assert_eq!(scene.configs().iter().any(|config| config.get(CONFINED).is_some()), is_confined);
 
         scene.calls();

@@ -13,7 +13,7 @@ use formwork_control::{
 };
 use formwork_core_model::{
     Catalog, ErrorCode, ImmutableRule, Json, Kind, NativeId, OperationErrorCode, OperationId, Path,
-    PropertySchema, Schema, Secret, TypeCapabilities, TypeName, TypeRules, WireCode,
+    PropertySchema, Schema, Secret, TypeCapabilities, TypeName, TypeRules,
 };
 use formwork_plugin::{Contents, ContentsRequest, Fate, Operation, PluginError};
 use formwork_scripted_plugin::{How, ScriptedPlugin};
@@ -406,7 +406,7 @@ async fn a_restore_that_a_crash_has_left_keeps_others_out_and_overwrites_no_drif
     let mut bench = Bench::with(things("web=1 slow=1")).await;
     let apply = bench.die_before_restore(with_bad(things("web=2 slow=2 claim=1"))).await;
     let refused = bench.world.apply(things("web=3 slow=3")).await.unwrap_err();
-    assert_eq!(refused.code, WireCode::OperationInProgress);
+    assert_eq!(refused.code, ErrorCode::OperationInProgress);
 
     bench.world.put("slow", "by hand");
     bench.world.control.instance().recover(&|_| false).await.unwrap();

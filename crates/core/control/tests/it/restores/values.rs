@@ -6,9 +6,7 @@ use crate::generators::{generated, rollback_to};
 use crate::world::World;
 use formwork_control::{ApplyForma, RestoreStatus, RollBack};
 use formwork_core_model::generator::PASSWORD;
-use formwork_core_model::{
-    Diagnostic, ErrorCode, Expr, ExprLeaf, Json, NativeId, OperationId, Part, WireCode,
-};
+use formwork_core_model::{Diagnostic, ErrorCode, Expr, ExprLeaf, Json, NativeId, OperationId, Part};
 use formwork_forma_model::wire;
 use formwork_plugin::Operation;
 use serde_json::json;
@@ -83,7 +81,7 @@ async fn overwritten_drift_returns_and_is_drift_again() {
     bench.set("web", "value", "hotfix");
     assert_eq!(bench.fail_forced(things("web=2")).await, "web=Restored");
     assert_eq!(bench.objects(), "web=hotfix");
-    assert_eq!(bench.world.apply(things("web=1")).await.unwrap_err().code, WireCode::Drifted);
+    assert_eq!(bench.world.apply(things("web=1")).await.unwrap_err().code, ErrorCode::Drifted);
 }
 
 #[tokio::test(start_paused = true)]

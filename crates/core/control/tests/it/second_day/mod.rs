@@ -8,7 +8,7 @@ use formwork_control::{
     Control, ControlError, CreateFormation, FormationStatus, FormationView, ObservePolicy, Parameters,
     PlanFormation, PlannedFormation, PluginTypes, Principal, RequestOptions, TemplateInput, UpdateFormation,
 };
-use formwork_core_model::{Catalog as _, Json, OnFailure, Path, StackId, Stored, TypeName, WireCode};
+use formwork_core_model::{Catalog as _, ErrorCode, Json, OnFailure, Path, StackId, Stored, TypeName};
 use formwork_platform::Platform;
 use formwork_store::{MemOptions, MemStore};
 use serde_json::json;
@@ -255,7 +255,7 @@ async fn a_saved_plan_foresees_a_name_that_was_taken_since() {
         .saved_plan(&tenant.admin, hash, ObservePolicy::Off, None, &RequestOptions::default())
         .await
         .unwrap();
-    assert_eq!(saved.refusals[0].code, WireCode::NameConflict.as_str());
+    assert_eq!(saved.refusals[0].code, ErrorCode::NameConflict.as_str());
 }
 
 #[tokio::test(start_paused = true)]
@@ -277,7 +277,7 @@ async fn a_retry_deploys_the_template_and_the_parameters_that_failed() {
     let refused = tenant.deploy(UpdateFormation::default()).await.unwrap_err();
     assert_eq!(
         refused.code,
-        WireCode::FormationMissingParameters,
+        ErrorCode::FormationMissingParameters,
         "the default is not the key that was passed"
     );
 

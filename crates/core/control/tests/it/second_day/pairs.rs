@@ -6,7 +6,7 @@
 use super::generator::{Generator, TAKEN};
 use super::{Tenant, of_resources, to_revision};
 use formwork_control::{FormationStatus, FormationView, PlannedFormation};
-use formwork_core_model::{Catalog as _, InstanceKey, Json, Stored, StoredLeaf, WireCode, digest_of};
+use formwork_core_model::{Catalog as _, ErrorCode, InstanceKey, Json, Stored, StoredLeaf, digest_of};
 use formwork_platform::Platform;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,7 +55,7 @@ impl Coverage {
     fn compare(&mut self, plan: &PlannedFormation, deployed: &FormationView, story: &str) -> bool {
         let error = deployed.error.as_ref();
         // The old object of a replacement may stay. That fails no deploy, and the plan warns of it.
-        if error.is_some_and(|error| error.code == WireCode::FormationReplaceCleanupFailed.as_str()) {
+        if error.is_some_and(|error| error.code == ErrorCode::FormationReplaceCleanupFailed.as_str()) {
             assert!(!plan.warnings.is_empty(), "no warning of {error:?}: {story}");
             self.count("failed cleanup");
             return true;
@@ -66,11 +66,11 @@ impl Coverage {
             "{:?} before {error:?}: {story}",
             plan.refusals
         );
-        self.count(match error.map(|error| WireCode::parse(&error.code)) {
+        self.count(match error.map(|error| ErrorCode::parse_error(&error.code)) {
             None => CLEAN_DEPLOY,
-            Some(Some(WireCode::NameConflict)) => TAKEN_NAME,
-            Some(Some(WireCode::FormationDeleteFailed)) => BLOCKED_DELETE,
-            Some(Some(WireCode::ValidationFailed)) => INVALID_MERGE,
+            Some(Some(ErrorCode::NameConflict)) => TAKEN_NAME,
+            Some(Some(ErrorCode::FormationDeleteFailed)) => BLOCKED_DELETE,
+            Some(Some(ErrorCode::ValidationFailed)) => INVALID_MERGE,
             Some(_) => "other foreseen failure",
         });
         deployed.status == FormationStatus::Active

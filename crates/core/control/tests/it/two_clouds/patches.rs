@@ -6,7 +6,7 @@ use super::{
 };
 use crate::effects::with;
 use formwork_control::PlannedForma;
-use formwork_core_model::{OperationStatus, WireCode};
+use formwork_core_model::{ErrorCode, OperationStatus};
 use serde_json::json;
 
 /// Patches the tier of `two` in the stack `app`, and asserts that the patch has nothing left to do.
@@ -28,7 +28,7 @@ async fn a_patch_keeps_the_references_secrets_and_drift_that_it_does_not_name() 
     let live = ["tier", "value", "password", "region"].map(|name| site.cloud("a").value("two", name));
     assert_eq!(live, ["gold", "one", "hush-hush", "south"]);
     let refused = site.destroy_declared(net("a", &[resource("one")])).await.unwrap_err();
-    assert_eq!(refused.code, WireCode::StillReferenced);
+    assert_eq!(refused.code, ErrorCode::StillReferenced);
 }
 
 #[tokio::test(start_paused = true)]
@@ -41,7 +41,7 @@ async fn a_text_keeps_its_references_through_a_rename_a_patch_and_a_policy() {
     site.apply(renamed.clone()).await.unwrap();
     patch_tier(&site).await;
     assert_eq!(site.control.stack_policies().reconcile(&site.admin, None, "app").await.unwrap(), None);
-    assert_eq!(site.destroy_declared(renamed).await.unwrap_err().code, WireCode::StillReferenced);
+    assert_eq!(site.destroy_declared(renamed).await.unwrap_err().code, ErrorCode::StillReferenced);
 }
 
 #[tokio::test(start_paused = true)]

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::effects::with;
 use formwork_control::{PolicyTimers, ShownAction, Synchronize};
-use formwork_core_model::{Json, OperationStatus, WireCode};
+use formwork_core_model::{ErrorCode, Json, OperationStatus};
 use serde_json::json;
 use std::time::Duration;
 
@@ -168,7 +168,7 @@ async fn auto_reconcile_replaces_nothing_that_another_stack_depends_on() {
         }
         panic!("the policy has not acted for an hour");
     };
-    assert_eq!(next_outcome().await.unwrap_err().code, WireCode::StillReferenced);
+    assert_eq!(next_outcome().await.unwrap_err().code, ErrorCode::StillReferenced);
     assert_eq!(site.cloud("a").names(), ["by hand", "kid"]);
     assert_eq!(site.cloud("a").effects, before);
 

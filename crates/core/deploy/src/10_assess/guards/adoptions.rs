@@ -4,7 +4,7 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::shared::steps::{ResourceKey, key_of};
-use formwork_core_model::{Action, Diagnostic, DiagnosticCode, NativeId, Patch, Path, Plan, RowRef, Step};
+use formwork_core_model::{Action, Diagnostic, ErrorCode, NativeId, Patch, Path, Plan, RowRef, Step};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,5 +56,5 @@ fn changed_adoption(step: &Step, native_id: &NativeId) -> Diagnostic {
         shell_word(label)
     );
     let path = Path::of(["resources"]).key(label);
-    Diagnostic::error(DiagnosticCode::ImportRefused, path, message).at_step(step).hint(hint)
+    Diagnostic::error(ErrorCode::ImportRefused, path, message).at_step(step).hint(hint)
 }

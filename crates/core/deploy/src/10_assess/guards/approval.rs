@@ -25,7 +25,7 @@ use crate::shared::request::Intent;
 use crate::shared::steps::changes_state;
 use formwork_access::actors::RECONCILER;
 use formwork_core_model::restore::RestoreRole;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, RowRef, WireCode, same};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, RowRef, same};
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,7 +89,7 @@ pub(super) async fn check(
         "This plan needs approval: it changes {}",
         stacks_in_words(clearance, &plan.project, guarded.keys())
     );
-    let mut warning = Diagnostic::warning(DiagnosticCode::ProtectedResource, Path::root(), message);
+    let mut warning = Diagnostic::warning(ErrorCode::ProtectedResource, Path::root(), message);
     let reason = guardians.into_values().next();
     warning.notes.extend(reason.clone());
     assessment.warn_before_start(
@@ -152,7 +152,7 @@ async fn approved_review(
     let covered = context.options.equivalent_plan.unwrap_or(record.doc.plan_hash);
     if record.project != context.plan.project || covered != context.prepared.hash {
         let message = "The approval does not cover this plan, which has changed. Submit it again.";
-        return Err(ControlError::new(WireCode::PlanOutdated, message));
+        return Err(ControlError::new(ErrorCode::PlanOutdated, message));
     }
     // Only now may it show that another part reaches a stack, whose approvers must then have seen the whole plan.
     if !record.doc.separable.is_disjoint(reached) {
@@ -169,7 +169,7 @@ async fn approved_review(
             "The approval does not cover {}, which this plan changes too. Submit it again, with the permission to apply it.",
             stacks_in_words(context.clearance, &record.project, uncovered.into_iter())
         );
-        return Err(ControlError::new(WireCode::PlanOutdated, message));
+        return Err(ControlError::new(ErrorCode::PlanOutdated, message));
     }
     Ok(record)
 }

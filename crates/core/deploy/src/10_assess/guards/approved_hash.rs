@@ -2,7 +2,7 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
-use formwork_core_model::{Plan, Step, WireCode};
+use formwork_core_model::{ErrorCode, Plan, Step};
 use formwork_services::error::ControlError;
 
 /// Fails with `PLAN_OUTDATED`, and names the first step that differs, if the request has another hash than the plan.
@@ -18,7 +18,7 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
             "A live object, the recorded state or an input has changed since it was shown.".to_owned()
         });
     let message = format!("The plan is not the one that was approved. {difference} Plan again.");
-    Err(ControlError::new(WireCode::PlanOutdated, message)
+    Err(ControlError::new(ErrorCode::PlanOutdated, message)
         .with_meta(serde_json::json!({ "approved": approved, "planned": planned })))
 }
 

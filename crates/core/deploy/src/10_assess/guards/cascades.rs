@@ -4,7 +4,7 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::shared::steps::stack_name;
-use formwork_core_model::{Action, Diagnostic, DiagnosticCode, Json, Path, Step, Subject, WireCode};
+use formwork_core_model::{Action, Diagnostic, ErrorCode, Json, Path, Step, Subject};
 use formwork_services::error::ControlError;
 
 /// A change outside a request's scope.
@@ -64,14 +64,14 @@ fn refusal(cascaded: &[CascadedChange<'_>]) -> ControlError {
         ),
     };
     let message = format!("{} {remedy}", summary(cascaded));
-    let mut error = ControlError::new(WireCode::StillReferenced, message);
+    let mut error = ControlError::new(ErrorCode::StillReferenced, message);
     error.subjects = cascaded.iter().map(|change| Subject::of(change.step)).collect();
     error.with_meta(serde_json::json!({ "dependents": listed }))
 }
 
 /// A warning that lists the cascaded changes.
 fn warning(cascaded: &[CascadedChange<'_>]) -> Diagnostic {
-    let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), summary(cascaded));
+    let warning = Diagnostic::warning(ErrorCode::DependentNotDeclared, Path::root(), summary(cascaded));
     let mut warning = warning.hint(match count_destructive(cascaded) {
         0 => "applying this requires `--on-dependents cascade`".to_owned(),
         count => format!(

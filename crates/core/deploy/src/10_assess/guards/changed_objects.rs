@@ -8,7 +8,7 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::shared::request::Intent;
 use formwork_core_model::{
-    Action, Condition, Guard, Object, Observation, Path, Plan, Planned, Row, RowId, Step, Stored, WireCode,
+    Action, Condition, ErrorCode, Guard, Object, Observation, Path, Plan, Planned, Row, RowId, Step, Stored,
     same,
 };
 use formwork_engine::Share;
@@ -103,7 +103,7 @@ fn failure(plan: &Plan, step: &Step, object: &Object, seen: &Observation) -> Opt
         }
         (Observation::Failed { message, .. }, _) => {
             let message = format!("`{label}` could not be read: {message}. Restore access and try again.");
-            return Some(ControlError::new(WireCode::PluginUnavailable, message));
+            return Some(ControlError::new(ErrorCode::PluginUnavailable, message));
         }
         (Observation::Gone { .. }, Action::Create | Action::Delete { .. }) => return None,
         (Observation::Gone { .. }, _) => "was deleted".to_owned(),
@@ -118,7 +118,7 @@ fn failure(plan: &Plan, step: &Step, object: &Object, seen: &Observation) -> Opt
     let message = format!(
         "`{label}` {change} outside Formwork since the plan was made, so its step would fail. Plan again."
     );
-    Some(ControlError::new(WireCode::Drifted, message))
+    Some(ControlError::new(ErrorCode::Drifted, message))
 }
 
 /// The targets that a plan creates, changes or deletes.

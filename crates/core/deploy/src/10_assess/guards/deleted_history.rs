@@ -4,7 +4,7 @@
 use super::in_use::{PlatformChanges, how_to_keep};
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, Subject};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, Subject};
 use formwork_services::error::ControlError;
 
 pub(super) async fn check(
@@ -22,8 +22,7 @@ pub(super) async fn check(
         let Some(history) = histories.get(id.as_str()) else { continue };
         let message = format!("Deleting `{}` also deletes {history}, which no source declares.", step.label);
         let path = Path::of(["resources"]).key(step.label.as_str());
-        let warning =
-            Diagnostic::warning(DiagnosticCode::BlockedDeletion, path, message).about(Subject::of(step));
+        let warning = Diagnostic::warning(ErrorCode::BlockedDeletion, path, message).about(Subject::of(step));
         assessment.warn([warning.refined(ErrorCode::UnmanagedContents).hint(how_to_keep(step))]);
     }
     Ok(())

@@ -14,8 +14,8 @@ use crate::shared::targets::is_target_named;
 use formwork_core_model::setting_names::is_only_credential;
 use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
-    Action, DeletionPolicy, Diagnostic, DiagnosticCode, Digest, ErrorCode, Json, Path, Place, Row, Step,
-    Subject, canonical_bytes, is_target_stack, secret_paths_of,
+    Action, DeletionPolicy, Diagnostic, Digest, ErrorCode, Json, Path, Place, Row, Step, Subject,
+    canonical_bytes, is_target_stack, secret_paths_of,
 };
 use formwork_engine::ScopeRecord;
 use formwork_rules::{Law, shell_word};
@@ -249,7 +249,7 @@ impl<'a> TargetChange<'a> {
             "The plan points the target `{target}` elsewhere, and another project has resources there"
         );
         let error = Diagnostic::error(
-            DiagnosticCode::AmbiguousName,
+            ErrorCode::AmbiguousName,
             Path::of(["resources", target.as_str()]),
             message,
         )
@@ -280,7 +280,7 @@ impl<'a> TargetChange<'a> {
              where they are, run `formwork state rm {}{more}`",
             named.join(" ")
         );
-        let mut error = Diagnostic::error(DiagnosticCode::AmbiguousName, Path::root(), message).hint(hint);
+        let mut error = Diagnostic::error(ErrorCode::AmbiguousName, Path::root(), message).hint(hint);
         error.notes.push(match &entry.from {
             FormerPlace::Scope(scope) => format!("they are in `{scope}`"),
             FormerPlace::Settings(settings) => {

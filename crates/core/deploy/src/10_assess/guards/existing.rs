@@ -12,9 +12,8 @@ use crate::shared::takeover::{naming_paths, required_paths};
 use formwork_core_model::reserved::{AS_SHOWN, FIND_EXISTING};
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
-    Action, Catalog as _, Condition, Diagnostic, DiagnosticCode, ErrorCode, FindingCode, IntentKind, Json,
-    Overwrites, Path, Plan, Planned, ResourceKind, Row, RowId, Step, StepId, Stored, TargetName, TypeName,
-    is_target_stack,
+    Action, Catalog as _, Condition, Diagnostic, ErrorCode, FindingCode, IntentKind, Json, Overwrites, Path,
+    Plan, Planned, ResourceKind, Row, RowId, Step, StepId, Stored, TargetName, TypeName, is_target_stack,
 };
 use formwork_engine::{AskRequest, FreshPrivate};
 use formwork_planner::{Question, with_plain_path};
@@ -308,7 +307,7 @@ fn refusal(prepared: &PreparedPlan, mut errors: Vec<Diagnostic>) -> ControlError
     if prepared.rows.is_empty() {
         let message = "This state has no resources of these stacks, so it may be the wrong one";
         let hint = "if another machine has applied them, share that state: set `server` or `database` in `formwork.json`";
-        errors.insert(0, Diagnostic::error(DiagnosticCode::InvalidValue, Path::root(), message).hint(hint));
+        errors.insert(0, Diagnostic::error(ErrorCode::InvalidValue, Path::root(), message).hint(hint));
     }
     ControlError::validation("The plan creates objects that exist already. Nothing was changed.")
         .with_diagnostics(errors)

@@ -7,7 +7,7 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::shared::secrets::users::with_users;
 use formwork_core_model::generator::{draws_again, is_generator};
-use formwork_core_model::{RowId, WireCode};
+use formwork_core_model::{ErrorCode, RowId};
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
@@ -43,7 +43,7 @@ pub(super) async fn check(
                 "A resource has been bound to `{}` since this plan was made. Plan again.",
                 step.label
             );
-            return Err(ControlError::new(WireCode::PlanOutdated, message));
+            return Err(ControlError::new(ErrorCode::PlanOutdated, message));
         }
     }
     Ok(())

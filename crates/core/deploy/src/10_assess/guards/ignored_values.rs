@@ -7,7 +7,7 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Diagnostics, Json, Lifecycle, Metadata, Observation, Patch, Path,
+    Action, Diagnostic, Diagnostics, ErrorCode, Json, Lifecycle, Metadata, Observation, Patch, Path,
     PinnedType, Row, RowId, Step, Stored, same,
 };
 use formwork_planner::IgnoredChanges;
@@ -100,7 +100,7 @@ fn refusal(step: &Step, row: &Row, path: &Path) -> Diagnostic {
     let change = if row.label == *label { "moves".to_owned() } else { format!("takes over `{}`", row.label) };
     let message =
         format!("`{label}` {change}, and would overwrite a value in `{path}` that is ignored so far");
-    Diagnostic::error(DiagnosticCode::ProtectedResource, Path::of(["resources", label.as_str()]), message)
+    Diagnostic::error(ErrorCode::ProtectedResource, Path::of(["resources", label.as_str()]), message)
         .at_step(step)
         .hint("keep its ignored paths for this apply; to set the declared value, remove them in the next")
 }

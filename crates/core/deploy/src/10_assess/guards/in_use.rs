@@ -7,7 +7,7 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::shared::request::Intent;
-use formwork_core_model::{Action, Condition, DeletionPolicy, NativeId, RowId, RowRef, Step, WireCode};
+use formwork_core_model::{Action, Condition, DeletionPolicy, ErrorCode, NativeId, RowId, RowRef, Step};
 use formwork_services::error::ControlError;
 use formwork_store_core::KeptByHistory;
 use serde_json::json;
@@ -48,11 +48,11 @@ pub(super) async fn check(
         let message = format!("`{}`: {}", step.label, used.message);
         assessment.refuse(
             RefusalKind::Blocked,
-            ControlError::new(WireCode::StillReferenced, message).with_meta(meta).about(step),
+            ControlError::new(ErrorCode::StillReferenced, message).with_meta(meta).about(step),
         );
     }
     // The refusal to delete a formation already names the objects that their history keeps.
-    if assessment.has_refusal(WireCode::FormationDeleteFailed) {
+    if assessment.has_refusal(ErrorCode::FormationDeleteFailed) {
         return Ok(());
     }
     for (step, id) in deletes.iter().zip(&deleted) {

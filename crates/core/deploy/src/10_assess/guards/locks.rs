@@ -3,7 +3,7 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path};
+use formwork_core_model::{Diagnostic, ErrorCode, Path};
 use formwork_services::error::ControlError;
 
 /// Warns if another operation holds a needed lock, and foresees the failure if the lock will still be held.
@@ -40,6 +40,6 @@ fn unfinished_work(held: &ControlError, is_alive: bool) -> Diagnostic {
         )
     };
     let message = format!("{operation} {state}, so this plan may show its unfinished work");
-    let warning = Diagnostic::warning(DiagnosticCode::PlanOutdated, Path::root(), message);
+    let warning = Diagnostic::warning(ErrorCode::PlanOutdatedDiagnostic, Path::root(), message);
     warning.refined(ErrorCode::UnfinishedOperation).hint(hint)
 }

@@ -3,7 +3,7 @@
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::{GuardContext, PlannedCommand};
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Json, LookupRule, NativeId, Path, Plan, Planned, StackId, Step,
+    Action, Diagnostic, ErrorCode, Json, LookupRule, NativeId, Path, Plan, Planned, StackId, Step,
 };
 use formwork_services::error::ControlError;
 
@@ -40,7 +40,7 @@ pub(super) async fn check(
                 step.label, owner.label
             );
             let path = Path::of(["resources"]).key(step.label.as_str());
-            let error = Diagnostic::error(DiagnosticCode::LooksRenamed, path, message).at_step(step);
+            let error = Diagnostic::error(ErrorCode::LooksRenamed, path, message).at_step(step);
             let renamed = stack_alias_advice(context, step, &owner.stack, &stack);
             let hint = format!("to move it here, add `alias = \"{stack}/{}\"`{renamed}", owner.label);
             errors.push(error.hint(hint));

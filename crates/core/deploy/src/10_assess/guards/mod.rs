@@ -62,7 +62,7 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::shared::request::options::RequestOptions;
 use crate::shared::timer::Timer;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use std::time::Instant;
@@ -172,7 +172,7 @@ impl Guard {
             target: "formwork::guard",
             guard = self.name,
             stacks = formwork_services::log::stacks(context.plan),
-            refusal = assessment.refusal_codes().nth(earlier).map(WireCode::as_str),
+            refusal = assessment.refusal_codes().nth(earlier).map(ErrorCode::as_str),
             error = result.as_ref().err().map(|error| error.code.as_str()),
             elapsed_ms = began.elapsed().as_millis()
         );
@@ -207,7 +207,7 @@ pub(crate) async fn run(
             result?;
         } else if let Err(error) = result {
             // It must not hide the earlier refusal, and the message of an internal one is only for the log.
-            if error.code == WireCode::InternalError {
+            if error.code == ErrorCode::InternalError {
                 tracing::error!(%error, "a guard failed");
             } else {
                 assessment.refuse(RefusalKind::Invalid, error);

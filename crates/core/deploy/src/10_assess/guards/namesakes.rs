@@ -11,9 +11,7 @@ use crate::authorise::HIDDEN_RESOURCE;
 use crate::locate::scopes::declared_target;
 use crate::prepare::PreparedPlan;
 use crate::shared::working_directory::WorkingDirectory;
-use formwork_core_model::{
-    Action, Diagnostic, Diagnostics, ErrorCode, Evidence, Row, Step, TargetName, WireCode,
-};
+use formwork_core_model::{Action, Diagnostic, Diagnostics, ErrorCode, Evidence, Row, Step, TargetName};
 use formwork_engine::{DeclaredTargets, Namesake, OwnerFate, may_take_over};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
@@ -45,7 +43,7 @@ pub(super) async fn check(
             "`{}` has a relative path, and the plan was made in {planned_in}. Apply it there, or plan again.",
             step.label
         );
-        return Err(ControlError::new(WireCode::PlanOutdated, message));
+        return Err(ControlError::new(ErrorCode::PlanOutdated, message));
     }
     let mut namesakes = search.find_namesakes(&declared).await?;
     // A new target is asked where it leads only if that decides something.

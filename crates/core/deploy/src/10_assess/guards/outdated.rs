@@ -8,7 +8,7 @@ use crate::assess::assessment::Assessment;
 use crate::shared::outdated::expected_version;
 use crate::shared::request::options::SavedAt;
 use crate::shared::steps::changes_state;
-use formwork_core_model::{Action, PlannedStack, RowId, Step, WireCode, is_target_stack};
+use formwork_core_model::{Action, ErrorCode, PlannedStack, RowId, Step, is_target_stack};
 use formwork_services::error::ControlError;
 use formwork_store_core::HistoryKey;
 use std::collections::BTreeSet;
@@ -34,7 +34,7 @@ pub(super) async fn check(
                 "`{}` has had another operation since the plan was made, which the plan could undo. Plan again.",
                 stack.key.name
             );
-            return Err(ControlError::new(WireCode::PlanOutdated, message));
+            return Err(ControlError::new(ErrorCode::PlanOutdated, message));
         }
     }
     let parts = context.assessor.describer.changed_parts(plan, &assessment.changes);
@@ -42,12 +42,12 @@ pub(super) async fn check(
     if let Some(reason) =
         context.assessor.confirmations.later_confirmation(&plan.project, &parts, saved).await?
     {
-        return Err(ControlError::new(WireCode::PlanOutdated, format!("{reason} Plan again.")));
+        return Err(ControlError::new(ErrorCode::PlanOutdated, format!("{reason} Plan again.")));
     }
     // A run learns this from the transaction that begins it.
     if context.options.dry_run && has_changed_record(context).await? {
         let message = "The settings of a stack or a policy changed since the plan was made. Plan again.";
-        return Err(ControlError::new(WireCode::PlanOutdated, message));
+        return Err(ControlError::new(ErrorCode::PlanOutdated, message));
     }
     Ok(())
 }

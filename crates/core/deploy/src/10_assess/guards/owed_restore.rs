@@ -7,7 +7,7 @@ use crate::shared::request::Intent;
 use crate::shared::restore::RestoreNote;
 use formwork_access::operations::may_know;
 use formwork_core_model::restore::RestoreRole;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, WireCode};
+use formwork_core_model::{Diagnostic, ErrorCode, Path};
 use formwork_services::error::ControlError;
 
 /// Blocks a run, and warns any other request, for each pending restore that overlaps the plan.
@@ -36,14 +36,14 @@ pub(super) async fn check(
         if context.intent != Intent::Run {
             let message =
                 format!("{subject} has failed, so this plan may show work that its restore will undo");
-            let warning = Diagnostic::warning(DiagnosticCode::PlanOutdated, Path::root(), message);
+            let warning = Diagnostic::warning(ErrorCode::PlanOutdatedDiagnostic, Path::root(), message);
             let hint = "a server, or the next change in its project and environment, restores it first";
             assessment.warn_before_start(warning.refined(ErrorCode::UnfinishedOperation).hint(hint));
         } else if prepared.needs_operation(assessor.conventions) {
             let error = match assessor.locks.blocker(plan, &prepared.rows).await? {
                 Some(holder) => assessor.locks.held(clearance, &holder).await,
                 None => ControlError::new(
-                    WireCode::OperationInProgress,
+                    ErrorCode::OperationInProgress,
                     format!(
                         "{subject} has failed, and is not restored yet. Wait for that, or give it up with \
                          `formwork cancel ID --force`."

@@ -11,7 +11,7 @@ use crate::assess::assessment::Assessment;
 use crate::locate::places::{PlaceFinding, Places, Reason};
 use crate::locate::redirected::{check_none_redirected, reject};
 use crate::shared::targets::is_target_named;
-use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, Row};
+use formwork_core_model::{Action, Diagnostic, ErrorCode, Path, Plan, Row};
 use formwork_engine::Misplaced;
 use formwork_plugin::Scope;
 use formwork_rules::Law;
@@ -59,7 +59,7 @@ fn unverified_forgets(places: &Places, plan: &Plan, rows: &[Row]) -> Vec<Diagnos
             "Cannot forget `{}` without checking where the target `{name}` leads: {}",
             step.label, failure.message
         );
-        let error = Diagnostic::error(DiagnosticCode::UnreadableResource, Path::root(), message)
+        let error = Diagnostic::error(ErrorCode::UnreadableResource, Path::root(), message)
             .hint("make the target reachable. If it is gone for good, use `state rm`, or pass `--take-over`");
         Some(error.refined(ErrorCode::CheckFailed))
     });
@@ -72,7 +72,7 @@ fn taken_over(places: &Places) -> impl Iterator<Item = Diagnostic> {
         let PlaceFinding::Arrived(arrival) = finding else { return None };
         let now = Scope::new(arrival.to.clone().unwrap_or_default());
         let message = format!("The target `{name}` {}", Misplaced::words(&now));
-        let warning = Diagnostic::warning(DiagnosticCode::AmbiguousName, Path::root(), message)
+        let warning = Diagnostic::warning(ErrorCode::AmbiguousName, Path::root(), message)
             .hint("`--take-over` accepts this for every stack of this environment");
         (arrival.reason == Reason::TakenOver).then(|| warning.refined(ErrorCode::WrongCluster))
     })

@@ -6,8 +6,7 @@ use crate::describe::changes::{PlanChange, mark_overwritten_drift};
 use crate::describe::contents::add_contents;
 use crate::shared::request::Intent;
 use formwork_core_model::{
-    Action, Condition, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Observation, Path, RowRef,
-    Segment, Step, Subject,
+    Action, Condition, Diagnostic, Diagnostics, ErrorCode, Observation, Path, RowRef, Segment, Step, Subject,
 };
 use formwork_engine::ReviewPlan;
 use formwork_plugin::PropertyProblem;
@@ -101,7 +100,5 @@ fn rejection(change: &PlanChange, problem: &PropertyProblem) -> Diagnostic {
     };
     let path = Path::of(["resources", &change.logical_id, "properties"]).join(&problem.path);
     let message = format!("Cannot {verb} `{}`: {}", change.logical_id, problem.message);
-    Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
-        .refined(ErrorCode::ChangeRejected)
-        .at(place)
+    Diagnostic::error(ErrorCode::InvalidValue, path, message).refined(ErrorCode::ChangeRejected).at(place)
 }

@@ -4,7 +4,7 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use crate::shared::request::{Intent, Refresh};
-use formwork_core_model::{Action, Step, WireCode};
+use formwork_core_model::{Action, ErrorCode, Step};
 use formwork_services::error::ControlError;
 
 /// Warns of the known drift in the objects that were not read.
@@ -26,7 +26,7 @@ pub(super) async fn check(
     } else if let Some(step) = context.plan.steps.iter().find(|step| acts_on_unread(context, step)) {
         let message =
             format!("The plan would change `{}` without having read it. Pass `--refresh all`.", step.label);
-        return Err(ControlError::new(WireCode::InternalError, message));
+        return Err(ControlError::new(ErrorCode::InternalError, message));
     }
     if let Some(report) = &prepared.refresh {
         assessment.warn(report.warnings(context.plan));

@@ -7,7 +7,7 @@ use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::rehearsal::{MAX_CALLS, RefusedStep, Script, advice};
 use crate::assess::{GuardContext, PlannedCommand};
 use crate::shared::request::Intent;
-use formwork_core_model::{Action, Diagnostic, DiagnosticCode, Path, Severity, Step, WireCode};
+use formwork_core_model::{Action, Diagnostic, ErrorCode, Path, Severity, Step};
 use formwork_platform::Platform;
 use formwork_services::error::ControlError;
 use serde_json::json;
@@ -31,11 +31,7 @@ pub(super) async fn check(
         let message = format!(
             "Only the first {MAX_CALLS} changes of the platform's objects were checked against the store"
         );
-        assessment.warn_before_start(Diagnostic::warning(
-            DiagnosticCode::InputTooLarge,
-            Path::root(),
-            message,
-        ));
+        assessment.warn_before_start(Diagnostic::warning(ErrorCode::InputTooLarge, Path::root(), message));
     }
     let platform = Platform::new(context.assessor.store.clone(), context.assessor.key.clone());
     let project = context.plan.project.clone();
@@ -46,7 +42,7 @@ pub(super) async fn check(
         let warning = warning(context, step, &refused);
         // A failed cleanup fails no deploy. Someone else may apply the plan, and may be allowed to.
         let may_succeed = matches!(step.action, Action::Cleanup { .. })
-            || refused.code == WireCode::Forbidden && context.intent != Intent::Run;
+            || refused.code == ErrorCode::Forbidden && context.intent != Intent::Run;
         if may_succeed {
             assessment.warn_before_start(warning);
         } else if revision.is_some() {
@@ -72,10 +68,10 @@ pub(super) async fn check(
 /// The warning for a step that the platform refused in the rehearsal.
 fn warning(context: &GuardContext<'_>, step: &Step, refused: &RefusedStep) -> Diagnostic {
     let (code, failure) = match step.action {
-        Action::Cleanup { .. } => (DiagnosticCode::BlockedDeletion, "Cannot delete the old object of"),
-        Action::Delete { .. } => (DiagnosticCode::BlockedDeletion, "Cannot delete"),
-        Action::Update => (DiagnosticCode::InvalidValue, "Cannot update"),
-        _ => (DiagnosticCode::InvalidValue, "Cannot create"),
+        Action::Cleanup { .. } => (ErrorCode::BlockedDeletion, "Cannot delete the old object of"),
+        Action::Delete { .. } => (ErrorCode::BlockedDeletion, "Cannot delete"),
+        Action::Update => (ErrorCode::InvalidValue, "Cannot update"),
+        _ => (ErrorCode::InvalidValue, "Cannot create"),
     };
     let message = format!("{failure} `{}`: {}.", step.label, refused.message.trim_end_matches('.'));
     let warning = Diagnostic::warning(code, Path::of(["resources", step.label.as_str()]), message);

@@ -4,7 +4,7 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Path, RowRef, Step, Subject,
+    Action, Condition, DeletionPolicy, Diagnostic, ErrorCode, Path, RowRef, Step, Subject,
 };
 use formwork_services::error::ControlError;
 
@@ -32,7 +32,7 @@ pub(super) async fn check(
                  start anew, remove the resource from the source and deploy, then declare it again."
             );
             found.push(
-                Diagnostic::error(DiagnosticCode::ImmutableProperty, Path::root(), message)
+                Diagnostic::error(ErrorCode::ImmutableProperty, Path::root(), message)
                     .about(Subject::of(step)),
             );
         }

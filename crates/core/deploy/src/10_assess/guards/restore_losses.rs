@@ -6,7 +6,7 @@ use crate::assess::assessment::Assessment;
 use crate::assess::{GuardContext, PlannedCommand};
 use crate::shared::request::Intent;
 use crate::shared::steps::key_of;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, RowId, Subject};
+use formwork_core_model::{Diagnostic, ErrorCode, RowId, Subject};
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
@@ -40,11 +40,11 @@ pub(super) async fn check(
 
 /// The error by which a restore refuses to change some rows, each for a reason. `Ok` if there are none.
 pub fn refuse(reasons: Vec<(RowId, String)>) -> Result<(), ControlError> {
-    refuse_as(DiagnosticCode::InvalidValue, reasons)
+    refuse_as(ErrorCode::InvalidValue, reasons)
 }
 
 /// [`refuse`], with this code.
-pub fn refuse_as(code: DiagnosticCode, reasons: Vec<(RowId, String)>) -> Result<(), ControlError> {
+pub fn refuse_as(code: ErrorCode, reasons: Vec<(RowId, String)>) -> Result<(), ControlError> {
     if reasons.is_empty() {
         return Ok(());
     }

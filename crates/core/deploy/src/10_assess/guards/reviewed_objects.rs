@@ -16,8 +16,8 @@ use crate::observe::drift::DriftFound;
 use crate::shared::request::Intent;
 use crate::shared::stand_ins::stand_in;
 use formwork_core_model::{
-    Action, Catalog as _, Guard, Json, LookupRule, NativeId, Observation, Path, Plan, Row, RowId, Step,
-    StepId, TypeRules, WireCode, digest_of, fingerprint,
+    Action, Catalog as _, ErrorCode, Guard, Json, LookupRule, NativeId, Observation, Path, Plan, Row, RowId,
+    Step, StepId, TypeRules, digest_of, fingerprint,
 };
 use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
@@ -82,7 +82,7 @@ pub(super) async fn check(
         return Ok(());
     };
     let submitted = ObjectMarks::deserialize(&request.doc["object_marks"]).map_err(|_| {
-        ControlError::new(WireCode::PlanOutdated, "Its objects cannot be compared. Submit the plan again.")
+        ControlError::new(ErrorCode::PlanOutdated, "Its objects cannot be compared. Submit the plan again.")
     })?;
     let present = marks(context, &BTreeMap::new()).await?;
     let ids: BTreeMap<&String, &StepId> = present.names.iter().map(|(id, name)| (name, id)).collect();
@@ -99,8 +99,10 @@ pub(super) async fn check(
                     "The object of `{}` {change} outside Formwork since the plan was made. Plan again.",
                     step.label
                 );
-                assessment
-                    .refuse(RefusalKind::Rejected, ControlError::new(WireCode::Drifted, message).about(step));
+                assessment.refuse(
+                    RefusalKind::Rejected,
+                    ControlError::new(ErrorCode::Drifted, message).about(step),
+                );
             }
         }
     }

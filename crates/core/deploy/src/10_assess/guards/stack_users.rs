@@ -4,7 +4,7 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::shared::stack_users::{UsingStack, ValueEffect, findings};
-use formwork_core_model::{Diagnostic, DiagnosticCode, OperationKind, Path, Severity, WireCode};
+use formwork_core_model::{Diagnostic, ErrorCode, OperationKind, Path, Severity};
 use formwork_services::error::ControlError;
 
 pub(super) async fn check(
@@ -26,7 +26,7 @@ pub(super) async fn check(
         Err(error) => {
             tracing::error!(%error, "cannot find the users of a plan's stacks");
             let message = "Cannot tell which other stacks use the values that this plan changes";
-            let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message);
+            let warning = Diagnostic::warning(ErrorCode::DependentNotDeclared, Path::root(), message);
             assessment.warn([warning.hint("run `formwork drift` afterwards")]);
             return Ok(());
         }
@@ -54,7 +54,7 @@ pub(super) async fn check(
     assessment.warn(warnings);
     if !errors.is_empty() {
         let message = "Another stack uses what this plan deletes. Nothing was changed.";
-        let error = ControlError::new(WireCode::StillReferenced, message).with_diagnostics(errors);
+        let error = ControlError::new(ErrorCode::StillReferenced, message).with_diagnostics(errors);
         assessment.refuse(RefusalKind::Rejected, error);
     }
     assessment.users = users;

@@ -10,8 +10,8 @@ use crate::shared::request::decisions::Decisions;
 use formwork_access::actions::{Access, PlannedProperties, Target, Verb, deleting, object_of, retagging};
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_core_model::{
-    Action, Catalog as _, DeletionPolicy, Json, Label, NativeId, ProjectId, Row, RowId, RowRef, Step,
-    Subject, TypeName, WireCode,
+    Action, Catalog as _, DeletionPolicy, ErrorCode, Json, Label, NativeId, ProjectId, Row, RowId, RowRef,
+    Step, Subject, TypeName,
 };
 use formwork_iam::Context;
 use formwork_identity::Principal;
@@ -62,7 +62,7 @@ pub(super) async fn check(
     if !denied.is_empty() && context.clearance.is_for_change() {
         let meta = serde_json::json!({ "denied_actions": to_json(&denied) });
         context.clearance.audit_denial(meta.clone()).await?;
-        let mut error = ControlError::new(WireCode::Forbidden, denial_message(&denied));
+        let mut error = ControlError::new(ErrorCode::Forbidden, denial_message(&denied));
         error.subjects = subjects;
         return Err(error.with_meta(meta));
     }

@@ -4,7 +4,7 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::consult::limits::{UNASKED, Unapplied};
 use crate::shared::request::Intent;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Label, Path};
+use formwork_core_model::{Diagnostic, ErrorCode, Label, Path};
 use formwork_services::error::ControlError;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -26,7 +26,7 @@ pub(super) async fn check(
             assessment.refuse(RefusalKind::Rejected, error);
         } else {
             let message = format!("The plan may not show the whole change: {cause}");
-            let warning = Diagnostic::warning(DiagnosticCode::UnreadableResource, Path::root(), message);
+            let warning = Diagnostic::warning(ErrorCode::UnreadableResource, Path::root(), message);
             assessment.warn_before_start(
                 warning.refined(ErrorCode::CheckFailed).hint(format!("to submit it for review, {remedy}")),
             );

@@ -6,9 +6,7 @@ use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::guards::modules::ModuleDecisions;
 use crate::shared::request::Intent;
 use crate::shared::request::decisions::decided_steps;
-use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Path, Plan, Row, RowId, RowRef, Step, WireCode,
-};
+use formwork_core_model::{Action, Diagnostic, ErrorCode, Path, Plan, Row, RowId, RowRef, Step};
 use formwork_engine_core::{is_decidable, needs_decision, shortest_name};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
@@ -42,7 +40,7 @@ pub(super) async fn check(
         // A plan file gets its decisions only when it is applied.
         if prepared.takes_decisions_later {
             assessment.warn_before_start(Diagnostic::warning(
-                DiagnosticCode::OutcomeUnknown,
+                ErrorCode::OutcomeUnknownDiagnostic,
                 Path::root(),
                 refusal.message,
             ));
@@ -80,7 +78,7 @@ fn report_undecided(context: &GuardContext<'_>, step: &Step, row: &Row, assessme
     let declared =
         plan.steps.iter().filter(|other| other.row == step.row).find_map(|other| other.place.clone());
     assessment.warn_before_start(
-        Diagnostic::warning(DiagnosticCode::OutcomeUnknown, Path::root(), message).at(declared),
+        Diagnostic::warning(ErrorCode::OutcomeUnknownDiagnostic, Path::root(), message).at(declared),
     );
     if is_stuck && !context.prepared.takes_decisions_later {
         let message = format!("`{name}` needs a decision: pass {flags}.");
@@ -88,7 +86,7 @@ fn report_undecided(context: &GuardContext<'_>, step: &Step, row: &Row, assessme
             json!({ "logical_id": step.label, "resource_type": step.type_name, "unknown_outcome": name });
         assessment.refuse(
             RefusalKind::Foreseen,
-            ControlError::new(WireCode::OutcomeUnknown, message).with_meta(meta).about(step),
+            ControlError::new(ErrorCode::OutcomeUnknown, message).with_meta(meta).about(step),
         );
     }
 }

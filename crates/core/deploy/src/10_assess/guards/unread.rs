@@ -7,7 +7,7 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::shared::steps::is_pending_target;
 use formwork_core_model::{
-    Action, Condition, Diagnostic, DiagnosticCode, Observation, Path, Plan, Row, RowId, Step, Subject,
+    Action, Condition, Diagnostic, ErrorCode, Observation, Path, Plan, Row, RowId, Step, Subject,
     is_target_stack,
 };
 use formwork_rules::Law;
@@ -98,7 +98,7 @@ fn diagnostic(target: &str, rows: &[(&Row, &str)]) -> Option<Diagnostic> {
     let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
     let message = format!("`{}`{more}{place} could not be read: {reason}", row.label);
     let path = Path::of(["resources"]).key(row.label.as_str());
-    let error = Diagnostic::error(DiagnosticCode::UnreadableResource, path, message)
-        .about(Subject::Row(row.id.clone()));
+    let error =
+        Diagnostic::error(ErrorCode::UnreadableResource, path, message).about(Subject::Row(row.id.clone()));
     Some(error.hint("restore access and try again; `formwork explain unreadable-resource` lists other ways"))
 }

@@ -5,7 +5,7 @@ use super::changed_objects::changed_targets;
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::locate::places::PlaceFinding;
-use formwork_core_model::{Condition, Plan, Step, WireCode};
+use formwork_core_model::{Condition, ErrorCode, Plan, Step};
 use formwork_services::error::ControlError;
 
 /// Adds a foreseen failure for the first call to each unverified target that the plan does not change.
@@ -25,7 +25,7 @@ pub(super) async fn check(
                 "`{}` would fail, because the target `{target}` cannot be checked: {}. Restore access and plan again.",
                 step.label, failure.message
             );
-            errors.push(ControlError::new(WireCode::PluginUnavailable, message).about(step));
+            errors.push(ControlError::new(ErrorCode::PluginUnavailable, message).about(step));
         }
     }
     for error in errors {

@@ -9,8 +9,8 @@ mod properties;
 
 use crate::prepare::PreparedPlan;
 use formwork_core_model::{
-    Action, Catalog as _, Condition, DeletionPolicy, Json, Plan, RefPath, RowRef, SecretSlots, Step, StepId,
-    WireCode,
+    Action, Catalog as _, Condition, DeletionPolicy, ErrorCode, Json, Plan, RefPath, RowRef, SecretSlots,
+    Step, StepId,
 };
 use formwork_platform::{Objection, Platform, Referrer, Rehearsal, RehearsalError};
 use formwork_store_core::DomainFailure;
@@ -23,7 +23,7 @@ pub(crate) const MAX_CALLS: usize = 5000;
 /// A step that the platform would refuse.
 pub(crate) struct RefusedStep {
     pub(crate) step: StepId,
-    pub(crate) code: WireCode,
+    pub(crate) code: ErrorCode,
     pub(crate) message: String,
     pub(crate) obstacle: Obstacle,
 }

@@ -6,7 +6,7 @@ use super::properties::{Words, names_key};
 use super::subjects::JudgedChange;
 use crate::shared::history::Notes;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Planned, Segment, Severity, SourceRange, Subject,
+    Diagnostic, ErrorCode, Patch, Path, Planned, Segment, Severity, SourceRange, Subject,
 };
 use formwork_services::services::rule_engine::{Finding, FindingKind, LoadedRule, RuleChange, RuleSettings};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -135,7 +135,7 @@ fn diagnostic(
         FindingKind::Problem(problem) => {
             let verb = if rule.rejects { "rejects" } else { "warns of" };
             let message = format!("The rule `{name}` {verb} {about}: {problem}");
-            let found = Diagnostic::error(DiagnosticCode::InvalidValue, path, message);
+            let found = Diagnostic::error(ErrorCode::InvalidValue, path, message);
             return with_level(found.refined(ErrorCode::RuleViolated), rule.rejects).hint(&rule.description);
         }
         FindingKind::Unknown(value) => {
@@ -154,7 +154,7 @@ fn diagnostic(
 
 /// The error for a rule without a verdict.
 pub(super) fn undecided(path: Path, message: String) -> Diagnostic {
-    Diagnostic::error(DiagnosticCode::EvaluationFailed, path, message).refined(ErrorCode::RuleUndecided)
+    Diagnostic::error(ErrorCode::EvaluationFailed, path, message).refined(ErrorCode::RuleUndecided)
 }
 
 /// Makes a diagnostic an error if `rejects`, and otherwise a warning.

@@ -6,8 +6,8 @@
 
 use crate::shared::history::{EarlierRows, HistorySubject, read_entry};
 use formwork_core_model::{
-    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, Matching, OperationId, Plan,
-    ResourceDesired, Row, RowId, RowRef, StackDesired, StackId, is_target_stack,
+    Action, Desired, Diagnostic, Diagnostics, ErrorCode, Label, Matching, OperationId, Plan, ResourceDesired,
+    Row, RowId, RowRef, StackDesired, StackId, is_target_stack,
 };
 use formwork_engine::Ending;
 use formwork_planner::{ObjectName, PlanRequest, matched_rows, renames_object};
@@ -277,7 +277,7 @@ fn ambiguous(
         alias_of(request, stack, renamed),
         alias_of(request, stack, named)
     );
-    Diagnostic::error(DiagnosticCode::LooksRenamed, resource.path.clone(), message)
+    Diagnostic::error(ErrorCode::LooksRenamed, resource.path.clone(), message)
         .refined(ErrorCode::AmbiguousRename)
         .at(request.desired.source_map.place(&resource.path))
         .hint(hint)

@@ -21,7 +21,7 @@ pub use notes::{Line, Notes, TemplateOrigin};
 pub use properties::{Creation, PropertyEntry, leaves, member};
 pub use variables::{Literals, shown_variables};
 
-use formwork_core_model::{Json, Path, ProjectId, Row, RowId, StackId, Step, WireCode};
+use formwork_core_model::{ErrorCode, Json, Path, ProjectId, Row, RowId, StackId, Step};
 use formwork_services::error::ControlError;
 use formwork_store_core::{HistoryEntry, HistoryKey};
 use serde::Serialize;
@@ -72,7 +72,7 @@ impl HistorySubject<'_> {
 
 /// Reads the body of an entry.
 pub fn read_entry<T: DeserializeOwned>(body: Json) -> Result<T, ControlError> {
-    let damaged = |_| ControlError::new(WireCode::InternalError, "A record of the history cannot be read.");
+    let damaged = |_| ControlError::new(ErrorCode::InternalError, "A record of the history cannot be read.");
     serde_json::from_value(body).map_err(damaged)
 }
 

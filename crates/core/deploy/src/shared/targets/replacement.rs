@@ -3,7 +3,7 @@
 //! A *portable* type's objects may be created again on another target.
 
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Expr, ExprLeaf, InstanceKey, Json, Path, Plan, RowId, Segment,
+    Action, Diagnostic, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Path, Plan, RowId, Segment,
     SourceRange, Step, Stored, StoredLeaf, digest_of, same,
 };
 use std::collections::BTreeSet;
@@ -40,7 +40,7 @@ pub fn cannot_move(
         "`{key}` of the target `{label}` cannot change in place, and not all of its resources can be \
          recreated elsewhere"
     );
-    let mut error = Diagnostic::error(DiagnosticCode::ImmutableProperty, path, message)
+    let mut error = Diagnostic::error(ErrorCode::ImmutableProperty, path, message)
         .at(place)
         .hint("declare another target, and move the resources to it");
     error.notes = standing.to_vec();

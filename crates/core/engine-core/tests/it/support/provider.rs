@@ -1,8 +1,8 @@
 //! A scripted provider that records its calls.
 
 use formwork_core_model::{
-    Failure, IntentKind, Json, Lookup, NativeId, OperationErrorCode, Stored, Timestamp, UniqueValue,
-    WireCode, fingerprint,
+    ErrorCode, Failure, IntentKind, Json, Lookup, NativeId, OperationErrorCode, Stored, Timestamp,
+    UniqueValue, fingerprint,
 };
 use formwork_engine_core::{Answer, Call, CallKind, LookupResult, ReadAnswer};
 use serde_json::json;
@@ -235,5 +235,5 @@ pub fn refusal(code: OperationErrorCode, left: Option<&str>) -> Answer {
 }
 
 pub fn lost(unsent: bool) -> Answer {
-    Answer::Lost { failure: Failure::new(WireCode::PluginUnavailable, "the plugin is gone"), unsent }
+    Answer::Lost { failure: Failure::new(ErrorCode::PluginUnavailable, "the plugin is gone"), unsent }
 }

@@ -5,8 +5,8 @@ use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, View, is
 use crate::planning::case::DeclaredResource;
 use crate::planning::cause::declaration_place;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, FieldHint, Json, Matching, NestedHints, Ownership, Path, PlannedLeaf,
-    StoredLeaf, Subject,
+    Diagnostic, ErrorCode, FieldHint, Json, Matching, NestedHints, Ownership, Path, PlannedLeaf, StoredLeaf,
+    Subject,
 };
 
 impl Checks<'_, '_> {
@@ -43,8 +43,7 @@ impl Checks<'_, '_> {
         for path in &dropped {
             let message =
                 format!("`{}.{path}` is no longer declared, but its live value stays", resource.label);
-            let warning =
-                Diagnostic::warning(DiagnosticCode::MissingProperty, resource.path.clone(), message);
+            let warning = Diagnostic::warning(ErrorCode::MissingProperty, resource.path.clone(), message);
             let hint = "to reset it, declare the value that it should have, or run `formwork rollback`";
             self.found.push(warning.at(declaration_place(self.world, resource)).hint(hint));
         }

@@ -5,7 +5,7 @@ use super::Checks;
 use crate::change::{DeclaredProperties, Member};
 use crate::planning::case::DeclaredResource;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ExprLeaf, Part, Path, Planned, PlannedLeaf, Ref, Segment, Visibility,
+    Diagnostic, ErrorCode, ExprLeaf, Part, Path, Planned, PlannedLeaf, Ref, Segment, Visibility,
 };
 
 impl<'a> Checks<'_, 'a> {
@@ -22,7 +22,7 @@ impl<'a> Checks<'_, 'a> {
                 continue;
             }
             let full = resource.properties_path.join(path);
-            let known = |found: &Diagnostic| found.code == DiagnosticCode::ExposedCredential;
+            let known = |found: &Diagnostic| found.code == ErrorCode::ExposedCredential;
             // A declaration may be resolved more than once; report the error only once.
             if self.found.errors().any(|found| known(found) && found.path == full) {
                 continue;
@@ -33,7 +33,7 @@ impl<'a> Checks<'_, 'a> {
                 resource.label, resource.type_name
             );
             let place = self.world.request.desired.source_map.place(&full);
-            let error = Diagnostic::error(DiagnosticCode::ExposedCredential, full, message).at(place);
+            let error = Diagnostic::error(ErrorCode::ExposedCredential, full, message).at(place);
             self.found.push(error.hint("use a value that is not secret"));
         }
     }
@@ -64,7 +64,7 @@ impl<'a> Checks<'_, 'a> {
             {
                 let message = format!("`{}.{path}` embeds a secret, but a secret in a target's configuration must be a whole value", resource.label);
                 let place = self.world.request.desired.source_map.place(&full);
-                let error = Diagnostic::error(DiagnosticCode::InvalidValue, full, message).at(place);
+                let error = Diagnostic::error(ErrorCode::InvalidValue, full, message).at(place);
                 self.found.push(error.hint("refer to a property that holds the whole value"));
             }
         });

@@ -4,7 +4,7 @@ use super::Checks;
 use crate::change::hint;
 use crate::planning::case::DeclaredResource;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Json, LookupRule, Object, PatchOp, Planned, Segment, Stored, as_text,
+    Diagnostic, ErrorCode, Json, LookupRule, Object, PatchOp, Planned, Segment, Stored, as_text,
 };
 
 impl Checks<'_, '_> {
@@ -28,7 +28,7 @@ impl Checks<'_, '_> {
                 .replace("{declared}", &in_words(operation.after.as_ref().map(Planned::masked)));
             let path = resource.properties_path.join(&operation.path);
             let place = self.world.request.desired.source_map.place(&path);
-            let code = DiagnosticCode::ImmutableProperty;
+            let code = ErrorCode::ImmutableProperty;
             let diagnostic = if !is_of_platform && is_surely_rejected(case, operation) {
                 Diagnostic::error(code, path, text)
                     .hint("revert the change. To move the data, declare a second resource and keep this one until you have copied it: \

@@ -13,7 +13,7 @@ pub use previous::is_placeholder;
 use super::case::DeclaredResource;
 use super::cause::declaration_place;
 use super::request_index::{ReadResult, RequestIndex};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Step};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Step};
 
 /// Reports the faults of a request.
 pub(crate) struct Checks<'c, 'a> {
@@ -41,7 +41,7 @@ impl<'c, 'a> Checks<'c, 'a> {
             format!("`{label}` could not be read ({message}); planned from its last state in the ledger");
         let path = case.resource().path.clone();
         let place = declaration_place(self.world, case.resource());
-        self.found.push(Diagnostic::warning(DiagnosticCode::UnreadableResource, path, text).at(place));
+        self.found.push(Diagnostic::warning(ErrorCode::UnreadableResource, path, text).at(place));
     }
 
     /// Rejects `ignoreChanges` on a data source, which has no changes of its own.
@@ -49,7 +49,7 @@ impl<'c, 'a> Checks<'c, 'a> {
         if case.node.ignored.is_some() {
             let resource = case.resource();
             let text = format!("`{}` is a data source, so it has no changes to ignore", resource.label);
-            let error = Diagnostic::error(DiagnosticCode::InvalidValue, resource.path.clone(), text);
+            let error = Diagnostic::error(ErrorCode::InvalidValue, resource.path.clone(), text);
             self.found
                 .push(error.at(declaration_place(self.world, resource)).hint("remove the ignored paths"));
         }

@@ -1,7 +1,7 @@
 //! Warns of a target that gets another address while its objects stay.
 
 use super::Checks;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode};
+use formwork_core_model::{Diagnostic, ErrorCode};
 
 impl Checks<'_, '_> {
     /// Warns if objects are assumed to exist at a target's new address. A copy of a server may report the same
@@ -40,7 +40,7 @@ impl Checks<'_, '_> {
                 "if the new address is a copy, such as a restored snapshot, say so in its configuration{examples}"
             );
             self.found.push(
-                Diagnostic::warning(DiagnosticCode::AmbiguousName, path, message)
+                Diagnostic::warning(ErrorCode::AmbiguousName, path, message)
                     .refined(ErrorCode::SameScope)
                     .at(place)
                     .hint(hint),

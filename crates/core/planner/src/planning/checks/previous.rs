@@ -8,8 +8,8 @@ use crate::planning::case::DeclaredResource;
 use crate::planning::cause::declaration_place;
 use crate::planning::resolve::subtree;
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Matching, Ownership, Patch, PatchOp, Path,
-    Planned, ResourceDesired, Schema, Segment, Step, Stored, Subject, Tree,
+    Action, Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Matching, Ownership, Patch, PatchOp, Path, Planned,
+    ResourceDesired, Schema, Segment, Step, Stored, Subject, Tree,
 };
 
 impl<'a> Checks<'_, 'a> {
@@ -65,7 +65,7 @@ impl<'a> Checks<'_, 'a> {
                 let text =
                     format!("`{}.{path}` keeps its stored value, but none was found", node.resource.label);
                 let place = world.request.desired.source_map.place(&full);
-                let error = Diagnostic::error(DiagnosticCode::SecretUnavailable, full, text);
+                let error = Diagnostic::error(ErrorCode::SecretUnavailableDiagnostic, full, text);
                 self.found.push(error.at(place).hint("supply the value, or remove the placeholder"));
             }
         });
@@ -91,7 +91,7 @@ impl<'a> Checks<'_, 'a> {
             }
             let path = resource.properties_path.key(name.clone());
             let text = format!("`{}` must be created and lacks `{name}`", resource.label);
-            let error = Diagnostic::error(DiagnosticCode::MissingProperty, path, text);
+            let error = Diagnostic::error(ErrorCode::MissingProperty, path, text);
             let place = declaration_place(self.world, resource);
             self.found.push(error.at(place).hint("declare it"));
         }
@@ -116,7 +116,7 @@ impl<'a> Checks<'_, 'a> {
             let Some(name) = spellings.find(is_removed) else { continue };
             let path = resource.properties_path.key(name.as_str());
             let text = format!("`{}` does not declare `{name}`, which cannot be removed", resource.label);
-            let error = Diagnostic::error(DiagnosticCode::MissingProperty, path, text);
+            let error = Diagnostic::error(ErrorCode::MissingProperty, path, text);
             let hint =
                 format!("declare it, or add `{name}` to the resource's ignored changes to leave it as it is");
             self.found.push(error.at(declaration_place(self.world, resource)).hint(hint));
@@ -208,10 +208,10 @@ fn missing_previous_error(resource: &ResourceDesired, path: &Path, secret: bool)
     let what = format!("`{}.{path}` keeps its previous value", resource.label);
     let (code, message) = if secret {
         let why = "but the resource must be created and the secret's plaintext is not available";
-        (DiagnosticCode::SecretUnavailable, format!("{what}, {why}"))
+        (ErrorCode::SecretUnavailableDiagnostic, format!("{what}, {why}"))
     } else {
         let why = "but the resource must be created and has none";
-        (DiagnosticCode::MissingParameter, format!("{what}, {why}"))
+        (ErrorCode::MissingParameter, format!("{what}, {why}"))
     };
     Diagnostic::error(code, full, message).hint("supply the value")
 }

@@ -2,9 +2,7 @@
 
 use super::Checks;
 use crate::planning::cause::declaration_place;
-use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, ErrorCode, Json, Matching, Path, Step, StepId, Tree,
-};
+use formwork_core_model::{Action, Diagnostic, ErrorCode, Json, Matching, Path, Step, StepId, Tree};
 use rustc_hash::FxHashMap;
 
 /// The values by which a new object would collide with an old one: the type, the target and the identifier.
@@ -39,8 +37,7 @@ impl Checks<'_, '_> {
                 made.label, gone.label
             );
             let path = Path::of(["resources"]).key(made.label.as_str());
-            let warning =
-                Diagnostic::warning(DiagnosticCode::LooksRenamed, path, message).at(made.place.clone());
+            let warning = Diagnostic::warning(ErrorCode::LooksRenamed, path, message).at(made.place.clone());
             let hint = self.alias_hint(gone);
             self.found.push(warning.hint(hint));
         }
@@ -62,7 +59,7 @@ impl Checks<'_, '_> {
                 "`{}` is created, because its alias `{alias}` matches no resource, and `{}` is deleted",
                 resource.label, gone.label
             );
-            let warning = Diagnostic::warning(DiagnosticCode::LooksRenamed, resource.path.clone(), message)
+            let warning = Diagnostic::warning(ErrorCode::LooksRenamed, resource.path.clone(), message)
                 .refined(ErrorCode::UnmatchedAlias);
             let hint = self.alias_hint(gone);
             self.found.push(warning.at(declaration_place(self.world, resource)).hint(hint));

@@ -4,7 +4,7 @@ use super::Checks;
 use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, has_unread, taken_as_given};
 use crate::planning::case::DeclaredResource;
 use crate::planning::cause::declaration_place;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ExprLeaf};
+use formwork_core_model::{Diagnostic, ErrorCode, ExprLeaf};
 
 impl Checks<'_, '_> {
     /// Warns of each such value. An import describes an object that exists, so it gets a warning only for a reference.
@@ -37,7 +37,7 @@ impl Checks<'_, '_> {
                 resource.label
             );
             let at = resource.properties_path.join(&path);
-            let warning = Diagnostic::warning(DiagnosticCode::ImmutableProperty, at, text)
+            let warning = Diagnostic::warning(ErrorCode::ImmutableProperty, at, text)
                 .at(declaration_place(self.world, resource))
                 .hint("if it has another, replace the resource, as with `--replace`");
             self.found.push(warning);

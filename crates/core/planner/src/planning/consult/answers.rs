@@ -7,8 +7,8 @@ use crate::planning::draft::PlanDraft;
 use crate::{PluginFindings, ProviderValue, Report};
 use formwork_core_model::reserved::ANNOUNCED_HOOKS;
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Handover, Json, Patch, Path, PlannedLeaf,
-    RowRef, Segment, TypeName,
+    Action, Diagnostic, Diagnostics, ErrorCode, Handover, Json, Patch, Path, PlannedLeaf, RowRef, Segment,
+    TypeName,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -67,11 +67,8 @@ impl<'w, 'a> Consultation<'w, 'a> {
                         )
                     };
                     let is_failure = opinion.failure.is_some();
-                    let code = if is_failure {
-                        DiagnosticCode::UnreadableResource
-                    } else {
-                        DiagnosticCode::InvalidValue
-                    };
+                    let code =
+                        if is_failure { ErrorCode::UnreadableResource } else { ErrorCode::InvalidValue };
                     let diagnostic = if is_error {
                         Diagnostic::error(code, full, message)
                     } else {

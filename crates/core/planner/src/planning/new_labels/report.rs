@@ -5,7 +5,7 @@ use super::users::Evidence;
 use super::{Pair, allows_move};
 use crate::planning::cause::declaration_place;
 use crate::planning::request_index::{ReadResult, RequestIndex};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Matching};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Matching};
 use std::collections::BTreeMap;
 
 /// The most aliases that a hint offers.
@@ -84,7 +84,7 @@ impl RequestIndex<'_> {
         self.log(pair, "a new label gets a new secret", &reason);
         let resource = self.nodes[node].resource;
         let message = format!("`{}` gets a new secret, because {reason}", resource.label);
-        Diagnostic::warning(DiagnosticCode::LooksRenamed, resource.path.clone(), message)
+        Diagnostic::warning(ErrorCode::LooksRenamed, resource.path.clone(), message)
             .at(declaration_place(self, resource))
             .hint(format!("if this is a rename, keep the secret with {}", self.aliases(node, rows)))
     }

@@ -13,8 +13,8 @@ use crate::change::baseline;
 use cleanup::DELETES;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
-    Action, Cause, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Guard, Object,
-    OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName,
+    Action, Cause, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Guard, Object, OpenIntent,
+    OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName,
 };
 use rustc_hash::FxHashMap;
 
@@ -115,8 +115,7 @@ impl RemovalPlanner<'_, '_, '_> {
         );
         if stays || user.is_some() {
             let path = Path::of(["resources"]).key(label.as_str());
-            let warning =
-                Diagnostic::warning(DiagnosticCode::BlockedDeletion, path, format!("`{label}` {why}"));
+            let warning = Diagnostic::warning(ErrorCode::BlockedDeletion, path, format!("`{label}` {why}"));
             let hint = if stays {
                 format!("its value stays in the state; to delete that, run `formwork state rm {label}`")
             } else {
@@ -136,7 +135,7 @@ impl RemovalPlanner<'_, '_, '_> {
                 "`{}` is of type `{}`, which no longer exists here; deleting it may fail",
                 row.label, object.type_name
             );
-            self.found.push(Diagnostic::warning(DiagnosticCode::UnknownType, path.clone(), text));
+            self.found.push(Diagnostic::warning(ErrorCode::UnknownType, path.clone(), text));
         }
         let readable = self.readable(&object.type_name);
         let observed = match self.world.seen[at] {
@@ -144,7 +143,7 @@ impl RemovalPlanner<'_, '_, '_> {
             ReadResult::Failed(message) => {
                 let text =
                     format!("`{}` could not be read ({message}); it will be deleted anyway", row.label);
-                self.found.push(Diagnostic::warning(DiagnosticCode::UnreadableResource, path, text));
+                self.found.push(Diagnostic::warning(ErrorCode::UnreadableResource, path, text));
                 None
             }
             _ => None,
@@ -238,8 +237,8 @@ impl RemovalPlanner<'_, '_, '_> {
     fn reject_deletion(&mut self, row: &Row) {
         let path = Path::of(["resources"]).key(row.label.as_str());
         let text = format!("`{}` is protected and would have to be deleted", row.label);
-        let error = Diagnostic::error(DiagnosticCode::ProtectedResource, path, text)
-            .about(Subject::Row(row.id.clone()));
+        let error =
+            Diagnostic::error(ErrorCode::ProtectedResource, path, text).about(Subject::Row(row.id.clone()));
         self.found.push(error.hint("deploy it with the deletion policy `delete` or `retain` first"));
     }
 

@@ -9,8 +9,8 @@ use crate::change::View;
 use crate::opinion::Piece;
 use crate::planning::request_index::Referent;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Digest, Formula, FormulaError, INPUT_DEPTH, Json, Operand, Part, Path,
-    Planned, PlannedLeaf, Ref, Secret, Visibility, depth, digest_of,
+    Diagnostic, Digest, ErrorCode, Formula, FormulaError, INPUT_DEPTH, Json, Operand, Part, Path, Planned,
+    PlannedLeaf, Ref, Secret, Visibility, depth, digest_of,
 };
 
 /// The operands of a formula.
@@ -58,7 +58,7 @@ impl Resolver<'_, '_> {
         planned.unwrap_or_else(|message| {
             let full = self.resource.properties_path.join(path);
             let place = self.world.request.desired.source_map.place(&full);
-            self.found.push(Diagnostic::error(DiagnosticCode::InvalidValue, full, message).at(place));
+            self.found.push(Diagnostic::error(ErrorCode::InvalidValue, full, message).at(place));
             // Unknown, so that a provider is not asked about a value that nobody declared.
             Planned::Leaf(PlannedLeaf::Unknown { from: Vec::new(), secret: is_hidden })
         })

@@ -9,7 +9,7 @@ use crate::opinion::is_within;
 use crate::planning::request_index::{Referent, RequestIndex};
 use formwork_core_model::group::secret_marks_property;
 use formwork_core_model::{
-    ContentHint, Diagnostic, DiagnosticCode, Json, Object, Path, Ref, Segment, Stored, TypeName, Visibility,
+    ContentHint, Diagnostic, ErrorCode, Json, Object, Path, Ref, Segment, Stored, TypeName, Visibility,
     omits_secret,
 };
 
@@ -102,8 +102,7 @@ impl Resolver<'_, '_> {
         let message = format!("`{}.{path}` refers to `{reference}`, which {why}", self.resource.label);
         let full = self.resource.properties_path.join(path);
         let place = self.world.request.desired.source_map.place(&full);
-        self.found
-            .push(Diagnostic::error(DiagnosticCode::UnknownReference, full, message).at(place).hint(hint));
+        self.found.push(Diagnostic::error(ErrorCode::UnknownReference, full, message).at(place).hint(hint));
         RefValue::Unknown
     }
 

@@ -13,8 +13,8 @@ use crate::planning::resolve::SecretSource;
 use crate::planning::tiers::text_at;
 use crate::{Import, ImportKey};
 use formwork_core_model::{
-    Action, CauseKind, Certainty, Diagnostic, DiagnosticCode, DiagnosticDetail, Guard, Metadata, NativeId,
-    Object, OnFailure, PatchOp, Row, Step, Undo, fingerprint,
+    Action, CauseKind, Certainty, Diagnostic, DiagnosticDetail, ErrorCode, Guard, Metadata, NativeId, Object,
+    OnFailure, PatchOp, Row, Step, Undo, fingerprint,
 };
 
 /// The metadata that marks an adopted object as tainted. The next step replaces it.
@@ -205,7 +205,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let text = format!("`{}` cannot {verb} `{native_id}`: it {why}", resource.label);
         let place = self.world.request.desired.source_map.place(&path);
         let place = place.or_else(|| declaration_place(self.world, resource));
-        let mut error = Diagnostic::error(DiagnosticCode::ImportRefused, path, text).at(place);
+        let mut error = Diagnostic::error(ErrorCode::ImportRefused, path, text).at(place);
         if let Some(remedy) = remedy {
             error.hint = Some(remedy.hint().to_owned());
             error.detail = remedy.detail();

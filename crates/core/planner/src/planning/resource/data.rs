@@ -12,7 +12,7 @@ use crate::planning::draft::NativeIdEffect;
 use crate::planning::live_secrets::concealed_arguments;
 use crate::planning::resolve::SecretSource;
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, ErrorCode, Object, Patch, PatchOp, Path, Planned, Stored, same,
+    Action, Diagnostic, ErrorCode, Object, Patch, PatchOp, Path, Planned, Stored, same,
 };
 use indexmap::IndexSet;
 
@@ -22,7 +22,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let resource = case.resource();
         if case.row.is_some_and(|row| self.has_objects(row)) {
             let text = format!("`{}` is a managed resource, and cannot become a data source", resource.label);
-            let error = Diagnostic::error(DiagnosticCode::InvalidValue, resource.path.clone(), text)
+            let error = Diagnostic::error(ErrorCode::InvalidValue, resource.path.clone(), text)
                 .refined(ErrorCode::ManagedAsDataSource);
             self.found.push(
                 error.at(declaration_place(self.world, resource)).hint("give the data source another name"),

@@ -12,8 +12,8 @@ use crate::planning::resolve::{SecretSource, unavailable};
 use crate::planning::safeguards::disposal_policy;
 use crate::planning::tiers::text_at;
 use formwork_core_model::{
-    Action, Cause, CauseKind, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode,
-    Guard, LookupRule, NativeId, Object, PatchOp, Path, Planned, ReplaceOrder, Row, Step, StepId, Stored,
+    Action, Cause, CauseKind, Certainty, Condition, DeletionPolicy, Diagnostic, ErrorCode, Guard, LookupRule,
+    NativeId, Object, PatchOp, Path, Planned, ReplaceOrder, Row, Step, StepId, Stored,
 };
 
 impl<'a> ResourcePlanner<'_, '_, 'a> {
@@ -263,7 +263,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
                  be updated without its declaration",
                 follows.label
             );
-            let error = Diagnostic::error(DiagnosticCode::DependentNotDeclared, resource.path.clone(), text);
+            let error = Diagnostic::error(ErrorCode::DependentNotDeclared, resource.path.clone(), text);
             error.hint("declare it in the same forma")
         }).collect();
         for error in found {
@@ -300,7 +300,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     fn reject_protected(&mut self, case: &DeclaredResource<'_, '_>) {
         let resource = case.resource();
         let text = format!("`{}` is protected and would have to be replaced", resource.label);
-        let error = Diagnostic::error(DiagnosticCode::ProtectedResource, resource.path.clone(), text);
+        let error = Diagnostic::error(ErrorCode::ProtectedResource, resource.path.clone(), text);
         let place = declaration_place(self.world, resource);
         let mut error = error.at(place).hint("set its deletion policy to `delete` or `retain` first");
         if resource.deletion_policy != DeletionPolicy::Protect {
@@ -319,7 +319,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             "Cannot replace `{}`: its old object is retained, and the new one would have the same name",
             resource.label
         );
-        let error = Diagnostic::error(DiagnosticCode::BlockedDeletion, resource.path.clone(), text)
+        let error = Diagnostic::error(ErrorCode::BlockedDeletion, resource.path.clone(), text)
             .refined(ErrorCode::SharedObject);
         let hint = "give it another name, or first lift `retain` in an apply of its own";
         self.found.push(error.at(declaration_place(self.world, resource)).hint(hint));

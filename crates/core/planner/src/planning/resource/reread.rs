@@ -15,9 +15,9 @@ use crate::planning::links::for_each_ref;
 use crate::planning::request_index::{ReadResult, Referent};
 use crate::planning::resolve::{property, unavailable};
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, DependentFate, Diagnostic, DiagnosticCode, DiagnosticDetail,
-    ErrorCode, Expr, Guard, Label, Object, Patch, Path, Planned, PlannedLeaf, Ref, ResourceKind, RowRef,
-    Schema, Segment, Step, StepId, stricter, with_value,
+    Action, Condition, DeletionPolicy, DependentFate, Diagnostic, DiagnosticDetail, ErrorCode, Expr, Guard,
+    Label, Object, Patch, Path, Planned, PlannedLeaf, Ref, ResourceKind, RowRef, Schema, Segment, Step,
+    StepId, stricter, with_value,
 };
 
 /// The property in which the types of providers have the references that only order them.
@@ -302,7 +302,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
              first {remedy} in an apply of its own",
             naming.path
         );
-        let error = Diagnostic::error(DiagnosticCode::ProtectedResource, resource.path.clone(), text)
+        let error = Diagnostic::error(ErrorCode::ProtectedResource, resource.path.clone(), text)
             .at(declaration_place(self.world, resource))
             .hint(hint);
         self.found.push(error.detail(DiagnosticDetail::MayBeLost));
@@ -314,7 +314,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let text = format!(
             "`{label}` may be lost when `{named}` is replaced, and its type cannot be read to find out"
         );
-        let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, resource.path.clone(), text)
+        let warning = Diagnostic::warning(ErrorCode::BlockedDeletion, resource.path.clone(), text)
             .refined(ErrorCode::ContentsUnknown)
             .at(declaration_place(self.world, resource));
         self.found.push(warning.hint(format!("if it lies inside `{named}`, pass `--replace {label}`")));

@@ -3,7 +3,7 @@
 use crate::error::ControlError;
 use crate::services::blocking;
 use formwork_core_model::generator::KEY_PAIR;
-use formwork_core_model::{Json, Secret, TypeName, WireCode};
+use formwork_core_model::{ErrorCode, Json, Secret, TypeName};
 use formwork_secret::{Draw as _, SystemDraw};
 use rsa::pkcs8::{EncodePrivateKey as _, EncodePublicKey as _, LineEnding};
 use serde::Deserialize;
@@ -111,7 +111,7 @@ impl Settings {
             Self::Password(password) => Ok(Secret::new(json!({ "value": password.stand_in() }))),
             Self::KeyPair(_) => {
                 let drawn = blocking::spawn(move || self.draw()).await?;
-                drawn.map_err(|message| ControlError::new(WireCode::InternalError, message))
+                drawn.map_err(|message| ControlError::new(ErrorCode::InternalError, message))
             }
         }
     }

@@ -14,9 +14,8 @@ use formwork_core_model::generator::{
     self, DRAWN_AT, EVERY_SECONDS, GENERATION, KEY_PAIR, PASSWORD, ROTATION,
 };
 use formwork_core_model::{
-    CheckContext, Diagnostic, DiagnosticCode, Expr, ImmutableRule, Json, Kind, LookupRule, NativeId, Object,
-    Path, PropertySchema, Schema, Secret, Timestamp, Tree, TypeAbilities, TypeCapabilities, TypeName,
-    TypeRules,
+    CheckContext, Diagnostic, ErrorCode, Expr, ImmutableRule, Json, Kind, LookupRule, NativeId, Object, Path,
+    PropertySchema, Schema, Secret, Timestamp, Tree, TypeAbilities, TypeCapabilities, TypeName, TypeRules,
 };
 use formwork_engine::Clock;
 use formwork_plugin::{
@@ -109,7 +108,7 @@ impl TypeRules for GeneratorRules {
     /// Reports settings that are not plain values, that allow no value, or whose rotation is too frequent.
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
         let mut report = |at: Path, message: String| {
-            context.report(&at, |path| Diagnostic::error(DiagnosticCode::InvalidValue, path, message));
+            context.report(&at, |path| Diagnostic::error(ErrorCode::InvalidValue, path, message));
         };
         let Some(plain) = properties.as_plain() else {
             report(Path::root(), "The settings of a generator cannot be references or secrets".to_owned());

@@ -3,7 +3,7 @@
 use super::merged_items::{MERGED, merged_items};
 use super::scopes::Module;
 use super::syntax::MISSING_NEW;
-use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, SourceFile, SourceRange};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, ErrorCode, SourceFile, SourceRange};
 use pkl_parser::ast::{BodyId, ModifierKind, ObjectMemberKind};
 use pkl_parser::{Span, Token, TokenKind, tokenize};
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub(in crate::lower) fn at_cause(error: Diagnostic, file: &SourceFile) -> Diagno
         .or_else(|| member_of_loop(&module, offset))
         .or_else(|| merged_item(&module, offset))
         .or_else(|| {
-            keyword_as_name(&module, &tokens, offset).filter(|_| error.code == DiagnosticCode::SyntaxError)
+            keyword_as_name(&module, &tokens, offset).filter(|_| error.code == ErrorCode::SyntaxError)
         });
     let Some(Cause { span, message, hint, note }) = cause else { return error };
     let place = Some(place_in(file, span));
@@ -41,7 +41,7 @@ pub(in crate::lower) fn at_cause(error: Diagnostic, file: &SourceFile) -> Diagno
 
 /// Whether an error is of a kind that keeps a module from being loaded.
 pub(in crate::lower) fn is_about_code(error: &Diagnostic) -> bool {
-    error.code == DiagnosticCode::SyntaxError || error.detail == Some(DiagnosticDetail::InvalidCode)
+    error.code == ErrorCode::SyntaxError || error.detail == Some(DiagnosticDetail::InvalidCode)
 }
 
 /// The source location of some bytes of a file.

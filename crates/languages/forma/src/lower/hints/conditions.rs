@@ -3,7 +3,7 @@
 
 use super::WATCHED;
 use super::scopes::{Kind, Module, Reach};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path};
+use formwork_core_model::{Diagnostic, ErrorCode, Path};
 use pkl_parser::Span;
 use pkl_parser::ast::{BinaryOp, Expr, ExprId, ExprKind, MemberAccess, Name, PropertyValue};
 use std::collections::HashMap;
@@ -51,7 +51,7 @@ impl<'m> Conditions<'m> {
     pub(super) fn check(&mut self, expr: &Expr) -> Option<(Span, Diagnostic)> {
         let module = self.module;
         let warning =
-            |message: String| Diagnostic::warning(DiagnosticCode::InvalidExpression, Path::root(), message);
+            |message: String| Diagnostic::warning(ErrorCode::InvalidExpression, Path::root(), message);
         let found = match expr.kind {
             ExprKind::Binary { op: op @ (BinaryOp::Equal | BinaryOp::NotEqual), left, right, .. } => {
                 let other = if self.is_reference(left) {

@@ -5,8 +5,8 @@ use super::top_level::DECLARING;
 use super::{code_at, hinted, is_path, span_of};
 use crate::lower::Walk;
 use crate::lower::sources::is_foreign;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
-use pkl_core::{DetailedError, Error, ErrorCode, TraceFrame};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, Span};
+use pkl_core::{DetailedError, Error, TraceFrame};
 use pkl_parser::ast::Name;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -154,16 +154,16 @@ impl Step<'_> {
 impl Walk<'_, '_, '_> {
     /// Explains an error that a property causes by referring to itself.
     pub(super) fn self_reference(&mut self, error: &DetailedError) -> Option<DetailedError> {
-        use ErrorCode::{
+        use pkl_core::ErrorCode::{
             InvalidOperands, OutOfRange, TypeMismatch, UnknownKey, UnknownMethod, UnknownProperty,
         };
         let mut own = error.trace.iter().filter(|frame| !is_foreign(&frame.place.uri));
         match error.code {
-            ErrorCode::StackOverflow if error.trace.len() < RECURSION_FRAMES => {
+            pkl_core::ErrorCode::StackOverflow if error.trace.len() < RECURSION_FRAMES => {
                 let steps: Vec<Step<'_>> = own.filter_map(|frame| self.step(frame)).collect();
                 self.cycle(&steps)
             }
-            ErrorCode::StackOverflow => {
+            pkl_core::ErrorCode::StackOverflow => {
                 let frame = own.next()?;
                 let module = self.module_at(&frame.place)?;
                 let found = PropertyUse::of_itself(&module, span_of(&module, &frame.place))?;
@@ -219,7 +219,8 @@ impl Walk<'_, '_, '_> {
         at: &TraceFrame,
     ) -> DetailedError {
         let (message, hint) = self.wording(found, shown, through);
-        let error = Error { code: ErrorCode::StackOverflow, message, hint: None, trace: vec![at.clone()] };
+        let error =
+            Error { code: pkl_core::ErrorCode::StackOverflow, message, hint: None, trace: vec![at.clone()] };
         hinted(&error.into(), &hint)
     }
 
@@ -247,7 +248,7 @@ impl Walk<'_, '_, '_> {
     /// Reports an object within a span that contains itself in place of an outer value, and returns whether there is
     /// one. A function of `@formae` that walks it overflows so deeply that no frame is the author's.
     pub(in crate::lower) fn report_endless_object(&mut self, error: &DetailedError, span: Span) -> bool {
-        error.code == ErrorCode::StackOverflow
+        error.code == pkl_core::ErrorCode::StackOverflow
             && super::own_place(error).is_none()
             && self.report_self_reference(span, |found| found.hidden.is_some())
     }
@@ -269,7 +270,7 @@ impl Walk<'_, '_, '_> {
         let (message, hint) = self.wording(&found, found.text(), None);
         let place = self.place(Span { start: found.name.span.start, end: found.name.span.end, ..span });
         let mut lines = hint.lines();
-        let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message).at(place);
+        let error = Diagnostic::error(ErrorCode::EvaluationFailed, Path::root(), message).at(place);
         let error = error.hint(lines.next().unwrap_or_default());
         self.push(lines.fold(error, Diagnostic::note));
         true
@@ -284,7 +285,7 @@ impl Walk<'_, '_, '_> {
             self.hints.is_too_deep = true;
             if !self.report_self_reference(span, |_| true) {
                 let message = format!("A value is nested more than {MAX_DEPTH} levels deep");
-                self.report(span, DiagnosticCode::InputTooLarge, message);
+                self.report(span, ErrorCode::InputTooLarge, message);
             }
         }
         self.hints.is_too_deep
@@ -304,7 +305,7 @@ impl Walk<'_, '_, '_> {
         }
         if !(is_unfinished && self.report_self_reference(span, |_| true)) && has_resource {
             let message = "A whole resource is printed into this string";
-            let warning = Diagnostic::warning(DiagnosticCode::MisplacedExpression, Path::root(), message);
+            let warning = Diagnostic::warning(ErrorCode::MisplacedExpression, Path::root(), message);
             let hint = r#"name one property, as in `formae.embed("\(NAME.res.PROPERTY)")`"#;
             self.push(warning.at(self.place(span)).hint(hint));
         }

@@ -1,7 +1,7 @@
 //! Reports a list without a type that has come out empty. Pkl has only one empty `Dynamic`, which is written as `{}`.
 
 use crate::lower::Walk;
-use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Path};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, ErrorCode, Path};
 use pkl_core::{CodeSpan, Handle, PropertyRead};
 
 /// The property that `internal/documents.pkl` reads of each empty `Dynamic` in a document.
@@ -15,7 +15,7 @@ impl Walk<'_, '_, '_> {
         }
         let Some(body) = read.empty_list else { return };
         let message = "This list is empty and has no type, so the document would have `{}` in place of `[]`";
-        let error = Diagnostic::error(DiagnosticCode::WrongType, Path::root(), message);
+        let error = Diagnostic::error(ErrorCode::WrongType, Path::root(), message);
         self.report_empty_list(error.detail(DiagnosticDetail::UntypedEmptyList), body);
     }
 
@@ -23,7 +23,7 @@ impl Walk<'_, '_, '_> {
     pub(in crate::lower) fn check_empty_list(&mut self, value: Handle) {
         let Some(body) = self.session.empty_list(value) else { return };
         let message = "This list is empty and has no type, so `{}` is sent in place of `[]`";
-        self.report_empty_list(Diagnostic::warning(DiagnosticCode::WrongType, Path::root(), message), body);
+        self.report_empty_list(Diagnostic::warning(ErrorCode::WrongType, Path::root(), message), body);
     }
 
     /// Adds a diagnostic at the list's body, with a hint that suits the code before its brace.

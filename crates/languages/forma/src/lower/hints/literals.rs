@@ -5,7 +5,7 @@ use super::is_path;
 use super::scopes::{Holder, Kind, Module, Reach};
 use crate::lower::Walk;
 use crate::lower::sources::is_foreign;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, Span};
 use pkl_parser::ast::{Expr, ExprKind, StringPartKind};
 use std::sync::Arc;
 
@@ -89,7 +89,7 @@ fn interpolation(
                 _ => path.to_owned(),
             };
             let message = "`${…}` is not an interpolation in Pkl, so it is sent as it is written";
-            let warning = Diagnostic::warning(DiagnosticCode::InvalidExpression, Path::root(), message)
+            let warning = Diagnostic::warning(ErrorCode::InvalidExpression, Path::root(), message)
                 .hint(format!("write `\\({code})`"))
                 .note("to keep it, write the string between `#\"` and `\"#`");
             return Some((

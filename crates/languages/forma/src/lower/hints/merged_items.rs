@@ -3,7 +3,7 @@
 use super::scopes::Module;
 use super::syntax::MISSING_NEW;
 use crate::lower::Walk;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, Span};
 use pkl_parser::ast::{ExprKind, ObjectMemberKind};
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ impl Walk<'_, '_, '_> {
             let (name, text) = (Arc::clone(&source.name), Arc::clone(&source.text));
             let module = self.parsed(&name, &text);
             for (_, start) in merged_items(&module) {
-                let warning = Diagnostic::warning(DiagnosticCode::MisplacedExpression, Path::root(), MERGED);
+                let warning = Diagnostic::warning(ErrorCode::MisplacedExpression, Path::root(), MERGED);
                 self.push(warning.at(self.place(Span { file, start, end: start + 1 })).hint(MISSING_NEW));
             }
         }

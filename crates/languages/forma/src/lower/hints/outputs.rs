@@ -3,7 +3,7 @@
 use super::scopes::{Holder, Kind, Module};
 use crate::lower::values::ValueLocation;
 use crate::lower::{Stop, Walk};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, Span};
 use pkl_core::{Handle, Key, Members, ObjectView, View};
 use pkl_parser::ast::ExprKind;
 
@@ -59,7 +59,7 @@ impl Walk<'_, '_, '_> {
             && let Some(argument) = output_argument(object)
         {
             let message = format!("An output is only a value, and has no `{argument}`");
-            let error = Diagnostic::error(DiagnosticCode::UnknownKey, Path::root(), message)
+            let error = Diagnostic::error(ErrorCode::UnknownKey, Path::root(), message)
                 .hint(format!("write `{name} = …`, and describe it in a comment"))
                 .note(format!("if the output is an object with this key, write `[\"{argument}\"] = …`"));
             self.report_argument(error, value, object, argument, at.span);
@@ -113,7 +113,7 @@ fn not_hidden(name: &str, has_class: bool) -> Diagnostic {
     } else {
         r#"if it is only data, write `["sensitive"] = true`, or parse it with `useMapping = true`"#
     };
-    Diagnostic::error(DiagnosticCode::UnknownKey, Path::root(), "`sensitive = true` does not hide an output")
+    Diagnostic::error(ErrorCode::UnknownKey, Path::root(), "`sensitive = true` does not hide an output")
         .hint(format!("write `{name} = formae.value(…).opaque`"))
         .note(format!("for a reference, write `{name} = ….opaque`"))
         .note(as_data)

@@ -4,7 +4,7 @@ use super::members::contains;
 use crate::lower::Walk;
 use crate::lower::classes::ClassRole;
 use crate::lower::sources::is_foreign;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path};
+use formwork_core_model::{Diagnostic, ErrorCode, Path};
 use pkl_core::{ClassHandle, PropertyRead, View};
 
 const VALUE_PROPERTY: &str = "valueProperty";
@@ -77,7 +77,7 @@ impl Walk<'_, '_, '_> {
             _ => format!("for the secret, write `{}`", self.secret_of(blank)),
         };
         let message = "`valueProperty` is the name of the property that holds the secret, not the secret";
-        Some(Diagnostic::error(DiagnosticCode::MisplacedExpression, Path::root(), message).hint(hint))
+        Some(Diagnostic::error(ErrorCode::MisplacedExpression, Path::root(), message).hint(hint))
     }
 
     /// The warning for a read such as `.res.type`, which describes the reference and not its resource.
@@ -96,7 +96,7 @@ impl Walk<'_, '_, '_> {
             "for a value that the forma declares, leave out `.res`".to_owned()
         };
         let message = format!("`{name}` describes the reference, and is not a property of the resource");
-        Some(Diagnostic::warning(DiagnosticCode::MisplacedExpression, Path::root(), message).hint(hint))
+        Some(Diagnostic::warning(ErrorCode::MisplacedExpression, Path::root(), message).hint(hint))
     }
 
     /// Warns of a property that the forma does not set, which is null even if the provider gives it a value.
@@ -117,7 +117,7 @@ impl Walk<'_, '_, '_> {
             (false, false) => return None,
         };
         let message = format!("`{name}` is null here, because the forma does not set it on that resource");
-        Some(Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message).hint(hint))
+        Some(Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), message).hint(hint))
     }
 
     /// Whether the schema says that the provider chooses a value for the property that is read.

@@ -3,7 +3,7 @@
 use super::scopes::Module;
 use crate::lower::Walk;
 use crate::lower::sources::is_foreign;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, Span};
 use pkl_parser::ast::{ClassMember, ModifierKind, Property};
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ impl Walk<'_, '_, '_> {
                 );
                 let hint = "declare it without `local` in the class of `properties`, or write `formae.value(…).opaque`";
                 let place = Span { file, start: property.name.span.start, end: property.name.span.end };
-                let error = Diagnostic::error(DiagnosticCode::InvalidValue, Path::root(), message);
+                let error = Diagnostic::error(ErrorCode::InvalidValue, Path::root(), message);
                 self.push(error.at(self.place(place)).hint(hint));
             }
         }

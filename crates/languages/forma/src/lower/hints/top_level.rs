@@ -3,7 +3,7 @@
 use super::{code_at, split_line};
 use crate::lower::classes::ClassRole;
 use crate::lower::{Stop, Walk};
-use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Path, Suggest};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, ErrorCode, Path, Suggest};
 use pkl_core::{Detail, SourcePlace};
 use std::sync::Arc;
 
@@ -92,7 +92,7 @@ impl Walk<'_, '_, '_> {
         };
         if is_misspelt {
             let message = "`output` is ignored: it only sets how `pkl eval` prints the module";
-            let warning = Diagnostic::warning(DiagnosticCode::UnknownKey, Path::root(), message);
+            let warning = Diagnostic::warning(ErrorCode::UnknownKey, Path::root(), message);
             let detail =
                 DiagnosticDetail::MisspeltName { name: "output".into(), meant: vec!["outputs".into()] };
             self.push(warning.at(self.place(span)).hint("did you mean `outputs`?").detail(detail));

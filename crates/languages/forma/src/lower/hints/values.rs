@@ -5,7 +5,7 @@ use super::members::{contains, list};
 use super::{code_at, hinted, is_path, value_place};
 use crate::lower::Walk;
 use crate::lower::classes::ClassRole;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, Span};
 use pkl_core::{Detail, DetailedError, Handle, View};
 
 const LOOKUP: &str =
@@ -110,7 +110,7 @@ impl Walk<'_, '_, '_> {
             "add the property that holds the secret after `.res`".to_owned()
         };
         let message = "This secret is set to the id of a resource";
-        let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message);
+        let warning = Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), message);
         self.push(warning.at(self.place(span)).hint(hint));
     }
 }

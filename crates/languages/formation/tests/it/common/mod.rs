@@ -2,8 +2,8 @@
 #![allow(dead_code, reason = "each test binary uses its own part")]
 
 use formwork_core_model::{
-    Catalog, CheckContext, Concurrency, Diagnostic, DiagnosticCode, Diagnostics, Expr, ImmutableRule, Json,
-    Kind, LookupRule, Path, PropertySchema, Replacement, RetryRule, Schema, SecretKeeping, TypeCapabilities,
+    Catalog, CheckContext, Concurrency, Diagnostic, Diagnostics, ErrorCode, Expr, ImmutableRule, Json, Kind,
+    LookupRule, Path, PropertySchema, Replacement, RetryRule, Schema, SecretKeeping, TypeCapabilities,
     TypeName, TypeRules, WriteOnlyRule,
 };
 use formwork_formation::{Checked, Limits, Supplied, Template, check, parse};
@@ -172,7 +172,7 @@ fn urls_begin_with_http(properties: &Expr, context: &mut CheckContext<'_>) {
     let Some(Expr::Plain(Json::String(url))) = properties.at(&at) else { return };
     if !url.starts_with("http") {
         context.report(&at, |path| {
-            Diagnostic::error(DiagnosticCode::InvalidValue, path, "`execute.url` must be an http(s) URL")
+            Diagnostic::error(ErrorCode::InvalidValue, path, "`execute.url` must be an http(s) URL")
         });
     }
 }

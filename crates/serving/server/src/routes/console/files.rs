@@ -11,7 +11,7 @@ use axum::extract::State;
 use axum::http::{Method, Uri, header};
 use axum::response::{IntoResponse, Redirect};
 use formwork_control::PublicUrl;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 
 /// The start of every path of the console.
 pub(crate) const CONSOLE: &str = "/ui/";
@@ -51,7 +51,7 @@ async fn file(State(app): State<App>, uri: Uri) -> RouteResult {
     }
     let index = read(INDEX).ok_or_else(|| {
         let message = "The console has no `index.html`. Correct or unset `FORMWORK_CONSOLE_DIR`.";
-        ApiFailure::new(WireCode::ResourceNotFound, message)
+        ApiFailure::new(ErrorCode::ResourceNotFound, message)
     })?;
     // Only these two need escaping: HTML's other special characters are percent-encoded in a URL's path.
     let base = base(&app).replace('&', "&amp;").replace('\'', "&#39;");

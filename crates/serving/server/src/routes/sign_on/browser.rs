@@ -17,7 +17,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use formwork_api::Client;
 use formwork_control::sign_on::{Callback, Destination, Finished, Start};
 use formwork_control::{PublicUrl, RelyingParty};
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 use formwork_secret::{Secret, hex, random_bytes};
 
 pub(super) const START: &str = "/auth/start";
@@ -113,7 +113,7 @@ async fn callback(
         let browser = SIGN_IN.read(site, &headers).ok_or_else(|| {
             let message =
                 "This sign-in has expired, or began in another browser or at another address. Start again.";
-            ApiFailure::new(WireCode::Unauthorized, message)
+            ApiFailure::new(ErrorCode::Unauthorized, message)
         })?;
         let error = query.text("error_description").or(query.text("error"));
         let code = match error {

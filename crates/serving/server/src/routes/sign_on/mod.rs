@@ -15,7 +15,7 @@ use crate::query::Query;
 use axum::body::Body;
 use axum::http::Uri;
 use formwork_control::RelyingParty;
-use formwork_core_model::WireCode;
+use formwork_core_model::ErrorCode;
 
 /// The most bytes of a form. A job's token is the longest value.
 const FORM_BYTES: usize = 48 << 10;
@@ -33,7 +33,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 fn party(app: &App) -> Result<&RelyingParty, ApiFailure> {
     app.options.sign_on.as_deref().ok_or_else(|| {
         ApiFailure::new(
-            WireCode::ResourceNotFound,
+            ErrorCode::ResourceNotFound,
             "This server has no sign-on, because it was started without `FORMWORK_PUBLIC_URL`. Use a token, or \
              run `formwork login --username NAME`.",
         )

@@ -8,7 +8,7 @@ use crate::forma::objects::settled_object;
 use crate::forma::objects::steps::{EditedRow, edited_group};
 use formwork_core_model::group::{Edit, InnerAction, ObjectChange, RESOURCES, module_call_type};
 use formwork_core_model::{
-    EditRole, Label, Object, Patch, PatchOp, Path, Row, RowId, RowRef, TARGET_STACK, WireCode,
+    EditRole, ErrorCode, Label, Object, Patch, PatchOp, Path, Row, RowId, RowRef, TARGET_STACK,
 };
 use formwork_deploy::authorise::HIDDEN_RESOURCE;
 use formwork_deploy::describe::details::provider::planned;
@@ -110,7 +110,7 @@ impl ObjectMove<'_> {
                         "{}: {name} refers to it. Apply that without the reference first.",
                         self.subject
                     );
-                    return Err(ControlError::new(WireCode::StillReferenced, message));
+                    return Err(ControlError::new(ErrorCode::StillReferenced, message));
                 }
                 let cause = format!(
                     "`{}` refers to `{}`; in the source, take that value from an output of `{label}`",

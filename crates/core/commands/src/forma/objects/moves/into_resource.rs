@@ -8,7 +8,7 @@ use crate::forma::objects::steps::EditedRow;
 use crate::forma::state::address;
 use crate::forma::state::address::Address;
 use formwork_core_model::group::Edit;
-use formwork_core_model::{Certainty, Label, Row, TargetName, TypeName, WireCode};
+use formwork_core_model::{Certainty, ErrorCode, Label, Row, TargetName, TypeName};
 use formwork_deploy::authorise::{HIDDEN_RESOURCE, Purpose};
 use formwork_deploy::locate::scopes::{Location, ScopeSource, Scopes};
 use formwork_deploy::prepare::PreparedPlan;
@@ -38,7 +38,7 @@ impl ObjectMove<'_> {
                 self.subject,
                 to.full()
             );
-            return Err(ControlError::new(WireCode::NameConflict, message));
+            return Err(ControlError::new(ErrorCode::NameConflict, message));
         }
         let candidates = self.resource_targets(&type_name, &neighbours, taken).await?;
         // The group's plugin converts the object, and the resource's own plugin then reads it.

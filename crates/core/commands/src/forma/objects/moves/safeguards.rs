@@ -3,7 +3,7 @@
 use super::{Destination, ObjectMove};
 use crate::forma::objects::destination::InGroup;
 use formwork_core_model::group::{InnerAction, destroyed_objects};
-use formwork_core_model::{DeletionPolicy, Diagnostic, DiagnosticCode, Object, Path, Row};
+use formwork_core_model::{DeletionPolicy, Diagnostic, ErrorCode, Object, Path, Row};
 use formwork_deploy::assess::guards::modules::prevents_destroy;
 use formwork_engine::EditAnswer;
 use formwork_rules::ObjectAddress;
@@ -72,8 +72,7 @@ impl ObjectMove<'_> {
             }
             Destination::Group(to) => [None, self.lost_prevention(to, taken)],
         };
-        let warning =
-            |message: String| Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message);
+        let warning = |message: String| Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), message);
         messages.into_iter().flatten().map(warning).collect()
     }
 

@@ -13,8 +13,8 @@ use super::FormaPlanInput;
 use crate::forma::ApplyForma;
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Mode, ProjectId, Ref, ResourceDesired, Row, StackId,
-    StoredLeaf, WireCode,
+    Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Mode, ProjectId, Ref, ResourceDesired, Row, StackId,
+    StoredLeaf,
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::consult::is_root_of;
@@ -156,7 +156,7 @@ impl<'a> StoredVariables<'a> {
         name: &str,
     ) -> Result<(), ControlError> {
         self.pipeline.sent_code.permit_stored_values(clearance, project, row).await.map_err(|mut error| {
-            if error.code == WireCode::Forbidden {
+            if error.code == ErrorCode::Forbidden {
                 error.message = format!(
                     "{} The variable `{name}` of `{}` was not given. Set `TF_VAR_{name}`, or ask an admin for the permission.",
                     error.message, row.label
@@ -208,6 +208,6 @@ fn sensitive_in<'f>(
 fn warning(forma: &Forma, root: &ResourceDesired, name: &str, verb: &str) -> Diagnostic {
     let message =
         format!("`{}` {verb} the stored value of its variable `{name}`, which was not given", root.label);
-    Diagnostic::warning(DiagnosticCode::MissingParameter, root.path.clone(), message)
+    Diagnostic::warning(ErrorCode::MissingParameter, root.path.clone(), message)
         .at(forma.source_map.key_place(&root.path))
 }

@@ -5,8 +5,8 @@ use super::DeletionSite;
 use super::inventory::{Deletion, Lifetime, ObjectState};
 use crate::authorise::HIDDEN_RESOURCE;
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Plan,
-    Sameness, StackId, Step,
+    Action, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Path, Plan, Sameness, StackId,
+    Step,
 };
 use formwork_plugin::Contents;
 use std::collections::{BTreeMap, BTreeSet};
@@ -111,7 +111,7 @@ impl Loss<'_> {
                     .hint(self.remedy());
             }
         };
-        Diagnostic::error(DiagnosticCode::ProtectedResource, path_of(step), cannot(safeguard))
+        Diagnostic::error(ErrorCode::ProtectedResource, path_of(step), cannot(safeguard))
             .at_step(step)
             .hint(format!("retain `{outer}` too, or first apply `{label}` without that safeguard"))
     }
@@ -165,7 +165,7 @@ pub(super) fn answer(plan: &Plan, deletion: &Deletion<'_>, contents: &Contents) 
     let mut found: Vec<Diagnostic> = contents.warnings.iter().map(of_plugin).collect();
     if let Some(reason) = &contents.refusal {
         let message = format!("Cannot delete `{label}`: {reason}");
-        let refusal = Diagnostic::error(DiagnosticCode::BlockedDeletion, path_of(step), message);
+        let refusal = Diagnostic::error(ErrorCode::BlockedDeletion, path_of(step), message);
         found.push(refusal.at_step(step));
     }
     if contents.unmanaged.is_empty() {

@@ -10,7 +10,7 @@ use crate::prepare::consent::OverwriteConsent;
 use crate::shared::outdated::outdated;
 use crate::shared::request::Intent;
 use crate::shared::steps::{ResourceKey, key_of};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Subject, is_target_stack};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, Subject, is_target_stack};
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,11 @@ pub(super) async fn check(
         if unforced.is_empty() {
             let noun = if overwrites.len() == 1 { "resource" } else { "resources" };
             let message = format!("This plan overwrites the drift of {} {noun}", overwrites.len());
-            assessment.warn([Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["Force"]), message)]);
+            assessment.warn([Diagnostic::warning(
+                ErrorCode::DriftedDiagnostic,
+                Path::of(["Force"]),
+                message,
+            )]);
         } else {
             // What looks like drift may be the work of another operation. A run can wait for that one, and plan again.
             if context.intent == Intent::Run {

@@ -3,7 +3,7 @@
 use crate::assess::overwrite::Overwrite;
 use crate::observe::drift::DriftFound;
 use crate::prepare::PreparedPlan;
-use formwork_core_model::{Catalog as _, Diagnostic, DiagnosticCode, Path, Row};
+use formwork_core_model::{Catalog as _, Diagnostic, ErrorCode, Path, Row};
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,7 +45,7 @@ pub(super) fn warnings(
         let message = format!(
             "If this drift returns after every apply, the plugin {namespace} keeps state in its process"
         );
-        Some(Diagnostic::warning(DiagnosticCode::Drifted, Path::root(), message).hint(hint))
+        Some(Diagnostic::warning(ErrorCode::DriftedDiagnostic, Path::root(), message).hint(hint))
     };
     causes.into_iter().filter_map(warning).collect()
 }

@@ -3,8 +3,8 @@
 use crate::prepare::PreparedPlan;
 use formwork_core_model::group::{CallView, GroupChanges, inner_addresses};
 use formwork_core_model::{
-    Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Expr, Object, Observation, Path,
-    Planned, RowRef, Step, same,
+    Action, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Expr, Object, Observation, Path, Planned,
+    RowRef, Step, same,
 };
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
@@ -138,7 +138,7 @@ impl ModuleCall<'_> {
         let label = self.step.label.as_str();
         let path = Path::of(["resources", label]);
         let message = format!("`{label}` {text}");
-        Diagnostic::error(DiagnosticCode::ProtectedResource, path, message).at_step(self.step).hint(hint)
+        Diagnostic::error(ErrorCode::ProtectedResource, path, message).at_step(self.step).hint(hint)
     }
 }
 

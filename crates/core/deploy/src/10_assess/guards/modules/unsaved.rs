@@ -6,7 +6,7 @@
 use crate::prepare::PreparedPlan;
 use crate::shared::request::decisions::Decisions;
 use formwork_core_model::group::{Decided, UNSAVED};
-use formwork_core_model::{Action, Json, NativeId, Observation, Path, RowId, RowRef, Step, WireCode};
+use formwork_core_model::{Action, ErrorCode, Json, NativeId, Observation, Path, RowId, RowRef, Step};
 use formwork_engine_core::{decision_names, shortest_name};
 use formwork_rules::{ObjectAddress, shell_word};
 use formwork_services::error::ControlError;
@@ -186,6 +186,6 @@ impl ModuleCall<'_> {
         );
         let meta =
             json!({ "logical_id": self.step.label, "resource_type": self.step.type_name, "unsaved": open });
-        ControlError::new(WireCode::OutcomeUnknown, message).with_meta(meta).about(self.step)
+        ControlError::new(ErrorCode::OutcomeUnknown, message).with_meta(meta).about(self.step)
     }
 }

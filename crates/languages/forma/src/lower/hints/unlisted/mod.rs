@@ -12,7 +12,7 @@ use crate::Forma;
 use crate::lower::classes::ClassRole;
 use crate::lower::sources::is_foreign;
 use crate::lower::{Stop, Walk};
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, Span, Suggest};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, Span, Suggest};
 use mentions::{Mention, Mentions, Receiver, mentions_in};
 use pkl_core::{CodeSpan, Definition, Handle, Identity, Key, Members, SourceId, View};
 use std::collections::{HashMap, HashSet};
@@ -141,7 +141,7 @@ impl Walk<'_, '_, '_> {
             format!("The {kind} `{name}`")
         };
         let message = format!("{subject} is ignored, because it is not listed");
-        let mut warning = Diagnostic::warning(DiagnosticCode::UnknownKey, Path::root(), message).hint(hint);
+        let mut warning = Diagnostic::warning(ErrorCode::UnknownKey, Path::root(), message).hint(hint);
         if matches!(declared.role, ClassRole::Resource) {
             warning = warning.note("if it was applied before, a reconcile of its stack deletes it");
         }
@@ -347,7 +347,7 @@ impl Walk<'_, '_, '_> {
                 continue;
             }
             let message = "A reference in `forma { }` declares nothing";
-            let warning = Diagnostic::warning(DiagnosticCode::UnknownKey, Path::root(), message)
+            let warning = Diagnostic::warning(ErrorCode::UnknownKey, Path::root(), message)
                 .hint("list the resource itself, without `.res`")
                 .refined(ErrorCode::UnlistedDeclaration);
             self.push(warning.at(self.place(span)));
