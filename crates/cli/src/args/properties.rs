@@ -174,7 +174,8 @@ impl FormaLine {
     fn default_file(&self, line: &[OsString], tree: &Command) -> Option<PathBuf> {
         let instead: &[&str] = match self.name {
             "eval" => &[],
-            "destroy" => &["--query", "--formwork-stack"],
+            // `destroy --name site` must never destroy `main.pkl` because that has a property `name`.
+            "destroy" => &["--query", "--name", "--formwork-stack"],
             _ => &["--plan"],
         };
         let words: Vec<_> = line[self.start - 1..].iter().map(|word| word.to_string_lossy()).collect();
