@@ -15,6 +15,7 @@ use formwork_core_model::{
 };
 use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord};
 use formwork_deploy::assess::assessment::AffectedStacks;
+use formwork_deploy::assess::comparison::digest_of_steps;
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::describe::details::ShownAction;
 use formwork_deploy::shared::history::Provenance;
@@ -487,6 +488,7 @@ impl Reviews {
                 ..principal.via.report.as_deref().cloned().unwrap_or_default()
             },
             triggered_by: Vec::new(),
+            steps: digest_of_steps(plan, &self.key),
             approvals: Vec::new(),
             approvals_required: None,
             is_announced_as_approved: false,

@@ -115,6 +115,8 @@ pub struct ReviewDoc {
     /// The people who triggered the CI jobs that submitted this plan.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub triggered_by: Vec<Triggerer>,
+    /// Identifies its steps, wherever the source declares them.
+    pub steps: Option<Digest>,
     /// One for each approver, oldest first.
     #[serde(default)]
     pub approvals: Vec<Decision>,
@@ -224,7 +226,7 @@ impl ReviewRecord {
         };
         match doc.status {
             ReviewStatus::Pending => ControlError::new(
-                formwork_core_model::ErrorCode::ApprovalRequired,
+                ErrorCode::ApprovalRequired,
                 format!(
                     "The review is not approved yet{count}. An approver can run `formwork review approve {id}`."
                 ),

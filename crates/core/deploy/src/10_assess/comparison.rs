@@ -16,8 +16,8 @@ use formwork_core_model::group::{
     GroupChanges, InnerAction, OUTPUTS, inner_path, is_declaration, is_inner_change,
 };
 use formwork_core_model::{
-    Action, Condition, Digest, Guard, InputLeaf, Json, Patch, PatchOp, Path, Plan, Row, RowId, RowRef,
-    Setting, Step, digest_of, same,
+    Action, Condition, Digest, Guard, InputLeaf, InstanceKey, Json, Patch, PatchOp, Path, Plan, Row, RowId,
+    RowRef, Setting, Step, digest_of, same,
 };
 use formwork_services::error::ControlError;
 use serde::{Deserialize, Serialize};
@@ -314,6 +314,15 @@ fn origin(step: &Step, row: &Row) -> Json {
         json!([object.native_id, object.target.name, object.deletion_policy, object.sent.comparable()])
     });
     json!([row.id, row.declared_metadata(), object, live_values])
+}
+
+/// A digest that two plans share if their steps have the same effects; `None` for a plan that has no such step.
+pub fn digest_of_steps(plan: &Plan, key: &InstanceKey) -> Option<Digest> {
+    let mut effects = Vec::new();
+    for (address, steps) in steps_by_resource(plan) {
+        effects.extend(steps.into_iter().map(|step| json!([address, effect(plan, step)])));
+    }
+    (!effects.is_empty()).then(|| digest_of(key, &Json::Array(effects)))
 }
 
 /// Groups the steps that change the state or read a data source by their resource.
