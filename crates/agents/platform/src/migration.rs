@@ -141,3 +141,16 @@ fn seal_credentials(entry: &TypeEntry, document: &mut Document, key: &InstanceKe
     document.properties = properties;
     document.sealed.extend(sealed);
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_events_that_were_not_sent_count_as_new() {
+        let of = |events: Json| once_unsent(&json!({ "events": events }));
+        assert_eq!(of(json!(["agents.*"])), ["agents.created", "agents.updated", "agents.deleted"]);
+        assert_eq!(of(json!(["agents.generation.*", "shop.sold"])), [""; 0]);
+        assert!(!of(json!(["*"])).contains(&AUDIT_ENTRY));
+    }
+}

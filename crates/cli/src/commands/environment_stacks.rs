@@ -60,7 +60,9 @@ pub(super) fn address(name: &str) -> Option<&str> {
 /// Classifies a command by how it is limited to the environment, and finds the stack or address that it names.
 fn limit_of(command: &Static) -> EnvironmentLimit<'_> {
     let named = match command {
-        Static::State(State::List { stack, .. }) => stack.as_deref(),
+        Static::State(State::List { stack, .. }) | Static::Review(Review::List { stack, .. }) => {
+            stack.as_deref()
+        }
         Static::State(State::Show { resource, stack, .. }) => stack.as_deref().or_else(|| address(resource)),
         Static::Inventory(
             Inventory::Resources(list)
@@ -72,7 +74,6 @@ fn limit_of(command: &Static) -> EnvironmentLimit<'_> {
         Static::History(history) => history.stack().or_else(|| history.resource.as_deref().and_then(address)),
         Static::Blame(blame) => blame.stack.as_deref().or_else(|| address(&blame.resource)),
         Static::Export(Export::Terraform(export)) => Some(export.stack.as_str()),
-        Static::Review(Review::List { stack, .. }) => stack.as_deref(),
         Static::Drift(drift) => drift.stack(),
         Static::Sync(sync) => sync.of.stack.as_deref(),
         Static::Command(Commands::List(list)) => list.stack.as_deref(),

@@ -38,7 +38,6 @@ pub(crate) fn asks_for(webhook: &Json, name: &str, start: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
 
     #[test]
     fn only_a_pattern_about_stacks_can_be_misspelt() {
@@ -58,13 +57,5 @@ mod tests {
         ] {
             assert_eq!(matches(pattern, name), expected, "{pattern} {name}");
         }
-    }
-
-    #[test]
-    fn only_events_that_were_not_sent_count_as_new() {
-        let of = |events: Json| once_unsent(&json!({ "events": events }));
-        assert_eq!(of(json!(["agents.*"])), ["agents.created", "agents.updated", "agents.deleted"]);
-        assert_eq!(of(json!(["agents.generation.*", "shop.sold"])), [""; 0]);
-        assert!(!of(json!(["*"])).contains(&AUDIT_ENTRY));
     }
 }

@@ -261,7 +261,7 @@ fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Va
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_core_model::{Diagnostic, ErrorCode};
+    use formwork_core_model::Diagnostic;
 
     #[test]
     fn a_change_of_a_drifted_resource_overwrites_its_drift() {

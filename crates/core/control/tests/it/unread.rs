@@ -127,7 +127,7 @@ async fn a_fix_by_hand_after_a_failed_rollout_is_drift_and_the_rollout_is_not() 
     }
     world.cloud().objects.values_mut().for_each(|object| object["value"] = json!("by hand"));
     let refused = world.apply(valued("four")).await.unwrap_err();
-    assert_eq!(refused.code, formwork_core_model::ErrorCode::Drifted);
+    assert_eq!(refused.code, ErrorCode::Drifted);
     world.apply(valued("by hand")).await.unwrap();
 }
 
@@ -146,7 +146,7 @@ async fn a_zero_of_a_failed_rollout_that_the_read_omits_is_no_drift() {
     for by_hand in [json!({ "image": "two", "wait": 7 }), json!({ "wait": 0 })] {
         set(by_hand);
         let refused = world.apply(rollout("one", 4)).await.unwrap_err();
-        assert_eq!(refused.code, formwork_core_model::ErrorCode::Drifted);
+        assert_eq!(refused.code, ErrorCode::Drifted);
     }
     set(json!({ "image": "two" }));
     world.apply(rollout("one", 4)).await.unwrap();

@@ -146,7 +146,7 @@ async fn the_meta_of_errors_is_read() {
     assert_eq!(meta(world.post("/formations/plan", json!({})).await).missing_fields, ["template"]);
     assert_eq!(
         meta(world.post("/formations/plan", json!({ "template": invalid })).await).refusal,
-        Some(formwork_api::view::Refusal::InvalidSource)
+        Some(view::Refusal::InvalidSource)
     );
 
     apply(&world, "base", &json!("first")).await;
