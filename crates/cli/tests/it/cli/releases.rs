@@ -119,7 +119,12 @@ impl Drop for Release {
 
 /// Opens a release's store, and then its backup. A restore outdates every review.
 fn opens_whole(version: &str, review_status: &str) {
-    Release::unpack(version).assert_whole(review_status);
+    let release = Release::unpack(version);
+    // A review expires after 30 days.
+    let renewed = "UPDATE objects SET created_at = unixepoch() * 1000 WHERE type = 'review'";
+    release.database().execute_batch(renewed).expect("updated");
+    release.assert_whole(review_status);
+    drop(release);
     if let Some(database) = TestPostgres::shared() {
         Release::restore(version, database).assert_whole("outdated");
     }
@@ -158,7 +163,7 @@ fn without_the_instance_key_nothing_is_migrated() {
 }
 
 #[test]
-fn a_credential_in_the_clear_leaves_no_copy_and_no_change_to_plan() {
+fn a_credential_in_the_clear_leaves_no_copy_in_objects_or_rows_and_no_change_to_plan() {
     const TOKEN: &str = "xQ7rT2mK9vB4CaNaRy";
     let release = Release::unpack("0.2.0");
     let url = format!("https://hooks.invalid/{TOKEN}");

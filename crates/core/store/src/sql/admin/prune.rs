@@ -2,7 +2,7 @@
 
 use super::{AdminError, Ledger};
 use crate::DeletionRules;
-use crate::sql::schema::KNOWN_FORMAT;
+use crate::sql::schema::{KNOWN_FORMAT, Stage};
 use crate::sql::{SqlTables, params};
 use formwork_core_model::Timestamp;
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, StoreResult, domain_tx};
@@ -66,7 +66,7 @@ impl Ledger {
     pub fn prune(&mut self, prune: Prune<'_>, rules: &dyn DeletionRules) -> Result<Pruned, AdminError> {
         let (before, mut found) = self.snapshot(|tables, format| match format {
             0 => Err(AdminError::NoLedger),
-            KNOWN_FORMAT => {
+            KNOWN_FORMAT if Stage::read(tables.tx)? == Stage::Done => {
                 let age = i64::try_from(prune.older_than_millis).unwrap_or(i64::MAX);
                 let before = Timestamp(tables.now()?.0.saturating_sub(age));
                 Ok((before, tables.prunable(before, prune.audit)?))
