@@ -159,6 +159,8 @@ impl Player<'_> {
         self.formwork(stack, &line)?;
         if self.report.faults.is_empty() {
             self.formwork(stack, "apply main.pkl --yes")?;
+            // The stack's own file takes its place. A second file may delete nothing.
+            fs::remove_file(self.project.file("main.pkl"))?;
         }
         Ok(())
     }
