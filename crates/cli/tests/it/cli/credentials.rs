@@ -1,10 +1,11 @@
 //! The life cycle of credentials, and the client's side of sign-on.
 
 use crate::common::{Home, canary, text};
-use formwork_test_server::{Response, Server};
+use formwork_test_server::{Request, Response, Server};
 use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
+use std::sync::Mutex;
 
 fn admin_token(home: &Home) -> String {
     fs::read_to_string(home.data().join("admin.token")).expect("the token file").trim().to_owned()
@@ -20,6 +21,23 @@ fn issued(token: &str) -> Response {
         "login_id": "login_1", "name": "ada",
     });
     Response::json(login.to_string())
+}
+
+const HEALTH: &str = "/api/v1/health";
+
+/// A server that sends these responses in order, apart from those to the check of its version.
+fn scripted_formwork(responses: Vec<Response>) -> Server {
+    let script = Mutex::new(responses.into_iter());
+    Server::answering(move |request| {
+        if request.target() == HEALTH {
+            return Response::json(json!({ "version": env!("CARGO_PKG_VERSION") }).to_string());
+        }
+        script.lock().expect("no panic").next().unwrap_or_else(|| Response::new(500, "the script has ended"))
+    })
+}
+
+fn scripted_requests(server: &Server) -> Vec<Request> {
+    server.requests().into_iter().filter(|request| request.target() != HEALTH).collect()
 }
 
 fn unauthorized() -> Response {
@@ -79,7 +97,7 @@ fn a_sign_in_is_saved_for_its_owner_and_removed_only_once_it_has_ended() {
         "device_code": "device", "user_code": "BCDF-GHJK", "verification_uri": "https://formwork.example/auth/activate",
         "expires_in": 600, "interval": 0,
     });
-    let server = Server::scripted(vec![
+    let server = scripted_formwork(vec![
         Response::json(started.to_string()),
         Response::new(400, r#"{"error": "authorization_pending"}"#),
         issued("fwl_canary"),
@@ -107,14 +125,14 @@ fn a_sign_in_is_saved_for_its_owner_and_removed_only_once_it_has_ended() {
     assert_eq!(saved(), json!({ "baseUrl": server.url(), "token": "fwl_canary" }));
     home.run(&["logout"]).ok();
     assert_eq!(saved(), json!({ "baseUrl": server.url() }));
-    assert_eq!(server.requests()[4].header("authorization"), Some("Bearer fwl_canary"));
+    assert_eq!(scripted_requests(&server)[4].header("authorization"), Some("Bearer fwl_canary"));
 }
 
 #[test]
 fn a_job_exchanges_a_fresh_token_when_its_login_has_expired() {
     let job_token = |value: &str| Response::json(json!({ "value": value }).to_string());
     let runner = Server::scripted(vec![Response::new(503, ""), job_token("job-1"), job_token("job-2")]);
-    let server = Server::scripted(vec![
+    let server = scripted_formwork(vec![
         issued("fwl_canary1"),
         unauthorized(),
         issued("fwl_canary2"),
@@ -133,7 +151,7 @@ fn a_job_exchanges_a_fresh_token_when_its_login_has_expired() {
     let audience = server.url().replace(':', "%3A").replace('/', "%2F");
     assert_eq!(asked.target(), format!("/token?api-version=2.0&audience={audience}"));
     assert_eq!(asked.header("authorization"), Some("Bearer runner"));
-    let sent = server.requests();
+    let sent = scripted_requests(&server);
     let bearers: Vec<_> = sent.iter().map(|request| request.header("authorization")).collect();
     assert_eq!(bearers, [None, Some("Bearer fwl_canary1"), None, Some("Bearer fwl_canary2")]);
     assert!(String::from_utf8_lossy(&sent[2].body).contains("job-2"));

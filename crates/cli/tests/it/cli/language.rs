@@ -100,7 +100,7 @@ fn what_a_failed_deploy_made_is_kept_where_that_is_asked_for() {
     let home = Home::new();
     home.write("a.yaml", FAILING);
     let create = ["create-formation", "--name", "s", "--template-file", "a.yaml", "--on-failure"];
-    let ran = home.run(&[&create[..], &["keep"]].concat()).exits(1);
+    let ran = home.run(&[&create[..], &["continue"]].concat()).exits(1);
     let formation = ran.json();
     assert_eq!(
         (&formation["status"], text(&formation["error"]["meta"], "logical_id")),
