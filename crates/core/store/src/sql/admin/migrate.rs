@@ -25,8 +25,8 @@ impl Ledger {
             };
             migrate_tables(tables.tx, dialect)?;
             if Stage::read(tables.tx)? == Stage::Records {
-                tables.convert_objects(&key, conversion)?;
-                tables.convert_rows(&key, conversion)?;
+                convert_objects(tables, &key, conversion)?;
+                convert_rows(tables, &key, conversion)?;
                 Stage::Remains.write(tables.tx)?;
             }
             Ok(Stage::read(tables.tx)?)
@@ -47,39 +47,45 @@ fn unless_damaged(result: StoreResult<()>) -> StoreResult<()> {
     }
 }
 
-impl SqlTables<'_> {
-    fn convert_objects(&mut self, key: &InstanceKey, conversion: &dyn Conversion) -> StoreResult<()> {
-        for type_name in conversion.object_types() {
-            let sql = "SELECT id FROM objects WHERE type = $1";
-            for id in self.all(sql, params![type_name], |found| Ok(found.text(0)?.to_owned()))? {
-                unless_damaged(self.object(&id).and_then(|found| match found {
-                    Some(object) => conversion.convert_object(self, key, object),
-                    None => Ok(()),
-                }))?;
-            }
+fn convert_objects(
+    tables: &mut SqlTables<'_>,
+    key: &InstanceKey,
+    conversion: &dyn Conversion,
+) -> StoreResult<()> {
+    for type_name in conversion.object_types() {
+        let sql = "SELECT id FROM objects WHERE type = $1";
+        for id in tables.all(sql, params![type_name], |found| Ok(found.text(0)?.to_owned()))? {
+            unless_damaged(tables.object(&id).and_then(|found| match found {
+                Some(object) => conversion.convert_object(tables, key, object),
+                None => Ok(()),
+            }))?;
         }
-        Ok(())
     }
+    Ok(())
+}
 
-    fn convert_rows(&mut self, key: &InstanceKey, conversion: &dyn Conversion) -> StoreResult<()> {
-        let mut last = String::new();
-        loop {
-            let page = self.all(
-                "SELECT id, body FROM rows WHERE id > $1 ORDER BY id LIMIT $2",
-                params![&last, BATCH],
-                |found| Ok((found.text(0)?.to_owned(), found.text(1).map(str::to_owned))),
-            )?;
-            let Some((end, _)) = page.last() else { return Ok(()) };
-            last.clone_from(end);
-            for (id, body) in page {
-                unless_damaged(body.and_then(|body| {
-                    let mut row: Row = self.unpack("row", &id, &body)?;
-                    if conversion.convert_row(key, &mut row) {
-                        self.update_row(&row, RowPlacement::Kept)?;
-                    }
-                    Ok(())
-                }))?;
-            }
+fn convert_rows(
+    tables: &mut SqlTables<'_>,
+    key: &InstanceKey,
+    conversion: &dyn Conversion,
+) -> StoreResult<()> {
+    let mut last = String::new();
+    loop {
+        let page = tables.all(
+            "SELECT id, body FROM rows WHERE id > $1 ORDER BY id LIMIT $2",
+            params![&last, BATCH],
+            |found| Ok((found.text(0)?.to_owned(), found.text(1).map(str::to_owned))),
+        )?;
+        let Some((end, _)) = page.last() else { return Ok(()) };
+        last.clone_from(end);
+        for (id, body) in page {
+            unless_damaged(body.and_then(|body| {
+                let mut row: Row = tables.unpack("row", &id, &body)?;
+                if conversion.convert_row(key, &mut row) {
+                    tables.update_row(&row, RowPlacement::Kept)?;
+                }
+                Ok(())
+            }))?;
         }
     }
 }
