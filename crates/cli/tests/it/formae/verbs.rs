@@ -73,6 +73,8 @@ fn a_property_called_name_is_a_flag_like_any_other() {
     home.write("main.pkl", forma(&named).replace("size: Int = 1", "name: String = \"one\""));
     run(&home, "apply --name site --yes").ok();
     assert_eq!(names(&cloud), ["site"]);
-    run(&home, "destroy --name site --yes").ok();
+    // Without a file, it could be meant as the name of a stack.
+    run(&home, "destroy --name site --yes").exits(2);
+    run(&home, "destroy main.pkl --name site --yes").ok();
     assert!(names(&cloud).is_empty());
 }

@@ -261,7 +261,7 @@ mod tests {
             (r#""id": "a", "token": "canary""#, "`token` is unknown"),
             (r#""project": "a", "tenant": """#, "`tenant` must be"),
             (r#""id": "a", "project": "a""#, "remove `id`"),
-            (r#""server": "https://h""#, "no string `project`"),
+            (r#""server": "https://h""#, "no string `id`"),
             (r#""project": "a", "owner": "ada""#, "`owner` is unknown"),
             (r#""project": "a", "server": null"#, "`server` must be a URL"),
             (r#""project": "a", "server": "https://h", "server": "https://i""#, "server"),

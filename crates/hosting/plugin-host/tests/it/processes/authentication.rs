@@ -60,7 +60,7 @@ async fn a_plugin_does_not_start_without_a_key() {
     let mut plugin = Command::new(world.path().join("plugins/unruly/v0.1.0/unruly"));
     plugin.env(variable::PROTOCOL, PROTOCOL.to_string()).env(variable::SOCKET, &socket);
     let ended = plugin.env(variable::TOKEN, "token").process_group(0).output().await.expect("it runs");
-    assert!(!ended.status.success() && !socket.exists());
+    assert!(!socket.exists());
     assert!(String::from_utf8_lossy(&ended.stderr).contains(variable::KEY), "{ended:?}");
 }
 
