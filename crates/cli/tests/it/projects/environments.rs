@@ -113,7 +113,8 @@ fn absorb_names_the_other_formations_of_a_template() {
     let absorb = "drift --stack dev --file site.yaml --absorb --yes -p env=dev";
     let left = run(&home, absorb).exits(3).stderr;
     assert!(left.contains("may also change `prod`") && edits(&home, "site.yaml") == 0, "{left}");
-    run(&home, "destroy --stack prod --yes").ok();
+    // `main.pkl` has a variable named `stack`.
+    run(&home, "destroy --formwork-stack prod --yes").ok();
     let written = run(&home, absorb).ok().stderr;
     assert!(written.contains("`formwork apply site.yaml --stack dev -p env=… --project-id "), "{written}");
 }

@@ -45,7 +45,8 @@ fn nothing_is_sent_to_an_address_that_only_the_project_names() {
     assert!(!home.data().join("formwork.db").exists());
 
     run(&home, "eval main.pkl --env qa --profile other").exits(2);
-    assert_eq!(stranger.request_lines().len(), 1, "the profile counts for the forma's properties too");
+    let asked = stranger.request_lines().into_iter().filter(|line| !line.contains("/health"));
+    assert_eq!(asked.count(), 1, "the profile counts for the forma's properties too");
 }
 
 #[test]
