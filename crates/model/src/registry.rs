@@ -13,7 +13,7 @@ use std::fmt;
 /// - `status 404`: the HTTP status of an error.
 /// - `refines Other`: the broader code that is sent in its place. Only a code that splits one on which scripts already
 ///   match needs this.
-/// - `page_suffix "-x"`: its page is `crates/cli/explain/NAME-x.md`, and not `NAME.md`. Names that differ only in case would
+/// - `page_suffix "-x"`: a suffix for the file name of its page in `crates/cli/explain`. Names that differ only in case would
 ///   otherwise collide on macOS and Windows.
 #[doc(hidden)]
 #[macro_export]

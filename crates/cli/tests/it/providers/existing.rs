@@ -514,7 +514,9 @@ fn the_result_of_an_interrupted_create_is_not_found() {
     site.declare(&[&policy("app", "second")]);
     let said = site.run(1, "apply --yes");
     assert!(said.contains("--discard") && !said.contains("ALREADY_EXISTS"), "{said}");
-    assert!(site.run(0, "plan --discard app").contains("1 to create"));
+    // The create is planned again, and only has to wait until the earlier call cannot take effect.
+    let said = site.run(1, "plan --discard app");
+    assert!(said.contains("DECISION_TOO_EARLY") && !said.contains("ALREADY_EXISTS"), "{said}");
 }
 
 /// A project of built-in types.
