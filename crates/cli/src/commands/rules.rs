@@ -41,6 +41,7 @@ pub(super) fn to_send(command: &Command) -> Result<BTreeMap<String, String>, Com
 }
 
 /// The source of each of the project's rules, by name.
+#[cfg(feature = "mcp")]
 pub(super) fn of_project(file: Option<&Path>) -> Result<BTreeMap<String, String>, CommandError> {
     Ok(project_rules::of_command(context().project()?, file)?.rules)
 }
