@@ -18,7 +18,7 @@ pub(super) struct RequestOptions<'a> {
     /// `--take-over`.
     pub(super) take_over: bool,
     pub(super) refresh: RefreshOption,
-    /// `--on-failure restore`. A server that does not know it rejects the query.
+    /// `--on-failure restore`.
     pub(super) restores: bool,
 }
 
