@@ -12,7 +12,7 @@ pub fn console_tests(binary: &Path) -> Result<Command, RigError> {
         return Err(RigError::NoBrowser);
     }
     let mut node = Command::new(prefix.join("bin/node"));
-    node.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates/serving/console/browser-tests/run.mjs"));
+    node.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates/server/console/browser-tests/run.mjs"));
     node.arg("--binary").arg(binary).arg("--packages").arg(prefix).args(["--chromium", CHROMIUM_LAUNCHER]);
     Ok(node)
 }

@@ -50,7 +50,7 @@ fn files() -> Result<Vec<(String, String)>, GenerateError> {
     let openapi = format!("{:#}\n", formwork_agent_runtime::openapi_document());
     Ok(vec![
         ("docs/reference/environment.md".to_owned(), formwork_config::reference_page()),
-        ("crates/serving/server/openapi.json".to_owned(), openapi),
+        ("crates/server/server/openapi.json".to_owned(), openapi),
         types::page(),
         error_index::page()?,
         formae::page()?,

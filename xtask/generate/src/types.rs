@@ -9,7 +9,7 @@ const HEAD: &str = "\
 
 The built-in types of the AI agent platform, generated from the code (`cargo xtask docs`). In a template, every value may be
 an expression. A type's route takes `POST` and `GET`, and with an id `GET`, `DELETE` and any update; the
-[OpenAPI document](../../../crates/serving/server/openapi.json) has the details.
+[OpenAPI document](../../../crates/server/server/openapi.json) has the details.
 ";
 
 /// The page's path in the workspace, and its text.

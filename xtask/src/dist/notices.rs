@@ -58,7 +58,7 @@ struct Package {
 pub(super) fn of_target(target: &str) -> Result<String, TaskError> {
     let selection = ["--package=formwork", "--edges=normal", "--target", target];
     let tree = output("cargo", &[&["tree", "--locked", "--prefix=none"], &selection[..]].concat())?;
-    let vendor = root().join("crates/serving/console/assets/vendor");
+    let vendor = root().join("crates/server/console/assets/vendor");
     let mut others = Vec::from(VENDORED.map(|name| (name, vendor.join(format!("{name}.LICENSE.txt")))));
     if target.ends_with("-musl") {
         others.push(("musl", MUSL.into()));

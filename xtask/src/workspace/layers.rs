@@ -215,7 +215,7 @@ mod tests {
     #[test]
     fn listed_dependencies_and_the_vocabulary_pass() {
         let members = [
-            member("crates/core/engine", "formwork-engine", &["formwork-planner", "formwork-model"]),
+            member("crates/engine/engine", "formwork-engine", &["formwork-planner", "formwork-model"]),
             member("testing/sim", "formwork-sim", &["formwork-engine"]),
         ];
         assert_eq!(against(TABLE, &members), [""; 0]);
@@ -225,10 +225,10 @@ mod tests {
     fn each_kind_of_mistake_is_reported() {
         for (member, expected) in [
             (
-                member("crates/core/planner", "formwork-planner", &["formwork-sim"]),
+                member("crates/engine/planner", "formwork-planner", &["formwork-sim"]),
                 "`planner` may not depend on `sim`",
             ),
-            (member("crates/core/engine", "formwork-engine", &[]), "`engine` no longer depends on `planner`"),
+            (member("crates/engine/engine", "formwork-engine", &[]), "`engine` no longer depends on `planner`"),
             (member("pkl/core", "pkl-core", &["formwork-model"]), "`pkl-core` may not depend on `model`"),
             (member("crates/new", "formwork-new", &[]), "`new` is not in the table"),
         ] {
@@ -239,7 +239,7 @@ mod tests {
 
     #[test]
     fn a_dependency_must_be_further_down() {
-        let members = [member("crates/core/planner", "formwork-planner", &["formwork-engine"])];
+        let members = [member("crates/engine/planner", "formwork-planner", &["formwork-engine"])];
         let found = against(&[("engine", ""), ("planner", "engine")], &members);
         assert!(found[0].contains("not below it"), "{found:?}");
     }
@@ -247,8 +247,8 @@ mod tests {
     #[test]
     fn xtask_may_not_reach_the_product_through_a_test_crate() {
         let members = [
-            member("crates/core/engine", "formwork-engine", &[]),
-            member("crates/core/planner", "formwork-planner", &[]),
+            member("crates/engine/engine", "formwork-engine", &[]),
+            member("crates/engine/planner", "formwork-planner", &[]),
             member("testing/sim", "formwork-sim", &["formwork-engine"]),
             member("xtask", "xtask", &["formwork-sim"]),
         ];

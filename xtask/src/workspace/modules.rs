@@ -9,11 +9,11 @@ use std::path::Path;
 
 /// The source directory of a crate, and the path of the module whose children are checked.
 const CHECKED: [(&str, &[&str]); 5] = [
-    ("crates/agents/platform/src", &[]),
+    ("crates/hosts/platform/src", &[]),
     ("crates/cli/src", &[]),
     ("crates/cli/src", &["commands"]),
     ("crates/clients/client/src", &[]),
-    ("crates/serving/server/src", &[]),
+    ("crates/server/server/src", &[]),
 ];
 
 /// A source file.

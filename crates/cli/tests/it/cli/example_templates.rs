@@ -199,7 +199,7 @@ fn home_with_channels() -> (Home, RouterServer) {
     .expect("a handler");
     let server = RouterServer::start(router(handler));
     let mut home = home();
-    let types = include_str!("../../../../hosting/handler/tests/examples/resource-types.json");
+    let types = include_str!("../../../../hosts/handler/tests/examples/resource-types.json");
     let mut types: Value = serde_json::from_str(types).expect("JSON");
     types["resource_types"][0]["handler"]["url"] = format!("{}/v1/formation-resources", server.url()).into();
     home.write("types.json", types.to_string());

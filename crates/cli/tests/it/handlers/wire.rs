@@ -17,7 +17,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 const SECRET: &str = "s3cret";
 
 /// The example registration file.
-const CONFIGURATION: &str = include_str!("../../../../hosting/handler/tests/examples/resource-types.json");
+const CONFIGURATION: &str = include_str!("../../../../hosts/handler/tests/examples/resource-types.json");
 
 const CHANNEL: &str = r#"{"resources": {"SupportChannel": {
   "type": "channel", "properties": {"name": "Support WhatsApp", "kind": "whatsapp"}

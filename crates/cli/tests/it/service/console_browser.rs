@@ -1,4 +1,4 @@
-//! The web console in Chromium. The tests are in `crates/serving/console/browser-tests`.
+//! The web console in Chromium. The tests are in `crates/server/console/browser-tests`.
 
 use formwork_rig::{console_tests, or_skip, output_of};
 
