@@ -24,45 +24,34 @@ pub mod pipeline;
 pub mod shared;
 
 // Authorises what a request reads, connects to and changes.
-#[path = "01_authorise/mod.rs"]
 pub mod authorise;
 
 // Finds rows, and where their targets lead.
-#[path = "02_locate/mod.rs"]
 pub mod locate;
 
 // Finds the stacks and places that require approval.
-#[path = "03_approval/mod.rs"]
 pub mod approval;
 
 // Decides whether the code that a caller has sent may run there.
-#[path = "04_sent_code/mod.rs"]
 pub mod sent_code;
 
 // Reads the live objects, and finds their drift and their moves.
-#[path = "05_observe/mod.rs"]
 pub mod observe;
 
 // Reads the objects that are imported.
-#[path = "06_import/mod.rs"]
 pub mod import;
 
 // Runs the planner, and asks the plugins its questions.
-#[path = "07_consult/mod.rs"]
 pub mod consult;
 
 // Completes the plan with its secrets and the facts that it was made from.
-#[path = "08_prepare/mod.rs"]
 pub mod prepare;
 
 // Lists its changes.
-#[path = "09_describe/mod.rs"]
 pub mod describe;
 
 // Judges it, with the guards.
-#[path = "10_assess/mod.rs"]
 pub mod assess;
 
 // Starts its operation, and records its history.
-#[path = "11_start/mod.rs"]
 pub mod start;

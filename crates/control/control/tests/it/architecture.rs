@@ -64,7 +64,7 @@ impl Source {
     }
 }
 
-/// The module of a stage's folder: `observe` for `05_observe`.
+/// The module of a stage's folder: `observe` for `observe`.
 fn without_number(folder: &str) -> &str {
     folder.trim_start_matches(|letter: char| letter.is_ascii_digit() || letter == '_')
 }
@@ -128,7 +128,7 @@ fn the_front_ends_do_not_use_each_other() {
 
 #[test]
 fn one_file_starts_operations() {
-    assert_eq!(files_with("", "BeginRequest"), ["deploy/src/11_start/mod.rs"]);
+    assert_eq!(files_with("", "BeginRequest"), ["deploy/src/start/mod.rs"]);
 }
 
 #[test]
