@@ -5,7 +5,7 @@
 //! [`Environment::from_process`], [`DataDir::prepare`], [`DataDir::admin_token`],
 //! [`PluginSettings::read`], [`Profiles::read`] and [`ConfirmedDatabases`] touch the outside.
 //!
-//! **Architecture invariant:** the crates in `crates/core` and `crates/serving` get Formwork's settings as values, and
+//! **Architecture invariant:** the crates in `crates/control` and `crates/server` get Formwork's settings as values, and
 //! do not read them from the environment.
 //!
 //! This crate is not the only one that reads environment variables. Outside tests, these do too:
