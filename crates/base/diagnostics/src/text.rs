@@ -1,6 +1,7 @@
-//! The one reader of text inputs. It reads UTF-8 and UTF-16, with or without a byte order mark, and names any other
-//! encoding in its error. Files that are passed on as data do not go through it.
+//! The one reader of text inputs. A byte order mark selects UTF-8 or UTF-16, and a file without one is UTF-8. Files that are
+//! passed on as data do not go through it.
 
+use encoding_rs::UTF_8;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
@@ -13,9 +14,9 @@ const BYTE_ORDER_MARK: char = '\u{feff}';
 /// Why bytes are not text. It quotes none of them, because the file may hold secrets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// The bytes are UTF-32.
-    #[error("it is UTF-32; save it as UTF-8")]
-    Utf32,
+    /// One of the first two characters is zero, as in ASCII text that has more than one byte for each character.
+    #[error("it is UTF-16 without a byte order mark, UTF-32 or binary; save it as UTF-8")]
+    WideCharacters,
     /// The bytes begin as UTF-16, but end inside a character or have an unpaired surrogate.
     #[error("it is damaged UTF-16; save it as UTF-8")]
     DamagedUtf16,
@@ -60,74 +61,33 @@ pub fn read_from(source: impl Read, limit: u64) -> io::Result<String> {
 /// Decodes a file's bytes and removes the byte order mark. Line ends are left as they are.
 ///
 /// # Errors
-/// The bytes are neither UTF-8 nor UTF-16.
+/// The bytes are neither UTF-8 nor UTF-16 with a mark.
 pub fn decode(bytes: &[u8]) -> Result<String, DecodeError> {
-    let mut text = match Encoding::of(bytes) {
-        Encoding::Utf8 => utf8(bytes)?.to_owned(),
-        Encoding::Utf16Le => utf16(bytes, u16::from_le_bytes)?,
-        Encoding::Utf16Be => utf16(bytes, u16::from_be_bytes)?,
-        Encoding::Utf32 => return Err(DecodeError::Utf32),
-    };
-    // Tools that add a mark do not always check for an existing one.
-    let marks = text.len() - text.trim_start_matches(BYTE_ORDER_MARK).len();
-    text.replace_range(..marks, "");
-    Ok(text)
+    let (text, encoding, is_malformed) = UTF_8.decode(bytes);
+    if text.chars().take(2).any(|character| character == '\0') {
+        Err(DecodeError::WideCharacters)
+    } else if !is_malformed {
+        // Tools that add a mark do not always check for an existing one.
+        Ok(text.trim_start_matches(BYTE_ORDER_MARK).to_owned())
+    } else if encoding != UTF_8 {
+        Err(DecodeError::DamagedUtf16)
+    } else if bytes.contains(&0) {
+        Err(DecodeError::Binary)
+    } else {
+        let valid = bytes.split(|byte| *byte == b'\n').take_while(|line| str::from_utf8(line).is_ok());
+        Err(DecodeError::Legacy { line: valid.count() + 1 })
+    }
 }
 
 /// Encodes the edited text of a file with the encoding and byte order mark of its `original` bytes.
 pub fn encode_like(text: &str, original: &[u8]) -> Vec<u8> {
-    let encode = |text: &str| -> Vec<u8> {
-        match Encoding::of(original) {
-            Encoding::Utf16Le => text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-            Encoding::Utf16Be => text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-            Encoding::Utf8 | Encoding::Utf32 => text.as_bytes().to_vec(),
-        }
-    };
-    let mark = encode(&BYTE_ORDER_MARK.to_string());
-    if original.starts_with(&mark) { [mark, encode(text)].concat() } else { encode(text) }
-}
-
-enum Encoding {
-    Utf8,
-    Utf16Le,
-    Utf16Be,
-    Utf32,
-}
-
-impl Encoding {
-    /// Detects the encoding by the byte order mark, or else by the zeros in the first characters, which are ASCII in
-    /// every format that is read.
-    fn of(bytes: &[u8]) -> Self {
-        match bytes {
-            [0xFF, 0xFE, 0, 0, ..]
-            | [0, 0, 0xFE, 0xFF, ..]
-            | [1..=0xFF, 0, 0, 0, ..]
-            | [0, 0, 0, 1..=0xFF, ..] => Self::Utf32,
-            [0xFF, 0xFE, ..] | [1..=0xFF, 0, 1..=0xFF, 0, ..] => Self::Utf16Le,
-            [0xFE, 0xFF, ..] | [0, 1..=0xFF, 0, 1..=0xFF, ..] => Self::Utf16Be,
-            _ => Self::Utf8,
-        }
+    let marked = format!("{BYTE_ORDER_MARK}{text}");
+    match original {
+        [0xFF, 0xFE, ..] => marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        [0xFE, 0xFF, ..] => marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        [0xEF, 0xBB, 0xBF, ..] => marked.into_bytes(),
+        _ => text.into(),
     }
-}
-
-/// Decodes UTF-8. The error tells a binary file from text in a legacy encoding.
-fn utf8(bytes: &[u8]) -> Result<&str, DecodeError> {
-    std::str::from_utf8(bytes).map_err(|error| {
-        if bytes.contains(&0) {
-            return DecodeError::Binary;
-        }
-        DecodeError::Legacy { line: bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count() }
-    })
-}
-
-/// Decodes UTF-16. `unit` reads two bytes in the file's byte order.
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, DecodeError> {
-    let pairs = bytes.chunks_exact(2);
-    if !pairs.remainder().is_empty() {
-        return Err(DecodeError::DamagedUtf16);
-    }
-    let characters = char::decode_utf16(pairs.map(|pair| unit([pair[0], pair[1]])));
-    characters.collect::<Result<String, _>>().map_err(|_| DecodeError::DamagedUtf16)
 }
 
 #[cfg(test)]
@@ -136,19 +96,18 @@ mod tests {
 
     const TEXT: &str = "name: café 😀\r\n";
 
-    fn every_encoding(text: &str) -> Vec<Vec<u8>> {
-        let encoded = |text: String| -> [Vec<u8>; 3] {
-            [
-                text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-                text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-                text.into_bytes(),
-            ]
-        };
-        [text.to_owned(), format!("\u{feff}{text}")].into_iter().flat_map(encoded).collect()
+    fn every_encoding(text: &str) -> [Vec<u8>; 4] {
+        let marked = format!("\u{feff}{text}");
+        [
+            text.into(),
+            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+            marked.into_bytes(),
+        ]
     }
 
     #[test]
-    fn utf_8_and_utf_16_give_the_same_text_with_or_without_a_mark() {
+    fn a_byte_order_mark_selects_the_encoding_and_is_removed() {
         for bytes in every_encoding(TEXT) {
             assert_eq!(decode(&bytes).as_deref(), Ok(TEXT), "{bytes:?}");
         }
@@ -159,8 +118,10 @@ mod tests {
     #[test]
     fn other_encodings_are_named() {
         for (bytes, expected) in [
-            (&b"\xFF\xFE\0\0a\0\0\0"[..], DecodeError::Utf32),
-            (b"\0\0\0a", DecodeError::Utf32),
+            (&b"\xFF\xFE\0\0a\0\0\0"[..], DecodeError::WideCharacters),
+            (b"\0\0\0a", DecodeError::WideCharacters),
+            (b"a\0:\0", DecodeError::WideCharacters),
+            (b"\0a\0\xE9", DecodeError::WideCharacters),
             (b"\xFF\xFEa\0b", DecodeError::DamagedUtf16),
             (b"\xFF\xFE\x3D\xD8a\0", DecodeError::DamagedUtf16),
             (b"\x1F\x8B\x08\0\0", DecodeError::Binary),
