@@ -1,4 +1,4 @@
-//! Small utilities that many crates share: back-off, durations, wildcards, shell quoting, and the syntax of ids and
+//! Small utilities that many crates share: back-off, wildcards, shell quoting, and the syntax of ids and
 //! addresses.
 //!
 //! Despite its name, this crate has nothing to do with plan rules. The name is released, and so cannot change.
@@ -7,7 +7,6 @@
 //! rebuilt when it changes, so a utility that only one crate needs stays in that crate.
 
 mod backoff;
-mod duration;
 mod invisible;
 mod law;
 mod object_address;
@@ -17,7 +16,6 @@ mod shell;
 mod wildcard;
 
 pub use backoff::Backoff;
-pub use duration::parse_duration;
 pub use invisible::{is_invisible, is_joiner};
 pub use law::Law;
 pub use object_address::{AddressKey, AddressPart, ObjectAddress};

@@ -33,16 +33,14 @@ impl EvalLimits {
         Ok(Self { time: self.time.or(time), memory: self.memory.or(memory) })
     }
 
-    /// Parses `30s`, `10m`, `2h`, `1d`, `1w`, or a number of seconds.
+    /// Parses a duration such as `1h30m`, or a number of seconds.
     ///
     /// # Errors
     /// A description of the valid values.
     pub fn parse_time(text: &str) -> Result<Duration, &'static str> {
         let text = text.trim();
-        intervals::interval(text)
-            .or_else(|| intervals::interval(&format!("{text}s")))
-            .flatten()
-            .ok_or(TIME_SYNTAX)
+        let unit = if text.parse::<u64>().is_ok() { "s" } else { "" };
+        intervals::interval(&format!("{text}{unit}")).flatten().ok_or(TIME_SYNTAX)
     }
 
     /// Parses `512MiB` or `2GiB` into bytes. `M` and `MB` mean `MiB`, and likewise for `GiB`, in any case.
@@ -83,13 +81,13 @@ mod tests {
 
     #[test]
     fn durations_and_sizes_are_read_with_their_units() {
-        for (text, seconds) in [("30", 30), ("30s", 30), (" 10m", 600)] {
+        for (text, seconds) in [("30", 30), ("30s", 30), (" 10m", 600), ("1h30m", 5_400)] {
             assert_eq!(EvalLimits::parse_time(text), Ok(Duration::from_secs(seconds)), "{text}");
         }
         for (text, bytes) in [("512MiB", 512 << 20), ("64 mb", 64 << 20), ("4G", 4 << 30)] {
             assert_eq!(EvalLimits::parse_memory(text), Ok(bytes), "{text}");
         }
-        for text in ["", "0", "off", "1.5h", "500ms"] {
+        for text in ["", "0", "off", "1h30", "600000m", "500ms"] {
             assert_eq!(EvalLimits::parse_time(text), Err(TIME_SYNTAX), "{text}");
         }
         for text in ["", "512", "1MiB", "5GiB", "1.5GiB", "99999999999999999GiB"] {

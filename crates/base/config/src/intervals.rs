@@ -1,7 +1,7 @@
 //! Parses the intervals of a server's background work: syncing managed objects and discovering unmanaged ones.
 
 use crate::{ConfigError, name};
-use formwork_rules::parse_duration;
+use formwork_core_model::parse_duration;
 use std::time::Duration;
 
 /// How often objects are read to detect drift.
@@ -84,6 +84,7 @@ mod tests {
         let types_only = SyncIntervals::parse("ACME::Lock=1m").expect("valid");
         assert_eq!(types_only.others, SyncIntervals::default().others);
         assert_eq!(discovery("10m").expect("valid"), seconds(600));
+        assert_eq!(discovery("1h30m").expect("valid"), seconds(5_400));
         assert_eq!(discovery("1w").expect("valid"), seconds(604_800));
     }
 
@@ -95,7 +96,7 @@ mod tests {
             "m",
             "0s",
             "-1s",
-            "1.5h",
+            "500ms",
             "5m,",
             "5m,6m",
             "=5m",

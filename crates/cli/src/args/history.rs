@@ -55,7 +55,9 @@ impl History {
 
 /// Parses a point in time: an RFC 3339 time, a duration before now, or a date in UTC.
 fn moment(text: &str) -> Result<Time, &'static str> {
-    let ago = || jiff::Timestamp::now().checked_sub(formwork_rules::parse_duration(text)?).ok();
+    // `09:30:00` is a valid duration, but would be meant as a time of day.
+    let age = formwork_core_model::parse_duration(text).filter(|_| !text.contains(':'));
+    let ago = || jiff::Timestamp::now().checked_sub(age?).ok();
     let in_utc = || TimeZone::UTC.to_timestamp(text.parse().ok()?).ok();
     let found = text.parse().ok().or_else(ago).or_else(in_utc);
     let expected = "expected a duration such as `7d`, a date such as `2026-01-31`, or an RFC 3339 time";
@@ -135,6 +137,7 @@ mod tests {
         assert_eq!(moment("2026-01-31T10:00:00+01:00").unwrap().to_string(), "2026-01-31T09:00:00.000Z");
         assert!(moment("2026-01-31").unwrap() < moment("2026-01-31 09:30").unwrap());
         assert!(moment("2d").unwrap() < moment("47h").unwrap());
+        assert!(moment("1h30m").unwrap() < moment("1h").unwrap() && moment("09:30:00").is_err());
         assert!(moment("tuesday").is_err() && moment("99999999999w").is_err());
     }
 }

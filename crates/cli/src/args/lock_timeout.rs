@@ -45,7 +45,7 @@ pub(super) fn add_flag(tree: Command) -> Command {
 
 fn parse(text: &str) -> Result<Duration, &'static str> {
     let zero = (text == "0").then_some(Duration::ZERO);
-    zero.or_else(|| formwork_rules::parse_duration(text))
+    zero.or_else(|| formwork_core_model::parse_duration(text))
         .ok_or("expected a duration such as `90s`, `10m` or `2h`")
 }
 
@@ -93,6 +93,8 @@ mod tests {
             assert!(command.get_arguments().any(|flag| flag.get_long() == Some(FLAG)), "{path:?}");
         }
         assert_eq!(timeout("state rm a --lock-timeout 2m").expect("valid").as_secs(), 120);
+        assert_eq!(timeout("state rm a --lock-timeout 1h30m").expect("valid").as_secs(), 5_400);
+        assert_eq!(timeout("state rm a --lock-timeout 500ms").expect("valid").as_millis(), 500);
         assert_eq!(timeout("state rm a").expect("valid"), Duration::ZERO);
         assert!(timeout("state rm a --lock-timeout soon").is_err());
     }

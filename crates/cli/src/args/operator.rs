@@ -54,7 +54,7 @@ pub(crate) enum Admin {
 #[derive(Clone, Copy, Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(crate) struct PruneHistory {
-    /// Delete history older than this: a whole number with `s`, `m`, `h`, `d` or `w`, such as `90d`
+    /// Delete history older than this: a duration such as `12h` or `90d`
     #[arg(long, value_name = "AGE", value_parser = age_in_millis)]
     pub(crate) older_than: u64,
     /// Delete old audit records too
@@ -72,9 +72,9 @@ pub(crate) struct PruneHistory {
 }
 
 fn age_in_millis(text: &str) -> Result<u64, &'static str> {
-    formwork_rules::parse_duration(text)
+    formwork_core_model::parse_duration(text)
         .and_then(|age| u64::try_from(age.as_millis()).ok())
-        .ok_or("expected a whole number with `s`, `m`, `h`, `d` or `w`, such as `90d`")
+        .ok_or("expected a duration such as `12h` or `90d`")
 }
 
 /// Commands of the server.

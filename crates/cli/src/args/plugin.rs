@@ -196,8 +196,8 @@ pub(crate) struct PluginTest {
     /// Pass this environment variable to the plugin (repeatable)
     #[arg(id = "env", long = "env", value_name = "VARIABLE")]
     pub(crate) environment: Vec<String>,
-    /// The time limit for all tests, in seconds
-    #[arg(long, value_name = "SECONDS", default_value = "600", value_parser = seconds)]
+    /// The time limit for all tests
+    #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = time_limit)]
     pub(crate) timeout: Duration,
     /// Print JSON
     #[arg(long)]
@@ -211,9 +211,10 @@ fn assignment(text: &str) -> Result<(String, String), String> {
     }
 }
 
-fn seconds(text: &str) -> Result<Duration, String> {
-    match text.parse::<u32>() {
-        Ok(seconds @ 1..=86_400) => Ok(Duration::from_secs(seconds.into())),
-        _ => Err("expected a number from 1 to 86400".to_owned()),
-    }
+fn time_limit(text: &str) -> Result<Duration, &'static str> {
+    let seconds = text.parse().ok().map(Duration::from_secs);
+    let limit = seconds.or_else(|| formwork_core_model::parse_duration(text));
+    limit
+        .filter(|limit| (1..=86_400).contains(&limit.as_secs()))
+        .ok_or("expected a duration from `1s` to `1d`, or a number of seconds")
 }

@@ -184,5 +184,5 @@ pub(crate) fn timeout(object: &Json) -> Duration {
 
 /// Parses a timeout; `None` if it is malformed or longer than [`LONGEST_TIMEOUT`].
 fn duration(text: &str) -> Option<Duration> {
-    formwork_rules::parse_duration(text).filter(|timeout| *timeout <= LONGEST_TIMEOUT)
+    formwork_core_model::parse_duration(text).filter(|timeout| *timeout <= LONGEST_TIMEOUT)
 }

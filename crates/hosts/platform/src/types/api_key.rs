@@ -78,7 +78,7 @@ fn expires_at(system: &Map<String, Json>) -> Option<Timestamp> {
 /// # Errors
 /// The message for a text that is not a duration, or is out of range.
 pub fn credential_lifetime(text: &str) -> Result<u64, &'static str> {
-    let seconds = formwork_rules::parse_duration(text).map(|lifetime| lifetime.as_secs());
+    let seconds = formwork_core_model::parse_duration(text).map(|lifetime| lifetime.as_secs());
     let seconds = seconds.filter(|seconds| (1..=MAX_LIFETIME).contains(seconds));
     seconds
         .map(|seconds| seconds * 1_000)

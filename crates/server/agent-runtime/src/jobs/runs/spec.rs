@@ -139,32 +139,10 @@ impl Node {
     }
 }
 
-/// Reads `500ms`, `5s`, `2h`, `1.5d` or ISO 8601 (`PT5S`). A day has 24 hours; months and years have no fixed length.
-pub(super) fn duration(text: &str) -> Option<Duration> {
-    if let Some(days) = text.trim().strip_suffix('d').and_then(|days| days.parse::<f64>().ok()) {
-        return Duration::try_from_secs_f64(days * 86_400.0).ok();
-    }
-    let span: jiff::Span = text.trim().parse().ok()?;
-    let length = span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()).ok()?;
-    length.try_into().ok()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use serde_json::json;
-
-    #[test]
-    fn durations_are_short_or_iso() {
-        for (text, millis) in
-            [("500ms", 500), ("0.5s", 500), ("2m", 120_000), ("1.5d", 129_600_000), ("PT1M5S", 65_000)]
-        {
-            assert_eq!(duration(text), Some(Duration::from_millis(millis)), "{text}");
-        }
-        for wrong in ["", "5", "soon", "-5s", "-1d", "P1M"] {
-            assert_eq!(duration(wrong), None, "{wrong}");
-        }
-    }
 
     #[test]
     fn an_exponential_backoff_doubles_up_to_its_cap_which_is_at_least_the_delay() {

@@ -2,7 +2,7 @@
 
 use crate::jobs::lease::{Lease, after};
 use crate::jobs::runs::progress::{RequiredAction, Task, WaitKind};
-use crate::jobs::runs::spec::{self, Node};
+use crate::jobs::runs::spec::Node;
 use crate::jobs::starter;
 use crate::models::Tokens;
 use crate::{Caller, Error, Record, Result, Runtime, logic};
@@ -67,7 +67,7 @@ impl Execution<'_> {
 
     /// The current time plus `duration`. `field` names the node's field in the error.
     pub(super) fn after(&self, field: &str, duration: &str) -> Result<Timestamp> {
-        let duration = spec::duration(duration).ok_or_else(|| {
+        let duration = formwork_core_model::parse_duration(duration).ok_or_else(|| {
             Error::invalid(format!("`{field}` must be a duration such as `500ms`, `5s`, `2h` or `PT5S`"))
         })?;
         Ok(after(self.runtime.now(), duration))
