@@ -19,8 +19,6 @@ pub(super) struct StoredFormation {
     /// The last applied template, with its credentials masked.
     #[serde(default)]
     pub(super) template: Value,
-    #[serde(default)]
-    pub(super) resolved_parameters: Value,
 }
 
 /// Finds a formation by name in `project`, or in the default project if none is given.

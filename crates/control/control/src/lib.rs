@@ -68,9 +68,8 @@ pub use formwork_commands::forma::{
 };
 pub use formwork_commands::formation::{
     CreateFormation, Deploy, DiscoveryScope, FormationStatus, FormationView, FormationViews, Formations,
-    GraphEdgeView, GraphNodeView, GraphView, MaskedSource, ObservePolicy, PlanFormation, PlannedFormation,
-    Purge, PurgedFormation, RevisionView, SavedPlanView, Templates, UpdateFormation, ValidateFormation,
-    Validation,
+    GraphEdgeView, GraphNodeView, GraphView, MaskedSource, ObservePolicy, PlanFormation, Purge,
+    PurgedFormation, RevisionView, SavedPlanView, Templates, UpdateFormation, ValidateFormation, Validation,
 };
 pub use formwork_commands::operations::{
     CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, Operations,

@@ -6,13 +6,12 @@
 use crate::Reviews;
 use formwork_access::authorise;
 use formwork_commands::forma::destroy::saved_destroy::SavedDestroy;
-use formwork_commands::forma::stacks::settings::SettingChange;
 use formwork_commands::forma::state::ForgetResources;
 use formwork_commands::forma::state::state_move::MoveResource;
 use formwork_commands::forma::{
     ApplyForma, ApplyPlanFile, DestroyForma, Origin, PlannedForma, RollBack, Rotate,
 };
-use formwork_commands::formation::PlanFormation;
+use formwork_commands::formation::{PlanFormation, template_settings};
 use formwork_core_model::{ErrorCode, Json, OperationId, PlanHash, ProjectId, StackId};
 use formwork_deploy::approval::{Requirement, ReviewRecord};
 use formwork_deploy::shared::request::Intent;
@@ -20,7 +19,6 @@ use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 
 /// A change to submit for review. Its own `simulate` is ignored.
 #[derive(Clone, Debug)]
@@ -260,11 +258,13 @@ impl Reviews {
         };
         formwork_services::request::input::check_name(&name)?;
         let new_name = formation.is_none().then(|| name.clone());
-        let mut planned =
-            PlannedForma::from(self.formations.plan_for_review(principal, plan, new_name.as_deref()).await?);
+        let mut planned = self.formations.plan_for_review(principal, plan, new_name.as_deref()).await?;
         let inputs = self.formations.saved_inputs(principal, planned.hash).await?;
         let [old, new] = self.formations.saved_templates(principal, &inputs).await?;
-        planned.settings.extend(template_settings(&name, &old, &new));
+        // They must be those of the saved inputs, which the review runs. Their order must not depend on the template's,
+        // since reviews are compared.
+        planned.settings = template_settings(&name, &old, &new);
+        planned.settings.sort_by_key(|change| (change.kind != "output", change.name.clone()));
         let mut preamble = new;
         if let Some(sections) = preamble.as_object_mut() {
             sections.retain(|name, _| !["resources", "outputs", "metadata"].contains(&name.as_str()));
@@ -375,29 +375,4 @@ impl Reviews {
 /// The error for a stored request that this release or this instance key cannot open.
 pub(crate) fn unreadable() -> ControlError {
     ControlError::new(ErrorCode::PlanOutdated, "Its plan can no longer be read. Submit the plan again.")
-}
-
-/// The outputs and metadata that differ between two templates of a formation, as they declare them.
-fn template_settings(formation: &str, old: &Json, new: &Json) -> Vec<SettingChange> {
-    let mut changes = Vec::new();
-    for (kind, section) in [("output", "outputs"), ("metadata", "metadata")] {
-        let sections = [&old[section], &new[section]];
-        let objects = sections.into_iter().filter_map(Json::as_object);
-        let keys: BTreeSet<&String> = objects.flat_map(serde_json::Map::keys).collect();
-        for key in keys {
-            let [before, after] = sections.map(|members| members.get(key).cloned());
-            if before != after {
-                changes.push(SettingChange {
-                    kind: kind.to_owned(),
-                    stack: Some(formation.to_owned()),
-                    name: key.clone(),
-                    before,
-                    after,
-                    effect: None,
-                    place: None,
-                });
-            }
-        }
-    }
-    changes
 }

@@ -4,20 +4,63 @@ use crate::views;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::restore::RestoreRole;
-use formwork_core_model::{Action, CauseKind, Failure, Hook, Json, Plan, Step, Undo};
+use formwork_core_model::{Action, CauseKind, Failure, Hook, Json, Plan, Step, Unabsorbed, Undo};
 use formwork_forma_model::{Lookup, PartStacks, Waiting};
 use serde::Serialize;
 
 /// The plan of a formation.
-pub(crate) fn formation(planned: control::PlannedFormation) -> Json {
+pub(crate) fn formation(planned: control::PlannedForma) -> Json {
     let details = planned.changes.iter().map(AddedMembers::of).collect();
     let mut further = refusing(&planned.refusals);
     further.refresh = planned.refresh.as_ref().map(refresh);
     further.rule_checks = planned.rule_checks.map(rule_checks);
     further.users = planned.users.iter().map(stack_user).collect();
-    let mut plan = detailed(&views::planned(planned), details);
+    let mut plan = serde_json::json!(views::planned(planned));
+    add_details(&mut plan, details);
     merge(&mut plan, &further);
     plan
+}
+
+/// The plan of a formation, as the response to a command on a forma with this one stack.
+pub(crate) fn formation_as_stack(mut planned: control::PlannedForma, stack: &str) -> Json {
+    for change in &mut planned.changes {
+        change.details.overwrites_drift |= change.drift.is_some();
+    }
+    for setting in &mut planned.settings {
+        setting.stack = Some(stack.to_owned());
+    }
+    let changes_required = planned.changes_anything();
+    let mut answer = forma(planned, |mut plan| {
+        for change in &mut plan.changes {
+            change.stack = Some(stack.to_owned());
+        }
+        let drift = plan.changes.iter().filter_map(overwritten_drift).collect();
+        wire::FormaAnswer { command_id: None, changes_required, plan, drift, plan_file: None }
+    });
+    // The plan of a template does not announce its hooks or its rollback.
+    if let Some(plan) = answer["plan"].as_object_mut() {
+        plan.retain(|name, _| name != "hooks" && name != "rolls_back");
+    }
+    answer
+}
+
+/// The drift that a change of a formation overwrites.
+fn overwritten_drift(change: &wire::PlanChange) -> Option<wire::ResourceDrift> {
+    let status = match change.drift.as_ref()? {
+        Unabsorbed::Gone => wire::DriftStatus::Gone,
+        Unabsorbed::Changed(_) => wire::DriftStatus::Changed,
+    };
+    Some(wire::ResourceDrift {
+        logical_id: change.logical_id.clone(),
+        resource_type: change.resource_type.clone(),
+        physical_resource_id: change.physical_resource_id.clone().unwrap_or_default(),
+        status,
+        changes: Vec::new(),
+        reason: None,
+        changed_after: None,
+        first_seen_at: None,
+        place: None,
+    })
 }
 
 /// A saved plan of a formation.
@@ -164,13 +207,6 @@ fn hooks(plan: &Plan) -> Vec<wire::PlannedHook> {
         }
     }
     views
-}
-
-/// A plan as JSON, with the members that its published type lacks.
-fn detailed(plan: &wire::PlanResult, details: Vec<AddedMembers>) -> Json {
-    let mut plan = serde_json::json!(plan);
-    add_details(&mut plan, details);
-    plan
 }
 
 /// Merges the added members into each of a plan's changes. Both lists have the same order.

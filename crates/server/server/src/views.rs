@@ -179,7 +179,7 @@ fn command_update(update: &control::ResourceUpdate) -> wire::CommandUpdate {
 }
 
 /// Converts the plan of a formation.
-pub(crate) fn planned(planned: control::PlannedFormation) -> wire::PlanResult {
+pub(crate) fn planned(planned: control::PlannedForma) -> wire::PlanResult {
     wire::PlanResult {
         changes: planned.changes.into_iter().map(|change| plan_change(change, None)).collect(),
         unauthorized_actions: planned.unauthorized.into_iter().map(denied).collect(),

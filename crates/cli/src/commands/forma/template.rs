@@ -1,5 +1,5 @@
-//! `plan`, `apply` and `destroy` for a template. Responses of the formation routes are converted to a forma's format,
-//! so that [`PlanWorkflow`] shows, confirms and follows both in the same way.
+//! `plan`, `apply` and `destroy` for a template. The server returns its plan in a forma's format, so that
+//! [`PlanWorkflow`] shows, confirms and follows both in the same way.
 
 use super::options::{RequestOptions, RequestSource};
 use super::refresh::RefreshOption;
@@ -56,10 +56,10 @@ enum Action {
 }
 
 /// A template with the inputs for deploying it.
-pub(super) struct Deploy {
-    pub(super) template: SourceText,
-    pub(super) parameters: Option<Map<String, Value>>,
-    pub(super) existing: Option<StoredFormation>,
+struct Deploy {
+    template: SourceText,
+    parameters: Option<Map<String, Value>>,
+    existing: Option<StoredFormation>,
     /// The flags that gave the parameters, without their values.
     variables: String,
     project_id: Option<String>,
@@ -274,16 +274,16 @@ impl FormationChange {
         let outcomes = if save { None } else { outcomes.map(Value::to_string) };
         // Sends the plan request with the query parameter `flag` set to true.
         let post = async |flag: &str, body: Value| {
-            let mut query = session.in_environment(&[(flag, "true")]);
+            let mut query = session.in_environment(&[(flag, "true"), ("as_stack", self.name.as_str())]);
             query.extend(options.query());
             query.extend(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));
             send_request(session, HttpMethod::Post, "/formations/plan", &query, Some(&body), sources).await
         };
         match &self.action {
             Action::Delete(id, declared) => {
-                let plan = post("destroy", json!({ "formation_id": id })).await?;
-                declared.check_deletion(&plan)?;
-                Ok(template_plan::of_deletion(plan, &self.name))
+                let answer = post("destroy", json!({ "formation_id": id })).await?;
+                declared.check_deletion(&answer["plan"])?;
+                Ok(answer)
             }
             Action::ApplySaved(saved) => {
                 // Only the server that stores the plan can apply it. Check that before asking for confirmation.
@@ -311,12 +311,12 @@ impl FormationChange {
                     .with("project_id", deploy.project_id.as_deref())
                     .with("formation_id", deploy.existing.as_ref().map(|formation| formation.id.as_str()))
                     .with("save", save.then_some(true));
-                let mut plan = post("strict", body.build()).await?;
+                let mut answer = post("strict", body.build()).await?;
                 if session.keeps_nothing() {
                     // A plan hash is valid only for its data directory, and none exists yet.
-                    plan["plan_hash"] = Value::Null;
+                    answer["plan"]["plan_hash"] = Value::Null;
                 }
-                let mut answer = template_plan::of_deploy(plan, &self.name, deploy);
+                template_plan::locate_plan(&mut answer["plan"], &deploy.template.name);
                 template_plan::accept_forced(&mut answer, &self.forced)?;
                 if save {
                     let saved = SavedPlan {

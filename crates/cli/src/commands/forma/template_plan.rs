@@ -1,17 +1,13 @@
-//! Converts a formation's plan to a forma's format, and saves it in a file.
-//!
-//! The server plans formations and formae on different routes, but the CLI shows both plans with the same code.
+//! Saves a template's plan in a file, and adds to it the things that only the CLI knows: the template's file name, and
+//! the resources of `--force`.
 
 use super::selection::FORCED;
-use super::template::Deploy;
-use crate::commands::template_values;
 use crate::error::CommandError;
-use formwork_api::view::{Change, decode};
-use formwork_api::{Client, Detail, PropertyChange, stored_plans};
+use formwork_api::{Client, Detail, stored_plans};
 use formwork_client::error::FileError;
 use formwork_core_model::{ErrorCode, sha256_hex};
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::path::Path;
 
 /// The member that distinguishes a template's plan file from a forma's. Its value is the checksum.
@@ -101,30 +97,18 @@ fn checksum(content: &Value) -> String {
     sha256_hex(content.to_string().as_bytes())
 }
 
-/// Converts the plan of a deploy to a forma's response.
-pub(super) fn of_deploy(mut plan: Value, name: &str, deploy: &Deploy) -> Value {
-    let file = deploy.template.name.as_str();
-    // The server does not know the template's file name, so add it to every source location.
-    locate_details(&mut plan, "warnings", file);
-    for meta in items(&mut plan, "refusals").filter_map(|refusal| refusal.get_mut("meta")) {
+/// Adds the template's file name, which the server does not know, to every source location of a plan.
+pub(super) fn locate_plan(plan: &mut Value, file: &str) {
+    locate_details(plan, "warnings", file);
+    for meta in items(plan, "refusals").filter_map(|refusal| refusal.get_mut("meta")) {
         locate_details(meta, "details", file);
     }
-    for change in items(&mut plan, "changes") {
+    for change in items(plan, "changes") {
         locate(change.get_mut("place"), file);
         for list in ["properties", "settings", "cause"] {
             items(change, list).for_each(|item| locate(item.get_mut("place"), file));
         }
     }
-    // Find the changes to anything but resources, by comparing the template with the deployed one.
-    let new = template_values::template_value(&deploy.template);
-    let old = deploy.existing.as_ref().map_or(&Value::Null, |existing| &existing.template);
-    let mut settings = differences("output", &old["outputs"], &new["outputs"]);
-    settings.extend(differences("metadata", &old["metadata"], &new["metadata"]));
-    if !changes_resources(&plan) {
-        // A parameter that changes no resource may still change an output.
-        settings.extend(changed_parameters(deploy, &new));
-    }
-    answer(plan, name, settings)
 }
 
 /// Checks the logical ids of `--force=ID`. If they cover all drift, a warning says so, as the server's does for a
@@ -152,82 +136,6 @@ pub(super) fn accept_forced(answer: &mut Value, forced: &[String]) -> Result<(),
         answer["plan"]["warnings"] = warnings.into();
     }
     Ok(())
-}
-
-/// Converts the plan of a deletion to a forma's response. The formation itself counts as a change, so that deleting an
-/// empty one also asks for confirmation.
-pub(super) fn of_deletion(plan: Value, name: &str) -> Value {
-    let mut formation = setting("formation", name, Some(&Value::from(name)), None);
-    formation["effect"] = "deletes the formation and its outputs".into();
-    answer(plan, name, vec![formation])
-}
-
-/// Wraps a plan as a forma's response, with its drift listed. `settings` are the changes to anything but resources.
-fn answer(mut plan: Value, name: &str, mut settings: Vec<Value>) -> Value {
-    let mut drift = Vec::new();
-    for change in items(&mut plan, "changes") {
-        change["stack"] = name.into();
-        if let Some(status) = change["drift"]["status"].as_str() {
-            drift.push(json!({
-                "logical_id": change["logical_id"],
-                "resource_type": change["resource_type"],
-                "physical_resource_id": change["physical_resource_id"].as_str().unwrap_or_default(),
-                "status": status,
-            }));
-            change["overwrites_drift"] = true.into();
-        }
-    }
-    let changes_required = changes_resources(&plan) || !settings.is_empty();
-    if !settings.is_empty() {
-        for setting in &mut settings {
-            setting["stack"] = name.into();
-        }
-        plan["settings"] = settings.into();
-    }
-    let mut answer = json!({ "changes_required": changes_required, "plan": plan });
-    if !drift.is_empty() {
-        answer["drift"] = drift.into();
-    }
-    answer
-}
-
-fn changes_resources(plan: &Value) -> bool {
-    let mut changes = plan["changes"].as_array().into_iter().flatten();
-    !changes
-        .all(|change| decode::<Change>(change).is_ok_and(|change| change.effect.shown_action.is_unchanged()))
-}
-
-/// The members that differ between two versions of a section of the template.
-fn differences(kind: &str, old: &Value, new: &Value) -> Vec<Value> {
-    let names =
-        |section: &Value| section.as_object().into_iter().flat_map(Map::keys).cloned().collect::<Vec<_>>();
-    let removed = names(old).into_iter().filter(|name| new.get(name).is_none());
-    let differing = names(new).into_iter().chain(removed).filter(|name| old.get(name) != new.get(name));
-    differing.map(|name| setting(kind, &name, old.get(&name), new.get(&name))).collect()
-}
-
-/// The non-secret parameters whose values differ from the last deploy.
-fn changed_parameters(deploy: &Deploy, template: &Value) -> Vec<Value> {
-    let stored = deploy.existing.as_ref().and_then(|existing| existing.resolved_parameters.as_object());
-    let changed = |(name, old): (&String, &Value)| {
-        let declared = template["parameters"]
-            .get(name)
-            .filter(|parameter| parameter["no_echo"] != true && *old != "***")?;
-        let new = deploy
-            .parameters
-            .as_ref()
-            .and_then(|given| given.get(name))
-            .or_else(|| declared.get("default"))?;
-        (new != old).then(|| setting("parameter", name, Some(old), Some(new)))
-    };
-    stored.into_iter().flatten().filter_map(changed).collect()
-}
-
-/// A plan's entry for a change to something other than a resource. `kind` is `output`, for example.
-fn setting(kind: &str, name: &str, before: Option<&Value>, after: Option<&Value>) -> Value {
-    let mut setting = json!(PropertyChange::plain(name, before, after));
-    setting["kind"] = kind.into();
-    setting
 }
 
 /// Adds the template's file to the errors or warnings under a key.
@@ -261,16 +169,8 @@ fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Va
 #[cfg(test)]
 mod tests {
     use super::*;
+    use formwork_api::view::{Change, decode};
     use formwork_core_model::Diagnostic;
-
-    #[test]
-    fn a_change_of_a_drifted_resource_overwrites_its_drift() {
-        let changes =
-            json!([{ "logical_id": "A", "drift": { "status": "modified" } }, { "logical_id": "B" }]);
-        let answer = answer(json!({ "changes": changes }), "site", Vec::new());
-        let marks = [0, 1].map(|index| answer["plan"]["changes"][index]["overwrites_drift"].as_bool());
-        assert_eq!((marks, &answer["drift"][0]["logical_id"]), ([Some(true), None], &json!("A")));
-    }
 
     #[test]
     fn the_present_warnings_replace_those_that_were_saved() {

@@ -3,8 +3,8 @@
 use super::Formations;
 use super::checks::DeleteChecks;
 use super::deploy::Deploy;
-use super::plan::PlannedFormation;
 use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
+use crate::forma::PlannedForma;
 use crate::formation_owner::{check_deletes, claim};
 use crate::operations::name_failures;
 use crate::planning::{plan_deletion, request_from_rows};
@@ -86,8 +86,12 @@ impl Formations {
         principal: &'a Principal,
         id: &'a StackId,
         options: &'a RequestOptions,
-    ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { Ok(self.show_deletion(principal, id, options, Intent::Preview).await?.into()) })
+    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
+        Box::pin(async move {
+            let name = self.formation_records.get(principal, id).await?.doc.name;
+            let shown = self.show_deletion(principal, id, options, Intent::Preview).await?;
+            Ok(PlannedForma { settings: vec![super::settings::deletion(&name)], ..shown.into() })
+        })
     }
 
     /// Plans the deletion of a formation, for a preview or a review.

@@ -26,6 +26,7 @@ mod retry;
 mod returns;
 mod revision_secrets;
 mod saved;
+mod settings;
 mod source_lines;
 mod targets;
 mod validate;
@@ -37,7 +38,7 @@ pub use discover::DiscoveryScope;
 pub use graph::{GraphEdgeView, GraphNodeView, GraphView};
 pub use history::{RevisionSource, RevisionView, forget_revisions, keep_revision};
 pub(crate) use masked::MaskedTemplates;
-pub use plan::{ObservePolicy, PlanFormation, PlannedFormation};
+pub use plan::{ObservePolicy, PlanFormation};
 pub(crate) use plan::{PLACEHOLDER_ID, UNNAMED};
 pub use purge::{Purge, PurgedFormation};
 pub use record::{
@@ -47,6 +48,7 @@ pub use record::{
 pub use retry::FailedDeploy;
 pub use returns::Lineage;
 pub use saved::SavedPlanView;
+pub use settings::template_settings;
 pub use source_lines::MaskedSource;
 pub use validate::{ValidateFormation, Validation};
 pub use view::FormationView;

@@ -5,16 +5,13 @@ use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};
 use super::record::FormationRecord;
 use super::saved::SavePlan;
+use crate::forma::PlannedForma;
 use crate::formation_owner::claim;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::FORMATION_SRN_TYPE;
-use formwork_core_model::{
-    Diagnostic, ErrorCode, Failure, OnFailure, Plan, PlanHash, ProjectId, StackId, StackKey,
-};
-use formwork_deploy::assess::{AssessRequest, ShownPlan};
-use formwork_deploy::authorise::{Clearance, DeniedAction, Effect, Purpose};
-use formwork_deploy::describe::changes::PlanChange;
-use formwork_deploy::prepare::unread::RefreshReport;
+use formwork_core_model::{ErrorCode, OnFailure, Plan, ProjectId, StackId, StackKey};
+use formwork_deploy::assess::AssessRequest;
+use formwork_deploy::authorise::{Clearance, Effect, Purpose};
 use formwork_deploy::shared::history::TemplateOrigin;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::{RequestOptions, SavedAt};
@@ -62,47 +59,6 @@ pub struct PlanFormation {
     pub on_failure: OnFailure,
     /// The options.
     pub options: RequestOptions,
-}
-
-/// A formation's plan, with the details that are shown to the user.
-#[derive(Clone, Debug)]
-pub struct PlannedFormation {
-    /// The plan.
-    pub plan: Arc<Plan>,
-    /// The hash that identifies the plan for approval.
-    pub hash: PlanHash,
-    /// One change per resource.
-    pub changes: Vec<PlanChange>,
-    /// The stacks that use an output which it changes.
-    pub users: Vec<formwork_deploy::shared::stack_users::StackUser>,
-    /// The warnings.
-    pub warnings: Vec<Diagnostic>,
-    /// The actions that the caller is not permitted to perform.
-    pub unauthorized: Vec<DeniedAction>,
-    /// The errors that the deploy would end with.
-    pub refusals: Vec<Failure>,
-    /// The resources that it has not read, unless it was to read all.
-    pub refresh: Option<RefreshReport>,
-    /// How many rules have checked how many changes, if there are rules.
-    pub rule_checks: Option<formwork_deploy::assess::rules::RuleChecks>,
-}
-
-impl From<ShownPlan> for PlannedFormation {
-    fn from(shown: ShownPlan) -> Self {
-        let ShownPlan {
-            plan,
-            hash,
-            changes,
-            warnings,
-            unauthorized,
-            refusals,
-            refresh,
-            rule_checks,
-            users,
-            ..
-        } = shown;
-        Self { plan, hash, changes, users, warnings, unauthorized, refusals, refresh, rule_checks }
-    }
 }
 
 /// The purpose of a plan.
@@ -172,8 +128,8 @@ impl Formations {
         &'a self,
         principal: &'a Principal,
         request: PlanFormation,
-    ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { Ok(self.plan_for_purpose(principal, request, PlanUse::Preview).await?.into()) })
+    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
+        Box::pin(self.plan_for_purpose(principal, request, PlanUse::Preview))
     }
 
     /// Plans a deploy, and rejects missing parameters as the deploy would.
@@ -184,8 +140,8 @@ impl Formations {
         &'a self,
         principal: &'a Principal,
         request: PlanFormation,
-    ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { Ok(self.plan_for_purpose(principal, request, PlanUse::Approve).await?.into()) })
+    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
+        Box::pin(self.plan_for_purpose(principal, request, PlanUse::Approve))
     }
 
     /// Plans a deploy and saves the plan, so that it can be shown and applied by its hash.
@@ -196,8 +152,8 @@ impl Formations {
         &'a self,
         principal: &'a Principal,
         request: PlanFormation,
-    ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { Ok(self.plan_for_purpose(principal, request, PlanUse::Save).await?.into()) })
+    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
+        Box::pin(self.plan_for_purpose(principal, request, PlanUse::Save))
     }
 
     /// Plans a deploy for a review, and saves the plan.
@@ -206,8 +162,8 @@ impl Formations {
         principal: &'a Principal,
         request: PlanFormation,
         new_name: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<ShownPlan, ControlError>> {
-        Box::pin(async move { self.plan_for_purpose(principal, request, PlanUse::Review { new_name }).await })
+    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
+        Box::pin(self.plan_for_purpose(principal, request, PlanUse::Review { new_name }))
     }
 
     /// Authorises, plans and assesses a deploy. Saves the plan too, if it is to be applied or reviewed later.
@@ -216,7 +172,7 @@ impl Formations {
         principal: &Principal,
         request: PlanFormation,
         purpose: PlanUse<'_>,
-    ) -> Result<ShownPlan, ControlError> {
+    ) -> Result<PlannedForma, ControlError> {
         let options = &request.options;
         let (intent, new_name) = match purpose {
             PlanUse::Preview | PlanUse::Approve => (Intent::Preview, None),
@@ -293,8 +249,9 @@ impl Formations {
             .await?;
         let mut preview = assessed.preview();
         super::failed_reads::mark(&mut preview);
+        let settings = self.changed_settings(&plan_input, checked.to_store(), &preview);
         if !is_saved {
-            return Ok(preview.shown);
+            return Ok(PlannedForma { settings, ..preview.shown.into() });
         }
         let (shown, mut inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
         inputs.notes = inputs.notes.saved(clearance);
@@ -308,7 +265,7 @@ impl Formations {
             inputs,
         };
         self.store_plan(kept).await?;
-        Ok(shown)
+        Ok(PlannedForma { settings, ..shown.into() })
     }
 
     /// Authorises a request on an existing formation, or a new one. Planning adds the effects of its template.

@@ -3,8 +3,8 @@
 use crate::world::{Cloud, World, forma};
 use formwork_control::{
     ApplyForma, ControlError, CreateFormation, DestroyForma, DestroySelector, ForgetResources, MoveResource,
-    ObservePolicy, PlanFormation, PlannedForma, PlannedFormation, Proposal, RequestOptions, Requirement,
-    Review, RollBack, Submission, TemplateInput, UpdateFormation,
+    ObservePolicy, PlanFormation, PlannedForma, Proposal, RequestOptions, Requirement, Review, RollBack,
+    Submission, TemplateInput, UpdateFormation,
 };
 use formwork_core_model::{
     Diagnostic, ErrorCode, Failure, Json, NativeId, OnFailure, OperationId, PlanHash, StackId,
@@ -135,8 +135,8 @@ impl From<PlannedForma> for Previewed {
     }
 }
 
-impl From<PlannedFormation> for Previewed {
-    fn from(planned: PlannedFormation) -> Self {
+impl Previewed {
+    fn from_formation(planned: PlannedForma) -> Self {
         Self {
             rendered: json!({ "findings": findings(planned.hash, &planned.warnings, &planned.refusals) }),
             warnings: planned.warnings,
@@ -260,9 +260,11 @@ impl Scene {
             }
             Proposal::RollBack(request) => control.formae().roll_back(admin, &request).await?.planned.into(),
             Proposal::Rotate(request) => control.formae().rotate(admin, &request).await?.planned.into(),
-            Proposal::Deploy { plan, .. } => control.formations().plan_strictly(admin, plan).await?.into(),
+            Proposal::Deploy { plan, .. } => {
+                Previewed::from_formation(control.formations().plan_strictly(admin, plan).await?)
+            }
             Proposal::DeleteFormation { id, options } => {
-                control.formations().plan_deletion(admin, &id, &options).await?.into()
+                Previewed::from_formation(control.formations().plan_deletion(admin, &id, &options).await?)
             }
             Proposal::Lift { .. } => unreachable!("no case lifts a requirement"),
         })

@@ -60,6 +60,11 @@ const DESTROY: Parameter = Parameter {
     kind: "boolean",
     doc: "Plan the deletion of the formation. The body must have `formation_id` and nothing else.",
 };
+const AS_STACK: Parameter = Parameter {
+    name: "as_stack",
+    kind: "string",
+    doc: "Respond with a `FormaAnswer`, in which the formation is the stack with this name.",
+};
 const PLAN_HASH: Parameter = Parameter {
     name: "plan_hash",
     kind: "string",
@@ -121,7 +126,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "PlanFormation",
         )
         .query([STRICT, DESTROY, UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
-        .query([REFRESH, REFRESH_RESOURCES])
+        .query([REFRESH, REFRESH_RESOURCES, AS_STACK])
         .body(reference("PlanFormation"))
         .answers(200, reference("PlanResult"))
         .refuses(&[400, 404, 409, 413, 502])
@@ -234,14 +239,18 @@ async fn plan(
 ) -> RouteResult {
     let strict = query.flag(STRICT.name, false)?;
     let destroy = query.flag(DESTROY.name, false)?;
-
+    let stack = query.text(AS_STACK.name);
+    let view = |planned| match stack {
+        Some(stack) => crate::plan_views::formation_as_stack(planned, stack),
+        None => crate::plan_views::formation(planned),
+    };
     let reader = BodyReader::in_project(Gate::PlanFormation, app.options.formation_body);
     let body: PlanFormation = reader.read(&app, &principal, request).await?;
     let options = request_options::of_query(&query)?;
     let formations = app.control.formations();
     if destroy {
         let planned = formations.plan_deletion(&principal, &formation_to_delete(body)?, &options).await?;
-        return json(StatusCode::OK, &crate::plan_views::formation(planned));
+        return json(StatusCode::OK, &view(planned));
     }
     let save = body.save.unwrap_or(false);
     if !options.decisions.is_empty() && (save || !strict) {
@@ -260,8 +269,8 @@ async fn plan(
     } else {
         formations.plan(&principal, plan).await.map_err(ApiFailure::from)
     };
-    let mut answer = crate::plan_views::formation(sent.quoted_in_failure(&app, planned).await?);
-    sent.quote(&app, &mut answer).await;
+    let mut answer = view(sent.quoted_in_failure(&app, planned).await?);
+    sent.quote(&app, if stack.is_some() { &mut answer["plan"] } else { &mut answer }).await;
     json(StatusCode::OK, &answer)
 }
 

@@ -159,3 +159,55 @@ async fn the_plan_of_an_older_review_is_completed() {
     world.store.domain(None, None, Box::new(job)).await.expect("changed");
     assert_eq!(world.get(&format!("/reviews/{}", submitted.id())).await.body["answer"], *answer);
 }
+
+const AS_STACK: &str = "/formations/plan?strict=true&as_stack=site";
+
+#[tokio::test]
+async fn a_formation_as_a_stack_lists_the_drift_that_it_overwrites() {
+    let world = World::new().await;
+    let formation = world.deployed(&json!({ "resources": { "A": memory("a"), "B": memory("b") } })).await;
+    let rows = world.get(&format!("/formations/{formation}")).await.body["resources"].take();
+    let row = rows.as_array().expect("rows").iter().find(|row| row["logical_id"] == "A");
+    let id = row.expect("a row")["physical_resource_id"].as_str().expect("an id");
+    let edited = world.send("PUT", &format!("/memories/{id}"), Some(&json!({ "name": "by hand" }))).await;
+    assert_eq!(edited.status, 200, "{}", edited.text);
+
+    let answer = world.post(AS_STACK, json!({ "formation_id": formation })).await.body;
+    let drifted = json!({ "logical_id": "A", "resource_type": "memory", "physical_resource_id": id, "status": "changed" });
+    assert_eq!((&answer["changes_required"], &answer["drift"]), (&json!(true), &json!([drifted])));
+    assert_eq!(changes(&answer["plan"]).len(), 2);
+    for change in changes(&answer["plan"]) {
+        assert_eq!(change["stack"], "site");
+        assert_eq!(change["overwrites_drift"].as_bool(), (change["logical_id"] == "A").then_some(true));
+    }
+}
+
+#[tokio::test]
+async fn a_formation_as_a_stack_lists_the_changes_that_have_no_step() {
+    let world = World::new().await;
+    let template = |outputs: Value| {
+        let parameters = json!({ "Tier": { "type": "string", "default": "small" } });
+        json!({ "parameters": parameters, "resources": { "A": memory("a") }, "outputs": outputs })
+    };
+    let formation = world.deployed(&template(json!({ "tier": { "param": "Tier" }, "old": "x" }))).await;
+    let unchanged = world.post(AS_STACK, json!({ "formation_id": formation })).await.body;
+    assert_eq!(unchanged["changes_required"], false, "{unchanged}");
+
+    let body = json!({
+        "formation_id": formation,
+        "template": template(json!({ "tier": { "param": "Tier" }, "new": "y" })),
+        "parameters": { "Tier": "large" },
+    });
+    let answer = world.post(AS_STACK, body.clone()).await.body;
+    let settings = json!([
+        { "kind": "output", "stack": "site", "name": "new", "after": "y" },
+        { "kind": "output", "stack": "site", "name": "old", "before": "x" },
+        { "kind": "parameter", "stack": "site", "name": "Tier", "before": "small", "after": "large" },
+    ]);
+    assert_eq!((&answer["changes_required"], &answer["plan"]["settings"]), (&json!(true), &settings));
+    assert_eq!(world.post("/formations/plan", body).await.body.get("settings"), None);
+
+    let path = "/formations/plan?destroy=true&as_stack=site";
+    let deletion = world.post(path, json!({ "formation_id": formation })).await.body;
+    assert_eq!(deletion["plan"]["settings"][0]["effect"], "deletes the formation and its outputs");
+}

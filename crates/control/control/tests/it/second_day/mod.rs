@@ -6,7 +6,7 @@ mod pairs;
 use crate::world::open;
 use formwork_control::{
     Control, ControlError, CreateFormation, FormationStatus, FormationView, ObservePolicy, Parameters,
-    PlanFormation, PlannedFormation, PluginTypes, Principal, RequestOptions, TemplateInput, UpdateFormation,
+    PlanFormation, PlannedForma, PluginTypes, Principal, RequestOptions, TemplateInput, UpdateFormation,
 };
 use formwork_core_model::{Catalog as _, ErrorCode, Json, OnFailure, Path, StackId, Stored, TypeName};
 use formwork_platform::Platform;
@@ -56,7 +56,7 @@ impl Tenant {
         }
     }
 
-    async fn plan(&self, request: UpdateFormation) -> Result<PlannedFormation, ControlError> {
+    async fn plan(&self, request: UpdateFormation) -> Result<PlannedForma, ControlError> {
         // The time of its creation is part of a price's key.
         tokio::time::sleep(Duration::from_secs(1)).await;
         self.control.formations().plan_strictly(&self.admin, self.planning(request)).await

@@ -5,7 +5,7 @@
 
 use super::generator::{Generator, TAKEN};
 use super::{Tenant, of_resources, to_revision};
-use formwork_control::{FormationStatus, FormationView, PlannedFormation};
+use formwork_control::{FormationStatus, FormationView, PlannedForma};
 use formwork_core_model::{Catalog as _, ErrorCode, InstanceKey, Json, Stored, StoredLeaf, digest_of};
 use formwork_platform::Platform;
 use serde_json::json;
@@ -52,7 +52,7 @@ impl Coverage {
     }
 
     /// Checks that a plan agrees with its deploy, and returns whether that has succeeded.
-    fn compare(&mut self, plan: &PlannedFormation, deployed: &FormationView, story: &str) -> bool {
+    fn compare(&mut self, plan: &PlannedForma, deployed: &FormationView, story: &str) -> bool {
         let error = deployed.error.as_ref();
         // The old object of a replacement may stay. That fails no deploy, and the plan warns of it.
         if error.is_some_and(|error| error.code == ErrorCode::FormationReplaceCleanupFailed.as_str()) {
