@@ -61,7 +61,6 @@ pub(super) struct Call<'a> {
     query: String,
     body: Option<Result<Vec<u8>, serde_json::Error>>,
     headers: Vec<(HeaderName, String)>,
-    timeout: Option<Duration>,
     client: &'a Client,
 }
 
@@ -133,7 +132,6 @@ impl Client {
             query: String::new(),
             body: None,
             headers: Vec::new(),
-            timeout: self.timeout,
             client: self,
         }
     }
@@ -155,16 +153,10 @@ impl Call<'_> {
         self
     }
 
-    /// Removes the time limit, for a request such as a deploy that the server limits itself.
-    pub(super) fn without_timeout(mut self) -> Self {
-        self.timeout = None;
-        self
-    }
-
     /// Sends the request and reads the whole response. A read-only request is sent once more if the connection breaks,
     /// so that a server that stops or a proxy that closes the connection does not fail it.
     pub(super) async fn answer(self) -> Result<Answer, ClientError> {
-        let timeout = self.timeout;
+        let timeout = self.client.timeout;
         let again = self.copy_for_retry();
         let exchange = async {
             match (self.exchange().await, again) {
@@ -186,7 +178,6 @@ impl Call<'_> {
             query: self.query.clone(),
             body: None,
             headers: self.headers.clone(),
-            timeout: self.timeout,
             client: self.client,
         })
     }

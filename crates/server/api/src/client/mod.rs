@@ -1,9 +1,8 @@
-//! The typed client: one method per operation, over TCP, a Unix socket, or a service in this
-//! process. The connections are those of `formwork-http`.
+//! The client, over TCP, a Unix socket, or a service in this process. [`Client::request`] reaches every route, and a
+//! few have a typed method. The connections are those of `formwork-http`.
 
 mod bearer;
 mod call;
-mod credentials;
 mod encode;
 mod endpoint;
 mod error;
@@ -41,7 +40,7 @@ type BoxError = Box<dyn std::error::Error + Send + Sync>;
 type AnswerBody = UnsyncBoxBody<Bytes, BoxError>;
 type Transport = BoxCloneSyncService<Request<Full<Bytes>>, Response<AnswerBody>, TransportError>;
 
-/// The default time limit of a request. Requests that wait for a deploy have none.
+/// The default time limit of a request. A caller that waits for a deploy removes it.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The most bytes of an answer.
 const MAX_ANSWER: usize = 256 << 20;
@@ -218,18 +217,10 @@ impl Client {
         self
     }
 
-    /// The same client with another time limit for a request; `None` means no limit. Methods that wait for a deploy
-    /// never have one.
+    /// The same client with another time limit for a request; `None` means no limit.
     #[must_use]
     pub fn with_timeout(mut self, timeout: Option<Duration>) -> Self {
         self.timeout = timeout;
-        self
-    }
-
-    /// The same client with another bound on the bytes of an answer.
-    #[must_use]
-    pub fn with_max_answer(mut self, bytes: usize) -> Self {
-        self.max_answer = bytes;
         self
     }
 }

@@ -1,96 +1,17 @@
-//! The client's methods for single sign-on: identity providers, their rules, and obtaining a login.
+//! The client's methods for obtaining a login through single sign-on, and for ending one.
 
 use super::call::{collect, parse_response, with_time_limit};
-use super::operations::{borrowed, item, page};
+use super::operations::item;
 use super::{ApiError, Client, ClientError, HttpMethod, TransportError};
-use crate::{
-    CreateIdentityProvider, CreateSignOnRule, DeviceAuthorization, DevicePoll, ErrorDetail, IdentityProvider,
-    IssuedLogin, OAuthError, Page, SignOnRule, TokenRequest, UpdateIdentityProvider, UpdateSignOnRule,
-};
-use HttpMethod::{Delete, Get, Patch, Post};
+use crate::{DeviceAuthorization, DevicePoll, ErrorDetail, IssuedLogin, OAuthError, TokenRequest};
+use HttpMethod::{Delete, Post};
 use formwork_model::ErrorCode;
 use formwork_secret::Secret;
 
-const PROVIDERS: &str = "/identity-providers";
-const RULES: &str = "/sign-on-rules";
 /// The member of `meta` that holds the code of an [`OAuthError`].
 const OAUTH_ERROR: &str = "oauth_error";
 
-/// Identity providers and sign-on rules. Each is named by its id or its name.
-impl Client {
-    /// Creates an identity provider.
-    pub async fn create_identity_provider(
-        &self,
-        body: &CreateIdentityProvider,
-    ) -> Result<IdentityProvider, ClientError> {
-        self.call(Post, PROVIDERS).body(body).decoded().await
-    }
-
-    /// A page of identity providers, oldest first.
-    pub async fn list_identity_providers(
-        &self,
-        limit: Option<u64>,
-        offset: Option<u64>,
-    ) -> Result<Page<IdentityProvider>, ClientError> {
-        let query = page(limit, offset);
-        self.call(Get, PROVIDERS).query(borrowed(&query)).decoded().await
-    }
-
-    /// One identity provider.
-    pub async fn get_identity_provider(&self, id: &str) -> Result<IdentityProvider, ClientError> {
-        self.call(Get, item(PROVIDERS, id)).decoded().await
-    }
-
-    /// Changes an identity provider.
-    pub async fn update_identity_provider(
-        &self,
-        id: &str,
-        body: &UpdateIdentityProvider,
-    ) -> Result<IdentityProvider, ClientError> {
-        self.call(Patch, item(PROVIDERS, id)).body(body).decoded().await
-    }
-
-    /// Deletes an identity provider that has no rules.
-    pub async fn delete_identity_provider(&self, id: &str) -> Result<(), ClientError> {
-        self.call(Delete, item(PROVIDERS, id)).answer().await.map(drop)
-    }
-
-    /// Creates a sign-on rule.
-    pub async fn create_sign_on_rule(&self, body: &CreateSignOnRule) -> Result<SignOnRule, ClientError> {
-        self.call(Post, RULES).body(body).decoded().await
-    }
-
-    /// A page of sign-on rules, oldest first.
-    pub async fn list_sign_on_rules(
-        &self,
-        limit: Option<u64>,
-        offset: Option<u64>,
-    ) -> Result<Page<SignOnRule>, ClientError> {
-        let query = page(limit, offset);
-        self.call(Get, RULES).query(borrowed(&query)).decoded().await
-    }
-
-    /// One sign-on rule.
-    pub async fn get_sign_on_rule(&self, id: &str) -> Result<SignOnRule, ClientError> {
-        self.call(Get, item(RULES, id)).decoded().await
-    }
-
-    /// Changes a sign-on rule. The change applies to the next request of every login.
-    pub async fn update_sign_on_rule(
-        &self,
-        id: &str,
-        body: &UpdateSignOnRule,
-    ) -> Result<SignOnRule, ClientError> {
-        self.call(Patch, item(RULES, id)).body(body).decoded().await
-    }
-
-    /// Deletes a sign-on rule.
-    pub async fn delete_sign_on_rule(&self, id: &str) -> Result<(), ClientError> {
-        self.call(Delete, item(RULES, id)).answer().await.map(drop)
-    }
-}
-
-/// Signing in. A refusal is `UNAUTHORIZED`, with the OAuth code in `meta.oauth_error`.
+/// Signing in and out. A refused sign-in is `UNAUTHORIZED`, with the OAuth code in `meta.oauth_error`.
 impl Client {
     /// Starts a sign-in that a person finishes in a browser.
     pub async fn start_device_sign_in(&self) -> Result<DeviceAuthorization, ClientError> {
@@ -124,6 +45,11 @@ impl Client {
             device_code: None,
         };
         self.request_login(&request).await
+    }
+
+    /// Ends a login. The id `current` means this client's own.
+    pub async fn delete_login(&self, id: &str) -> Result<(), ClientError> {
+        self.call(Delete, item("/logins", id)).answer().await.map(drop)
     }
 
     /// Posts a grant to the token endpoint. Its refusals have OAuth's form, and are converted to the API's.

@@ -1,7 +1,8 @@
 //! The client against a scripted server: what it sends and how it takes answers.
 
 use super::*;
-use crate::{CreateProject, ErrorDetail};
+use crate::ErrorDetail;
+use HttpMethod::{Delete, Get, Post};
 use formwork_test_server::Server;
 use std::convert::Infallible;
 use std::fmt::Write as _;
@@ -47,15 +48,26 @@ impl Script {
     }
 }
 
+/// The body of the answer to a `GET`.
+async fn get(client: &Client, path: &str) -> Result<formwork_model::Json, ClientError> {
+    Ok(client.request(Get, path, &[], None).await?.body.unwrap_or_default())
+}
+
 const PROJECT: &str = r#"{"id":"proj_1","name":"p","created_at":"2026-01-01T00:00:00.000Z","updated_at":"2026-01-01T00:00:00.000Z"}"#;
 
 #[tokio::test]
 async fn requests_name_method_path_and_token() {
     let script = Script::of(&[(200, PROJECT), (201, PROJECT), (204, "")]);
     let client = script.client().with_bearer(Some(Secret::new("t0ken".to_owned())));
-    assert_eq!(client.get_project("a/b").await.expect("answered").id, "proj_1");
-    client.create_project(&CreateProject { name: "p".to_owned() }).await.expect("answered");
-    client.delete_resource("agents", "agent_1", true).await.expect("answered");
+    assert_eq!(
+        get(&client, &format!("/projects/{}", Client::segment("a/b"))).await.expect("answered")["id"],
+        "proj_1"
+    );
+    client
+        .request(Post, "/projects", &[], Some(&serde_json::json!({ "name": "p" })))
+        .await
+        .expect("answered");
+    client.request(Delete, "/agents/agent_1", &[("force", "true")], None).await.expect("answered");
     assert_eq!(
         script.seen(),
         [
@@ -70,7 +82,7 @@ async fn requests_name_method_path_and_token() {
 #[tokio::test]
 async fn an_error_answer_is_data() {
     let body = r#"{"error":{"code":"NAME_CONFLICT","message":"taken","meta":{"by":"x"}}}"#;
-    let error = Script::of(&[(409, body)]).client().get_project("p").await.expect_err("refused");
+    let error = Script::of(&[(409, body)]).client().get_operation("op").await.expect_err("refused");
     let expected = ErrorDetail {
         code: "NAME_CONFLICT".to_owned(),
         message: "taken".to_owned(),
@@ -86,7 +98,7 @@ async fn answers_of_something_else_are_transport_errors() {
     let client = Script::of(&answers).client();
     let mut shown = Vec::new();
     for _ in answers {
-        shown.push(client.get_project("p").await.expect_err("not understood").to_string());
+        shown.push(client.get_operation("op").await.expect_err("not understood").to_string());
     }
     insta::assert_snapshot!(shown.join("\n"), @r"
     the response (HTTP 200) is not JSON: is this a Formwork server?
@@ -99,21 +111,22 @@ async fn answers_of_something_else_are_transport_errors() {
 
 #[tokio::test]
 async fn an_answer_beyond_the_limit_is_refused() {
-    let client = Script::of(&[(200, PROJECT)]).client().with_max_answer(PROJECT.len() - 1);
-    let error = client.get_project("p").await.expect_err("too large");
+    let client = Client { max_answer: PROJECT.len() - 1, ..Script::of(&[(200, PROJECT)]).client() };
+    let error = client.get_operation("op").await.expect_err("too large");
     assert!(matches!(error, ClientError::Transport(TransportError::TooLarge { .. })));
 }
 
 #[tokio::test]
 async fn a_token_that_no_header_can_hold_is_not_sent() {
     let client = Script::default().client().with_bearer(Some(Secret::new("a\nb".to_owned())));
-    let error = client.get_project("p").await.expect_err("unsendable");
+    let error = client.get_operation("op").await.expect_err("unsendable");
     assert!(matches!(error, ClientError::Transport(TransportError::Unsendable { .. })));
 }
 
 #[tokio::test]
 async fn a_server_that_is_not_there_is_named() {
-    let error = Client::new(&Endpoint::unix("/nowhere/agent.sock")).health().await.expect_err("not there");
+    let error =
+        get(&Client::new(&Endpoint::unix("/nowhere/agent.sock")), "/health").await.expect_err("not there");
     assert_eq!(error.to_string(), "cannot connect to `unix:/nowhere/agent.sock`");
 }
 
@@ -132,7 +145,7 @@ async fn a_unix_socket_serves_the_same_requests() {
         stream.write_all(RAW).await.expect("answered");
         String::from_utf8_lossy(&request[..read]).into_owned()
     });
-    let answer = Client::new(&Endpoint::unix(&path)).health().await.expect("answered");
+    let answer = get(&Client::new(&Endpoint::unix(&path)), "/health").await.expect("answered");
     assert_eq!(answer["status"], "ok");
     let request = server.await.expect("no panic");
     assert!(request.starts_with("GET /health HTTP/1.1\r\nhost: localhost\r\n"), "{request}");
@@ -155,11 +168,11 @@ async fn a_read_whose_connection_breaks_is_sent_once_more_and_no_oftener() {
     const NEARLY_ALL: usize = RAW.len() - 1;
     for cuts in [&[0], &[NEARLY_ALL]] {
         let (client, server) = breaking(cuts);
-        assert_eq!(client.health().await.expect("the second is answered")["status"], "ok");
+        assert_eq!(get(&client, "/health").await.expect("the second is answered")["status"], "ok");
         assert_eq!(server.connections(), 2);
     }
     let (client, server) = breaking(&[0, 0]);
-    let error = client.health().await.expect_err("broken twice");
+    let error = get(&client, "/health").await.expect_err("broken twice");
     assert!(matches!(error, ClientError::Transport(TransportError::Broken { .. })), "{error:?}");
     assert_eq!(server.connections(), 2);
 }
@@ -181,7 +194,7 @@ async fn only_a_server_on_another_machine_is_reached_through_the_proxy() {
     let proxies = Proxies::fixed(&format!("http://{}", proxy.authority), &[]).expect("a proxy");
     for (authority, expected) in [(server.authority.as_str(), (1, 0)), ("agent.invalid", (1, 1))] {
         let url = format!("http://{authority}").parse().expect("a URL");
-        Client::remote(&url, proxies.clone()).health().await.expect("answered");
+        get(&Client::remote(&url, proxies.clone()), "/health").await.expect("answered");
         assert_eq!((direct.connections(), proxied.connections()), expected);
     }
 }
@@ -207,7 +220,7 @@ async fn ephemeral_values_go_only_with_requests_that_can_run_a_root() {
 async fn an_id_of_dots_never_reaches_another_route() {
     let (client, server) = breaking(&[]);
     for id in [".", ".."] {
-        let error = client.delete_resource("agents", id, false).await.expect_err("not sent");
+        let error = client.delete_login(id).await.expect_err("not sent");
         assert!(matches!(error, ClientError::Transport(TransportError::Unsendable { .. })), "{error:?}");
     }
     assert_eq!(server.connections(), 0);
@@ -218,7 +231,7 @@ async fn a_tcp_server_that_stays_silent_is_given_up() {
     let silent = Server::silent();
     let endpoint: Endpoint = silent.url().parse().expect("an endpoint");
     let client = Client::new(&endpoint).with_timeout(Some(Duration::from_millis(50)));
-    let error = client.health().await.expect_err("silent");
+    let error = get(&client, "/health").await.expect_err("silent");
     assert!(matches!(error, ClientError::Transport(TransportError::Timeout { .. })), "{error:?}");
 }
 

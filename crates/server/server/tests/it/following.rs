@@ -18,6 +18,12 @@ async fn finished(world: &World, template: formwork_core_model::Json) -> String 
     operations["data"][0]["id"].as_str().expect("an id").to_owned()
 }
 
+/// The id of a formation's running operation.
+async fn running(world: &World, formation: &str) -> String {
+    let formation = world.get(&format!("/formations/{formation}")).await.body;
+    formation["operation_id"].as_str().expect("running").to_owned()
+}
+
 #[tokio::test]
 async fn pages_follow_a_cursor_to_the_end() {
     let world = World::new().await;
@@ -103,8 +109,8 @@ fn quick() -> ServerOptions {
 #[tokio::test]
 async fn a_stream_without_events_says_that_it_is_alive_and_goes_on_after_recovery() {
     let (world, id) = World::interrupted(quick()).await;
-    let formation = world.client().get_formation(&id).await.expect("there");
-    let mut stream = world.client().follow_operation(&formation.operation_id.expect("running"), 0);
+    let operation = running(&world, &id).await;
+    let mut stream = world.client().follow_operation(&operation, 0);
     loop {
         match stream.next().await.expect("it goes on").expect("no end yet") {
             StreamItem::Waiting(_) => break,
@@ -127,8 +133,8 @@ async fn streams_end_when_the_server_stops_and_are_bounded_in_number_and_time() 
     let shutdown = Shutdown::new();
     let options = ServerOptions { max_streams: 1, shutdown: shutdown.clone(), ..quick() };
     let (world, id) = World::interrupted(options).await;
-    let formation = world.client().get_formation(&id).await.expect("there");
-    let path = format!("/operations/{}/events", formation.operation_id.expect("running"));
+    let operation = running(&world, &id).await;
+    let path = format!("/operations/{operation}/events");
     let request = || {
         let request = world.request("GET", &path).header("accept", "text/event-stream");
         request.body(Body::empty()).expect("a request")
@@ -156,7 +162,7 @@ async fn next_text(body: &mut Body) -> Option<String> {
 #[tokio::test]
 async fn the_cancel_of_an_operation_of_another_process_is_stored_for_it() {
     let (world, id) = World::interrupted(quick()).await;
-    let operation = world.client().get_formation(&id).await.expect("there").operation_id.expect("running");
+    let operation = running(&world, &id).await;
     world.client().cancel_operation(&operation, false).await.expect("accepted");
     let stored = world.store.reader().cancel_request(&operation.as_str().into()).await.expect("readable");
     assert_eq!(stored, Some(false));
@@ -178,7 +184,7 @@ async fn beats(body: &mut Body) -> bool {
 async fn a_stream_breaks_off_when_its_credential_loses_a_permission_or_is_revoked_elsewhere() {
     let (world, id) = World::interrupted(quick()).await;
     let other = World::over(world.store.clone(), quick()).await;
-    let operation = world.client().get_formation(&id).await.expect("there").operation_id.expect("running");
+    let operation = running(&world, &id).await;
     let open = async |caller: &World| {
         let request = caller.request("GET", &format!("/operations/{operation}/events"));
         let request = request.header("accept", "text/event-stream").body(Body::empty()).expect("a request");

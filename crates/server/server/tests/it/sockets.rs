@@ -1,7 +1,8 @@
 //! Over real sockets: who may listen, clients that go away, stopping.
 
 use crate::world::{ADMIN, World, memories};
-use formwork_api::{Client, ClientError, CreateFormation, Endpoint, FormationStatus, TransportError};
+use formwork_api::HttpMethod::{Get, Post};
+use formwork_api::{Client, ClientError, Endpoint, TransportError};
 use formwork_core_model::Secret;
 use formwork_server::{Exposure, ListenError, Listeners, ServerOptions, Shutdown, run};
 use serde_json::json;
@@ -35,17 +36,19 @@ async fn unix_and_tcp_serve_the_same_and_stop_together() {
 
     let over_unix = admin(&Endpoint::unix(&path));
     let over_tcp = admin(&format!("http://{address}").parse().expect("an endpoint"));
-    let body = CreateFormation { name: "s".to_owned(), template: memories(2), ..CreateFormation::default() };
-    let made = over_unix.create_formation(&body).await.expect("made");
-    assert_eq!(made.status, FormationStatus::Active);
-    assert_eq!(over_tcp.get_formation(&made.id).await.expect("there"), made);
+    let body = json!({ "name": "s", "template": memories(2) });
+    let made = over_unix.request(Post, "/formations", &[], Some(&body)).await.expect("made").body;
+    let made = made.expect("a formation");
+    assert_eq!(made["status"], "active");
+    let formation = format!("/formations/{}", made["id"].as_str().expect("an id"));
+    assert_eq!(over_tcp.request(Get, &formation, &[], None).await.expect("there").body, Some(made));
 
     // An idle connection does not hold the server up.
     let _idle = TcpStream::connect(address).await.expect("connected");
     shutdown.trigger();
     tokio::time::timeout(PATIENCE, server).await.expect("it stops").expect("no panic");
     assert!(!path.exists(), "the socket is gone");
-    let error = over_unix.health().await.expect_err("stopped");
+    let error = over_unix.request(Get, "/health", &[], None).await.expect_err("stopped");
     assert!(matches!(error, ClientError::Transport(TransportError::Connect { .. })));
 }
 

@@ -44,9 +44,11 @@ async fn start(files: Option<&(PathBuf, PathBuf)>) -> (SocketAddr, Shutdown, Joi
 async fn health(address: SocketAddr, trusted: &Path) -> Result<(), Option<TlsFailure>> {
     let url = format!("https://{address}").parse().expect("a URL");
     let client = Client::remote_trusting(&url, Proxies::default(), Roots::read_one(trusted).expect("PEM"));
-    client.health().await.map(drop).map_err(|error| match error {
-        ClientError::Transport(TransportError::Connect { source, .. }) => TlsFailure::of(&source),
-        other => panic!("{other:?}"),
+    client.request(formwork_api::HttpMethod::Get, "/health", &[], None).await.map(drop).map_err(|error| {
+        match error {
+            ClientError::Transport(TransportError::Connect { source, .. }) => TlsFailure::of(&source),
+            other => panic!("{other:?}"),
+        }
     })
 }
 

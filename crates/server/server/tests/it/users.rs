@@ -2,6 +2,7 @@
 
 use crate::people::{PASSWORD, allow};
 use crate::world::{ADMIN, World};
+use formwork_api::HttpMethod::{Get, Post};
 use formwork_server::{Exposure, Listeners, ServerOptions, Shutdown, run};
 use serde_json::json;
 use std::net::SocketAddr;
@@ -52,14 +53,16 @@ async fn over_the_network_only_the_admin_token_makes_the_first_user() {
         let bearer = token.map(|token| formwork_core_model::Secret::new(token.to_owned()));
         formwork_api::Client::new(&endpoint).with_bearer(bearer)
     };
-    let credentials = formwork_api::Credentials { username: "ada".to_owned(), password: PASSWORD.to_owned() };
+    let post =
+        async |token: Option<&str>, path: &str| client(token).request(Post, path, &[], Some(&ada())).await;
     for stranger in [None, Some("sk_guess")] {
-        let refused = client(stranger).bootstrap_user(&credentials).await.expect_err("refused");
+        let refused = post(stranger, "/users/bootstrap").await.expect_err("refused");
         assert!(refused.to_string().contains("UNAUTHORIZED"), "{refused}");
     }
-    client(Some(ADMIN)).bootstrap_user(&credentials).await.expect("made");
-    let login = client(None).login_user(&credentials).await.expect("logged in");
-    assert_eq!(client(Some(&login.token)).get_current_user().await.expect("ada").username, "ada");
+    post(Some(ADMIN), "/users/bootstrap").await.expect("made");
+    let login = post(None, "/users/login").await.expect("logged in").body.expect("a login");
+    let user = client(login["token"].as_str()).request(Get, "/users/me", &[], None).await.expect("ada");
+    assert_eq!(user.body.expect("a user")["username"], "ada");
     shutdown.trigger();
     server.await.expect("no panic");
 }
