@@ -3,6 +3,7 @@
 use crate::example::Import;
 use crate::module::Module;
 use crate::rank::{self, SearchName, key};
+use walkdir::{DirEntry, WalkDir};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fs;
@@ -330,25 +331,12 @@ fn read(path: &Path) -> Option<String> {
 /// The modules below a directory, with their relative paths. Versions are in ascending order. Links are not followed.
 fn modules_in(directory: &Path) -> Vec<(String, PathBuf)> {
     let mut found = Vec::new();
-    let mut waiting = vec![(String::new(), directory.to_owned())];
-    let mut seen = 0;
-    while let Some((prefix, directory)) = waiting.pop() {
-        for entry in
-            fs::read_dir(directory).into_iter().flatten().flatten().take(MAX_ENTRIES.saturating_sub(seen))
-        {
-            seen += 1;
-            let name = entry.file_name().to_string_lossy().into_owned();
-            let path = entry.path();
-            match entry.file_type() {
-                _ if name.starts_with('.') => {}
-                Ok(kind) if kind.is_dir() => waiting.push((format!("{prefix}{name}/"), path)),
-                Ok(kind)
-                    if kind.is_file() && path.extension().is_some_and(|extension| extension == "pkl") =>
-                {
-                    found.push((format!("{prefix}{name}"), path));
-                }
-                _ => {}
-            }
+    let is_visible = |entry: &DirEntry| !entry.file_name().as_encoded_bytes().starts_with(b".");
+    let entries = WalkDir::new(directory).min_depth(1).into_iter().filter_entry(is_visible);
+    for entry in entries.flatten().take(MAX_ENTRIES) {
+        let path = entry.path();
+        if entry.file_type().is_file() && path.extension().is_some_and(|extension| extension == "pkl") {
+            found.push((path.strip_prefix(directory).unwrap_or(path).display().to_string(), path.to_owned()));
         }
     }
     found.sort_by_cached_key(|(relative, _)| {

@@ -228,8 +228,8 @@ fn write(cache: &Path, path: &Path, kept: &CacheEntry) -> io::Result<()> {
 fn contents(directory: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>, InstallError> {
     let mut files = BTreeMap::new();
     let mut left = MAX_BYTES;
-    tree::walk(directory, &mut |within, entry, kind| {
-        let failed = |source| InstallError::Read { path: entry.path(), source: Arc::new(source) };
+    tree::walk(directory, &mut |within, path, kind| {
+        let failed = |source| InstallError::Read { path: path.to_owned(), source: Arc::new(source) };
         // Skip symbolic links: a schema must be contained in its own directory.
         if kind.is_symlink() {
             return Ok(());
@@ -238,12 +238,12 @@ fn contents(directory: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>, InstallError
             let source = io::Error::new(io::ErrorKind::InvalidInput, "it is neither a file nor a directory");
             return Err(failed(source));
         }
-        let size = entry.metadata().map_err(failed)?.len();
+        let size = path.metadata().map_err(failed)?.len();
         left = left.checked_sub(size).ok_or(InstallError::SchemaTooLarge { most: "256 MiB" })?;
         if files.len() == tree::MAX_FILES {
             return Err(InstallError::SchemaTooLarge { most: "20,000 files" });
         }
-        files.insert(within.to_owned(), fs::read(entry.path()).map_err(failed)?);
+        files.insert(within.to_owned(), fs::read(path).map_err(failed)?);
         Ok(())
     })?;
     Ok(files)

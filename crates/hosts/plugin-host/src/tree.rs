@@ -1,6 +1,7 @@
 //! Walks the files of a schema's directory.
 
-use std::fs::{self, DirEntry, FileType};
+use walkdir::WalkDir;
+use std::fs::FileType;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -20,37 +21,25 @@ pub(crate) enum WalkError {
     TooDeep,
 }
 
-/// Visits every entry below a directory, except directories, with its relative path. Links are not followed.
+/// Visits every entry below a directory, except directories, with its relative path, its full path and its type.
+/// Links are not followed.
 ///
 /// # Errors
 /// [`WalkError`], or the first error that `visit` returns.
 pub(crate) fn walk<E: From<WalkError>>(
     directory: &Path,
-    visit: &mut dyn FnMut(&Path, &DirEntry, FileType) -> Result<(), E>,
+    visit: &mut dyn FnMut(&Path, &Path, FileType) -> Result<(), E>,
 ) -> Result<(), E> {
-    walk_below(directory, Path::new(""), 0, visit)
-}
-
-/// Walks the subdirectory `within`, which is `depth` levels below `root`.
-fn walk_below<E: From<WalkError>>(
-    root: &Path,
-    within: &Path,
-    depth: usize,
-    visit: &mut dyn FnMut(&Path, &DirEntry, FileType) -> Result<(), E>,
-) -> Result<(), E> {
-    if depth > MAX_DEPTH {
-        return Err(WalkError::TooDeep.into());
-    }
-    let directory = root.join(within);
-    let failed = |path: PathBuf| move |source| E::from(WalkError::Read { path, source });
-    for entry in fs::read_dir(&directory).map_err(failed(directory.clone()))? {
-        let entry = entry.map_err(failed(directory.clone()))?;
-        let inner = within.join(entry.file_name());
-        let kind = entry.file_type().map_err(failed(entry.path()))?;
-        if kind.is_dir() {
-            walk_below(root, &inner, depth + 1, visit)?;
-        } else {
-            visit(&inner, &entry, kind)?;
+    for entry in WalkDir::new(directory).min_depth(1) {
+        let entry = entry.map_err(|error| WalkError::Read {
+            path: error.path().unwrap_or(directory).to_owned(),
+            source: error.into_io_error().expect("only a followed link can form a loop"),
+        })?;
+        let path = entry.path();
+        if !entry.file_type().is_dir() {
+            visit(path.strip_prefix(directory).unwrap_or(path), path, entry.file_type())?;
+        } else if entry.depth() > MAX_DEPTH {
+            return Err(WalkError::TooDeep.into());
         }
     }
     Ok(())

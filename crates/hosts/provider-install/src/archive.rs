@@ -1,10 +1,11 @@
 //! Puts a package's files into a directory. Only regular files are written, and only below that directory.
 
 use crate::links::Links;
+use walkdir::WalkDir;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Component, Path};
 
 /// The most files and directories of a zip archive, or of an unpacked package.
 const MAX_ENTRIES: usize = 20_000;
@@ -62,22 +63,15 @@ pub(crate) fn unzip_with(
 /// Copies an unpacked package. Links to files are followed, as in Terraform's plugin cache.
 pub(crate) fn copy_directory(source: &Path, destination: &Path) -> io::Result<Files> {
     let mut files = Files::new();
-    let mut open = vec![PathBuf::new()];
-    let mut entries = 0;
-    while let Some(within) = open.pop() {
-        for entry in fs::read_dir(source.join(&within))? {
-            let entry = entry?;
-            entries += 1;
-            if entries > MAX_ENTRIES {
-                return Err(too_many(MAX_ENTRIES));
-            }
-            let path = within.join(entry.file_name());
-            if entry.file_type()?.is_dir() {
-                open.push(path);
-                continue;
-            }
-            let name = checked(&path.to_string_lossy())?;
-            link_or_copy(&entry.path(), &destination.join(&name))?;
+    for (count, entry) in WalkDir::new(source).min_depth(1).into_iter().enumerate() {
+        let entry = entry?;
+        if count == MAX_ENTRIES {
+            return Err(too_many(MAX_ENTRIES));
+        }
+        if !entry.file_type().is_dir() {
+            let path = entry.path();
+            let name = checked(&path.strip_prefix(source).unwrap_or(path).to_string_lossy())?;
+            link_or_copy(path, &destination.join(&name))?;
             files.push(name);
         }
     }

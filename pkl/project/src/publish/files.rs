@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use pkl_core::reader::PathPattern;
+use walkdir::WalkDir;
 
 use super::PublishError;
 use crate::archive::{ArchiveError, LARGEST_CONTENTS, MOST_ENTRIES};
@@ -26,71 +27,38 @@ pub(super) fn collect_files(
         PathPattern::new(pattern).map_err(invalid)
     };
     let exclude = exclude.iter().map(pattern).collect::<Result<Vec<_>, _>>()?;
-    let real = root.canonicalize().map_err(|source| unreadable(root, source))?;
-    let mut collector = FileCollector { real: &real, exclude, files: BTreeMap::new(), bytes: 0 };
-    collector.directory(root, "", 0)?;
-    Ok(collector.files)
+    let real_root = root.canonicalize().map_err(|source| unreadable(root, source))?;
+    let mut files = BTreeMap::new();
+    let mut bytes = 0_u64;
+    for entry in WalkDir::new(root).min_depth(1) {
+        let entry = entry.map_err(|error| unreadable(root, error.into()))?;
+        let path = entry.path();
+        if entry.file_type().is_dir() && entry.depth() > MAX_DEPTH {
+            return Err(PublishError::TooMany);
+        }
+        let inner = path.strip_prefix(root).unwrap_or(path).to_str();
+        let inner = inner.ok_or_else(|| unreadable(path, std::io::Error::other("its name is not UTF-8")))?;
+        let name = entry.file_name().to_string_lossy();
+        // `is_file` follows links, so a link to a file is collected.
+        if !path.is_file() || exclude.iter().any(|pattern| pattern.matches(inner) || pattern.matches(&name)) {
+            continue;
+        }
+        let real = path.canonicalize().map_err(|source| unreadable(path, source))?;
+        if !real.starts_with(&real_root) {
+            return Err(PublishError::Link(path.to_owned()));
+        }
+        bytes = bytes.saturating_add(real.metadata().map_err(|source| unreadable(path, source))?.len());
+        if bytes > LARGEST_CONTENTS {
+            return Err(ArchiveError::TooLarge { limit: LARGEST_CONTENTS }.into());
+        }
+        if files.len() == MOST_ENTRIES {
+            return Err(PublishError::TooMany);
+        }
+        files.insert(inner.to_owned(), fs::read(&real).map_err(|source| unreadable(path, source))?);
+    }
+    Ok(files)
 }
 
 fn unreadable(path: &Path, source: std::io::Error) -> PublishError {
     PublishError::Read { path: path.to_owned(), source }
-}
-
-struct FileCollector<'a> {
-    /// The project's directory, with symbolic links resolved.
-    real: &'a Path,
-    exclude: Vec<PathPattern>,
-    files: BTreeMap<String, Vec<u8>>,
-    /// The total size of the files so far.
-    bytes: u64,
-}
-
-impl FileCollector<'_> {
-    /// Collects a directory's files recursively. `prefix` is its path in the package.
-    fn directory(&mut self, directory: &Path, prefix: &str, depth: usize) -> Result<(), PublishError> {
-        if depth > MAX_DEPTH {
-            return Err(PublishError::TooMany);
-        }
-        for entry in fs::read_dir(directory).map_err(|source| unreadable(directory, source))? {
-            let entry = entry.map_err(|source| unreadable(directory, source))?;
-            let path = entry.path();
-            let kind = entry.file_type().map_err(|source| unreadable(&path, source))?;
-            let name = entry
-                .file_name()
-                .into_string()
-                .map_err(|_| unreadable(&path, std::io::Error::other("its name is not UTF-8")))?;
-            let inner = format!("{prefix}{name}");
-            // `kind` does not follow links, but `is_file` does: a link to a file is collected, and one to a
-            // directory is not.
-            if kind.is_dir() {
-                self.directory(&path, &format!("{inner}/"), depth + 1)?;
-            } else if !self.is_excluded(&inner, &name) && path.is_file() {
-                self.file(&path, inner)?;
-            }
-        }
-        Ok(())
-    }
-
-    fn is_excluded(&self, path: &str, name: &str) -> bool {
-        self.exclude.iter().any(|pattern| pattern.matches(path) || pattern.matches(name))
-    }
-
-    /// Reads a file under the path `inner` of the package, unless it leads out of the project or exceeds a limit.
-    fn file(&mut self, path: &Path, inner: String) -> Result<(), PublishError> {
-        let real = path.canonicalize().map_err(|source| unreadable(path, source))?;
-        if !real.starts_with(self.real) {
-            return Err(PublishError::Link(path.to_owned()));
-        }
-        let length = real.metadata().map_err(|source| unreadable(path, source))?.len();
-        self.bytes = self.bytes.saturating_add(length);
-        if self.bytes > LARGEST_CONTENTS {
-            return Err(ArchiveError::TooLarge { limit: LARGEST_CONTENTS }.into());
-        }
-        if self.files.len() == MOST_ENTRIES {
-            return Err(PublishError::TooMany);
-        }
-        let bytes = fs::read(&real).map_err(|source| unreadable(path, source))?;
-        self.files.insert(inner, bytes);
-        Ok(())
-    }
 }

@@ -10,6 +10,7 @@ use super::sent_text::{SentEdits, quoted};
 use super::workspace::is_configuration;
 use crate::failure::Failure;
 use crate::provider::printable;
+use walkdir::{DirEntry, WalkDir};
 use formwork_hcl::{Links, Package};
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -96,24 +97,15 @@ fn leaving_links(granted: &[PathBuf], readable: &BTreeSet<PathBuf>) -> Vec<PathB
     let real = granted.iter().filter_map(|path| path.canonicalize().ok());
     let granted: Vec<PathBuf> = real.chain(granted.iter().cloned()).collect();
     let is_granted = |path: &&PathBuf| granted.iter().any(|root| path.starts_with(root));
-    let mut pending: Vec<PathBuf> = readable.iter().filter(is_granted).cloned().collect();
+    let entries = readable.iter().filter(is_granted).flat_map(|root| WalkDir::new(root).min_depth(1)).flatten();
     let mut leaving = Vec::new();
     let mut staying = Vec::new();
-    while let Some(directory) = pending.pop() {
-        for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
-            let Ok(kind) = entry.file_type() else { continue };
-            if kind.is_dir() {
-                pending.push(entry.path());
-            } else if kind.is_symlink()
-                && let Ok(target) = entry.path().canonicalize()
-                && target.is_dir()
-            {
-                if target.ancestors().any(|above| readable.contains(above)) {
-                    staying.push((entry.path(), target));
-                } else {
-                    leaving.push(entry.path());
-                }
-            }
+    for link in entries.filter(DirEntry::path_is_symlink).map(DirEntry::into_path) {
+        let Some(target) = link.canonicalize().ok().filter(|target| target.is_dir()) else { continue };
+        if target.ancestors().any(|above| readable.contains(above)) {
+            staying.push((link, target));
+        } else {
+            leaving.push(link);
         }
     }
     // With `current` leading to `v1`, the link `v1/pages` is also `current/pages`.

@@ -13,7 +13,7 @@ use formwork_diagnostics::clean;
 use formwork_formation::Limits;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
+use walkdir::{DirEntry, WalkDir};
 
 /// Directories of third-party or generated files. They are skipped, like hidden directories.
 const SKIPPED_DIRECTORIES: [&str; 2] = ["node_modules", "target"];
@@ -53,19 +53,14 @@ pub(super) fn run(arguments: &Fmt) -> Result<Exit, CommandError> {
 
 /// Adds the Pkl files and the templates below a directory, sorted by name. Links are not followed.
 fn collect(directory: &Path, files: &mut Vec<PathBuf>) -> Result<(), CommandError> {
-    let entries = fs::read_dir(directory).and_then(Iterator::collect::<io::Result<Vec<_>>>);
-    let mut entries = entries.map_err(|source| CommandError::Read { path: directory.to_owned(), source })?;
-    entries.sort_by_key(fs::DirEntry::file_name);
-    for entry in entries {
+    let is_searched = |entry: &DirEntry| {
         let name = entry.file_name();
-        let path = entry.path();
-        let path = path.strip_prefix(".").unwrap_or(&path);
-        if name.as_encoded_bytes().starts_with(b".") || path.is_symlink() {
-            continue;
-        }
-        if path.is_dir() && !SKIPPED_DIRECTORIES.iter().any(|skipped| name == *skipped) {
-            collect(path, files)?;
-        } else if path.is_file() && (is_pkl(path) || is_yaml_or_json(path) && is_template(path)) {
+        !name.as_encoded_bytes().starts_with(b".") && !SKIPPED_DIRECTORIES.iter().any(|skipped| name == *skipped)
+    };
+    for entry in WalkDir::new(directory).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_searched) {
+        let entry = entry.map_err(|error| CommandError::Read { path: directory.to_owned(), source: error.into() })?;
+        let path = entry.path().strip_prefix(".").unwrap_or(entry.path());
+        if entry.file_type().is_file() && (is_pkl(path) || is_yaml_or_json(path) && is_template(path)) {
             files.push(path.to_owned());
         }
     }

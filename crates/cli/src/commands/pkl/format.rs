@@ -6,6 +6,7 @@ use crate::args::PklFormat;
 use crate::error::PklError;
 use crate::exit::Exit;
 use crate::ui;
+use walkdir::WalkDir;
 use pkl_parser::Diagnostic;
 use std::fs;
 use std::io;
@@ -126,20 +127,10 @@ fn collect(path: &Path, files: &mut Vec<PathBuf>) -> Result<(), PklError> {
         files.push(path.to_owned());
         return Ok(());
     }
-    let mut waiting = vec![path.to_owned()];
-    while let Some(next) = waiting.pop() {
-        let is_link = next.is_symlink() && next != path;
-        if !next.is_dir() {
-            if is_module(&next) && next.is_file() {
-                files.push(next);
-            }
-        } else if !is_link {
-            let entries = fs::read_dir(&next).and_then(Iterator::collect::<io::Result<Vec<_>>>);
-            let entries = entries.map_err(|source| unreadable(&next, source))?;
-            let mut paths: Vec<_> = entries.into_iter().map(|entry| entry.path()).collect();
-            // In reverse, because the stack pops from the end.
-            paths.sort_unstable_by(|one, other| other.cmp(one));
-            waiting.extend(paths);
+    for entry in WalkDir::new(path).sort_by_file_name() {
+        let found = entry.map_err(|error| unreadable(path, error.into()))?.into_path();
+        if is_module(&found) && found.is_file() {
+            files.push(found);
         }
     }
     Ok(())

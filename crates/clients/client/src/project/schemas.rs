@@ -12,6 +12,7 @@ use crate::addresses::{self, FORMAE};
 use crate::context::Context;
 use crate::error::{SchemaError, SessionError};
 use crate::session::plugins;
+use walkdir::WalkDir;
 use formwork_config::{DataDir, Environment};
 use formwork_files::{DRAFT_PREFIX, Draft, Flush, Mode};
 use formwork_forma::package;
@@ -268,14 +269,11 @@ fn files_of(schema: &InstalledSchema) -> Result<Files, SchemaError> {
 
 /// Adds the files below `from` to `files`, with their paths below `to`.
 fn read_tree(from: &Path, to: &Path, files: &mut Files) -> Result<(), SchemaError> {
-    for entry in fs::read_dir(from).map_err(SchemaError::reading(from))? {
-        let entry = entry.map_err(SchemaError::reading(from))?;
-        let from = entry.path();
-        let to = to.join(entry.file_name());
-        if entry.file_type().map_err(SchemaError::reading(&from))?.is_dir() {
-            read_tree(&from, &to, files)?;
-        } else if from.is_file() {
-            files.insert(to, fs::read(&from).map_err(SchemaError::reading(&from))?);
+    for entry in WalkDir::new(from).min_depth(1) {
+        let path = entry.map_err(io::Error::from).map_err(SchemaError::reading(from))?.into_path();
+        if path.is_file() {
+            let content = fs::read(&path).map_err(SchemaError::reading(&path))?;
+            files.insert(to.join(path.strip_prefix(from).unwrap_or(&path)), content);
         }
     }
     Ok(())

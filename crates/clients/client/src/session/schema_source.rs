@@ -1,5 +1,6 @@
 //! Gives the schemas of this machine's plugins to clients that lack the plugins.
 
+use walkdir::{DirEntry, WalkDir};
 use formwork_api::PluginSchema;
 use formwork_plugin_host::{PluginIndex, Plugins};
 use formwork_server::SchemaSource;
@@ -56,24 +57,17 @@ impl SchemaSource for InstalledSchemas {
 fn texts(root: &Path, limit: u64) -> io::Result<BTreeMap<String, String>> {
     let mut files = BTreeMap::new();
     let mut size = 0;
-    let mut pending = vec![String::new()];
-    while let Some(within) = pending.pop() {
-        for entry in fs::read_dir(root.join(&within))? {
-            let entry = entry?;
-            let Some(name) = entry.file_name().into_string().ok().filter(|name| !name.starts_with('.'))
-            else {
-                continue;
-            };
-            let found = entry.metadata()?;
-            if found.is_dir() {
-                pending.push(format!("{within}{name}/"));
-            } else if found.is_file() {
-                size += found.len();
-                if size > limit {
-                    return Err(io::Error::other(format!("the schema is larger than {limit} bytes")));
-                }
-                let text = String::from_utf8(fs::read(entry.path())?).ok();
-                files.extend(text.map(|text| (format!("{within}{name}"), text)));
+    let is_visible = |entry: &DirEntry| entry.file_name().to_str().is_some_and(|name| !name.starts_with('.'));
+    for entry in WalkDir::new(root).min_depth(1).into_iter().filter_entry(is_visible) {
+        let entry = entry?;
+        if entry.file_type().is_file() {
+            size += entry.metadata()?.len();
+            if size > limit {
+                return Err(io::Error::other(format!("the schema is larger than {limit} bytes")));
+            }
+            let path = entry.path();
+            if let Ok(text) = String::from_utf8(fs::read(path)?) {
+                files.insert(path.strip_prefix(root).unwrap_or(path).display().to_string(), text);
             }
         }
     }

@@ -91,9 +91,9 @@ mod tests {
     #[track_caller]
     fn assert_holds(directory: &Path, plugin: &BuiltInPlugin) {
         let mut found = Vec::new();
-        let walked = tree::walk::<WalkError>(directory, &mut |within, entry, kind| {
+        let walked = tree::walk::<WalkError>(directory, &mut |within, path, kind| {
             assert!(kind.is_file(), "{}", within.display());
-            found.push((within.display().to_string(), fs::read_to_string(entry.path()).expect("readable")));
+            found.push((within.display().to_string(), fs::read_to_string(path).expect("readable")));
             Ok(())
         });
         walked.expect("readable");

@@ -235,7 +235,7 @@ fn assemble(source: &Source, destination: &Path) -> Result<(), SetupError> {
     }
     let installed_schema = destination.join(SCHEMA);
     fs::create_dir_all(&installed_schema).map_err(cannot("create", &installed_schema))?;
-    tree::walk(&schema, &mut |within, entry, _| copy_file(&entry.path(), &installed_schema.join(within)))?;
+    tree::walk(&schema, &mut |within, path, _| copy_file(path, &installed_schema.join(within)))?;
     // Many schemas' `PklProject` reads this file, which their Makefile writes.
     let version = installed_schema.join("VERSION");
     if !version.exists() {
