@@ -2,6 +2,7 @@
 
 use super::family::Family;
 use super::subjects::{Page, Subject};
+use textwrap::{Options, WordSplitter};
 use clap::builder::StyledStr;
 use clap::{Arg, Command};
 use std::ffi::OsString;
@@ -217,21 +218,8 @@ fn listed(tree: &Command, sections: &[Section]) -> String {
 
 /// A sentence in lines of at most this width, all but the first indented.
 fn wrapped(text: &str, indent: usize, width: usize) -> String {
-    let mut lines = String::new();
-    let mut length = 0;
-    for word in text.split(' ') {
-        let letters = word.chars().count();
-        if length > 0 && length + 1 + letters > width {
-            let _ = write!(lines, "\n{:indent$}", "");
-            length = 0;
-        } else if length > 0 {
-            lines.push(' ');
-            length += 1;
-        }
-        lines.push_str(word);
-        length += letters;
-    }
-    lines
+    let options = Options::new(width).word_splitter(WordSplitter::NoHyphenation).break_words(false);
+    textwrap::wrap(text, options).join(&format!("\n{:indent$}", ""))
 }
 
 #[cfg(test)]

@@ -2,6 +2,8 @@
 //! file nothing is cut, nor in a table of names that users type.
 
 use super::text;
+use std::borrow::Cow;
+use textwrap::{Options, WordSplitter};
 use serde_json::Value;
 
 /// The number of spaces between columns.
@@ -138,22 +140,8 @@ fn narrow(widths: &mut [usize], room: usize) {
 }
 
 /// Wraps text to a width, at spaces where possible.
-pub(super) fn wrapped(mut rest: &str, width: usize) -> Vec<&str> {
-    let mut lines = Vec::new();
-    loop {
-        let mut used = 0;
-        let overflow = rest.char_indices().find(|(at, letter)| {
-            used += formwork_diagnostics::width(*letter);
-            used > width && *at > 0
-        });
-        let Some((end, letter)) = overflow else { break };
-        let space = rest[..end + letter.len_utf8()].rfind(' ').filter(|at| *at > 0);
-        let (line, more) = rest.split_at(space.unwrap_or(end));
-        lines.push(line);
-        rest = more.trim_start();
-    }
-    lines.push(rest);
-    lines
+pub(super) fn wrapped(text: &str, width: usize) -> Vec<Cow<'_, str>> {
+    textwrap::wrap(text, Options::new(width).word_splitter(WordSplitter::NoHyphenation))
 }
 
 /// A JSON value as the text of a cell.
