@@ -2,12 +2,12 @@
 
 use super::family::Family;
 use super::subjects::{Page, Subject};
-use textwrap::{Options, WordSplitter};
 use clap::builder::StyledStr;
 use clap::{Arg, Command};
 use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::path::Path;
+use textwrap::{Options, WordSplitter};
 
 /// The maximum width of a page, which is also that of each command's help.
 const WIDTH: usize = 100;

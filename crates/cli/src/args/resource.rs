@@ -145,7 +145,7 @@ fn page_flags() -> [Arg; 2] {
 
 /// A command without arguments, named and described after an API operation.
 fn command(operation: &str) -> Command {
-    let name = kebab_name(operation);
+    let name = kebab(operation);
     let about = about(&name);
     let aliases = soat_names::of_command(&name);
     Command::new(name).about(about).visible_aliases(aliases)
@@ -211,7 +211,7 @@ fn parent_by_flag_or_place(route: &RestRoute) -> Vec<Arg> {
 /// The call of a parsed command, if it is one of a resource type.
 pub(super) fn call(name: &str, matches: &ArgMatches) -> Option<ResourceCall> {
     rest_routes().iter().find_map(|route| {
-        let is = |operation: &str| name == kebab_name(operation);
+        let is = |operation: &str| name == kebab(operation);
         let action = if route.create.is_some_and(is) {
             ResourceAction::Create { body: body(route, matches, true) }
         } else if is(route.list) {
@@ -256,11 +256,6 @@ impl ResourceCall {
     pub(crate) fn update_method(&self) -> &'static str {
         if self.route.update_modes.contains(&UpdateMode::Patch) { "PATCH" } else { "PUT" }
     }
-}
-
-/// `CreateAiProvider` as a command: `create-ai-provider`.
-fn kebab_name(operation: &str) -> String {
-    kebab(operation)
 }
 
 /// A flag `--NAME` that takes any text.

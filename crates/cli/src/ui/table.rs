@@ -2,9 +2,9 @@
 //! file nothing is cut, nor in a table of names that users type.
 
 use super::text;
+use serde_json::Value;
 use std::borrow::Cow;
 use textwrap::{Options, WordSplitter};
-use serde_json::Value;
 
 /// The number of spaces between columns.
 const GAP: usize = 2;

@@ -3,11 +3,11 @@
 use crate::example::Import;
 use crate::module::Module;
 use crate::rank::{self, SearchName, key};
-use walkdir::{DirEntry, WalkDir};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use walkdir::{DirEntry, WalkDir};
 
 /// The most bytes of a module that is read.
 const MAX_MODULE: u64 = 16 << 20;

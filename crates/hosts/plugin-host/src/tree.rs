@@ -1,9 +1,9 @@
 //! Walks the files of a schema's directory.
 
-use walkdir::WalkDir;
 use std::fs::FileType;
 use std::io;
 use std::path::{Path, PathBuf};
+use walkdir::WalkDir;
 
 /// The maximum number of files in a schema.
 pub(crate) const MAX_FILES: usize = 20_000;

@@ -1,11 +1,11 @@
 //! Puts a package's files into a directory. Only regular files are written, and only below that directory.
 
 use crate::links::Links;
-use walkdir::WalkDir;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Component, Path};
+use walkdir::WalkDir;
 
 /// The most files and directories of a zip archive, or of an unpacked package.
 const MAX_ENTRIES: usize = 20_000;

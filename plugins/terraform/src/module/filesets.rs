@@ -10,13 +10,13 @@ use super::sent_text::{SentEdits, quoted};
 use super::workspace::is_configuration;
 use crate::failure::Failure;
 use crate::provider::printable;
-use walkdir::{DirEntry, WalkDir};
 use formwork_hcl::{Links, Package};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::path::{Path, PathBuf};
+use walkdir::{DirEntry, WalkDir};
 
 /// The link to the pipe, in a workspace.
 const ALARM: &str = ".terraform/hidden-directory";
@@ -97,7 +97,8 @@ fn leaving_links(granted: &[PathBuf], readable: &BTreeSet<PathBuf>) -> Vec<PathB
     let real = granted.iter().filter_map(|path| path.canonicalize().ok());
     let granted: Vec<PathBuf> = real.chain(granted.iter().cloned()).collect();
     let is_granted = |path: &&PathBuf| granted.iter().any(|root| path.starts_with(root));
-    let entries = readable.iter().filter(is_granted).flat_map(|root| WalkDir::new(root).min_depth(1)).flatten();
+    let entries =
+        readable.iter().filter(is_granted).flat_map(|root| WalkDir::new(root).min_depth(1)).flatten();
     let mut leaving = Vec::new();
     let mut staying = Vec::new();
     for link in entries.filter(DirEntry::path_is_symlink).map(DirEntry::into_path) {

@@ -55,10 +55,14 @@ pub(super) fn run(arguments: &Fmt) -> Result<Exit, CommandError> {
 fn collect(directory: &Path, files: &mut Vec<PathBuf>) -> Result<(), CommandError> {
     let is_searched = |entry: &DirEntry| {
         let name = entry.file_name();
-        !name.as_encoded_bytes().starts_with(b".") && !SKIPPED_DIRECTORIES.iter().any(|skipped| name == *skipped)
+        !name.as_encoded_bytes().starts_with(b".")
+            && !SKIPPED_DIRECTORIES.iter().any(|skipped| name == *skipped)
     };
-    for entry in WalkDir::new(directory).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_searched) {
-        let entry = entry.map_err(|error| CommandError::Read { path: directory.to_owned(), source: error.into() })?;
+    for entry in
+        WalkDir::new(directory).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_searched)
+    {
+        let entry =
+            entry.map_err(|error| CommandError::Read { path: directory.to_owned(), source: error.into() })?;
         let path = entry.path().strip_prefix(".").unwrap_or(entry.path());
         if entry.file_type().is_file() && (is_pkl(path) || is_yaml_or_json(path) && is_template(path)) {
             files.push(path.to_owned());

@@ -6,11 +6,11 @@ use crate::args::PklFormat;
 use crate::error::PklError;
 use crate::exit::Exit;
 use crate::ui;
-use walkdir::WalkDir;
 use pkl_parser::Diagnostic;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use walkdir::WalkDir;
 
 /// The name of standard input.
 const STDIN: &str = "-";

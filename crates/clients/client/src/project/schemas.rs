@@ -12,7 +12,6 @@ use crate::addresses::{self, FORMAE};
 use crate::context::Context;
 use crate::error::{SchemaError, SessionError};
 use crate::session::plugins;
-use walkdir::WalkDir;
 use formwork_config::{DataDir, Environment};
 use formwork_files::{DRAFT_PREFIX, Draft, Flush, Mode};
 use formwork_forma::package;
@@ -22,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use walkdir::WalkDir;
 
 /// The name of the directory, beside `PklProject`.
 pub const DIRECTORY: &str = ".formwork-schemas";

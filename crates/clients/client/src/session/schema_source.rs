@@ -1,6 +1,5 @@
 //! Gives the schemas of this machine's plugins to clients that lack the plugins.
 
-use walkdir::{DirEntry, WalkDir};
 use formwork_api::PluginSchema;
 use formwork_plugin_host::{PluginIndex, Plugins};
 use formwork_server::SchemaSource;
@@ -9,6 +8,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::{fmt, fs, io};
+use walkdir::{DirEntry, WalkDir};
 
 /// The maximum total size of a schema's files.
 const MAX_SCHEMA: u64 = 128 << 20;

@@ -10,6 +10,7 @@ use crate::{Code, Error, Result, Runtime, egress};
 use formwork_http::Method;
 use formwork_model::Json;
 use formwork_server::{Carried, Inner, dispatch};
+use heck::ToKebabCase as _;
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -97,25 +98,13 @@ fn operations(runtime: &Runtime) -> &'static BTreeMap<String, Operation> {
                 // A route that takes no token would not act as the caller.
                 if let Ok(operation @ Documented { security: None, .. }) = Documented::deserialize(operation)
                 {
-                    let name = kebab(&operation.operation_id);
+                    let name = operation.operation_id.to_kebab_case();
                     operations.insert(name.clone(), Operation::of(&document, &name, method, path, operation));
                 }
             }
         }
         operations
     })
-}
-
-/// Converts `createAgent` to `create-agent`.
-fn kebab(operation_id: &str) -> String {
-    let mut name = String::new();
-    for letter in operation_id.chars() {
-        if letter.is_ascii_uppercase() && !name.is_empty() {
-            name.push('-');
-        }
-        name.push(letter.to_ascii_lowercase());
-    }
-    name
 }
 
 /// A schema with its references replaced, as far as `depth` allows.

@@ -1,6 +1,7 @@
 //! The names that a `builtin` tool may list: operations of the API, spelled as their commands are.
 
 use crate::definition::PlatformCatalog;
+use heck::ToKebabCase as _;
 use std::collections::BTreeSet;
 
 /// Operations that are not in the table of the types' routes, and SOAT's names of those that are.
@@ -23,18 +24,7 @@ const OTHERS: &str = "abort-agent-release acknowledge-exception add-conversation
 
 /// The names of the operations that a `builtin` tool can call (`create-agent`).
 pub(crate) fn callable(catalog: &PlatformCatalog) -> BTreeSet<String> {
-    let of_types = catalog.entries().flat_map(|entry| entry.definition().route.operations()).map(kebab);
+    let of_types =
+        catalog.entries().flat_map(|entry| entry.definition().route.operations()).map(str::to_kebab_case);
     of_types.chain(OTHERS.split(' ').map(str::to_owned)).collect()
-}
-
-/// Converts `CreateAgent` to `create-agent`.
-fn kebab(operation: &str) -> String {
-    let mut name = String::new();
-    for (index, letter) in operation.chars().enumerate() {
-        if letter.is_ascii_uppercase() && index > 0 {
-            name.push('-');
-        }
-        name.push(letter.to_ascii_lowercase());
-    }
-    name
 }
