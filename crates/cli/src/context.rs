@@ -7,8 +7,9 @@ use formwork_client::context::{Context, Notice, Observer, RollbackChoice};
 use formwork_client::error::Overrun;
 use formwork_client::project::Project;
 use formwork_config::{Environment, EvalLimits, LogLevel, name};
+use parking_lot::Mutex;
 use std::path::Path;
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock};
 
 static CONTEXT: LazyLock<Mutex<Context>> = LazyLock::new(|| {
     let mut context = Context::new(Arc::new(TerminalObserver(RollbackPolicy::UNCONFIRMED)));
@@ -35,12 +36,12 @@ static CONTEXT: LazyLock<Mutex<Context>> = LazyLock::new(|| {
 /// Records the function that packages Terraform root modules.
 #[cfg(feature = "terraform")]
 pub(crate) fn describe_roots_with(describe: formwork_client::roots::DescribeRoot) {
-    CONTEXT.lock().unwrap_or_else(PoisonError::into_inner).describe_root = Some(describe);
+    CONTEXT.lock().describe_root = Some(describe);
 }
 
 /// Records the global flags. The limits are needed first for parsing, which evaluates a forma to find its flags.
 pub(crate) fn configure(profile: Option<String>, eval_limits: EvalLimits) {
-    let mut context = CONTEXT.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut context = CONTEXT.lock();
     ui::hint::set_profile(profile.as_deref());
     context.profile = profile;
     context.eval_limits = eval_limits;
@@ -60,7 +61,7 @@ pub(crate) fn named_environment(flag: Option<&str>) -> Option<String> {
 /// Records the project of a path or of the working directory, with this environment or else its default one.
 pub(crate) fn set_project(path: Option<&Path>, environment: Option<&str>) {
     let project = Project::select(path, environment);
-    let mut context = CONTEXT.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut context = CONTEXT.lock();
     context.project = project.map(|found| found.map(Arc::new));
     context.subject = path.map(Path::to_owned);
 }
@@ -68,26 +69,26 @@ pub(crate) fn set_project(path: Option<&Path>, environment: Option<&str>) {
 /// Makes later sessions use these versions of providers, by the names of their plugins, whatever is locked.
 #[cfg(feature = "terraform")]
 pub(crate) fn use_providers(versions: std::collections::BTreeMap<String, String>) {
-    CONTEXT.lock().unwrap_or_else(PoisonError::into_inner).provider_overrides = versions;
+    CONTEXT.lock().provider_overrides = versions;
 }
 
 /// Records how the command decides about an interrupted rollback.
 pub(crate) fn set_rollback_policy(policy: RollbackPolicy) {
-    let mut context = CONTEXT.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut context = CONTEXT.lock();
     *context = context.clone().with_observer(Arc::new(TerminalObserver(policy)));
 }
 
 /// Confines all later evaluations, and sends their events to another observer.
 #[cfg(feature = "mcp")]
 pub(crate) fn confine(confinement: formwork_client::pkl::Confinement, observer: Arc<dyn Observer>) {
-    let mut context = CONTEXT.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut context = CONTEXT.lock();
     *context = context.clone().with_observer(observer);
     context.confinement = Some(confinement);
 }
 
 /// The context for a call of the library.
 pub(crate) fn context() -> Context {
-    CONTEXT.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    CONTEXT.lock().clone()
 }
 
 /// The observer that writes to standard error.

@@ -9,9 +9,10 @@
 //!
 //! [`ModuleReader::is_local`]: crate::host::ModuleReader::is_local
 
+use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHashSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::ir::{Expr, IrId, ModuleIr};
 use crate::reader::Readers;
@@ -52,7 +53,7 @@ impl Work {
             let Some(source) = readers.read_ahead(uri).map(Arc::<str>::from) else { continue };
             bytes += source.len();
             if let Ok(module) = store.add_sound(uri, source) {
-                self.ready().insert(Arc::clone(&module.uri), module.id);
+                self.ready.lock().insert(Arc::clone(&module.uri), module.id);
             }
         }
     }
@@ -75,11 +76,6 @@ impl Work {
     /// Tells the thread to stop after its current module.
     fn stop(&self) {
         self.taken.store(STOPPED, Ordering::Relaxed);
-    }
-
-    /// Locks the table of the modules that were parsed and that the program has not taken yet.
-    fn ready(&self) -> std::sync::MutexGuard<'_, FxHashMap<Arc<str>, IrId>> {
-        self.ready.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -147,7 +143,7 @@ impl<'ir> Ahead<'ir> {
 
     /// Removes and returns the prefetched module at `uri`, if the thread has parsed it.
     pub(crate) fn take(&self, uri: &str) -> Option<IrId> {
-        self.work.as_ref()?.ready().remove(uri)
+        self.work.as_ref()?.ready.lock().remove(uri)
     }
 
     fn stop(&mut self) {

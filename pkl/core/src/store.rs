@@ -5,6 +5,7 @@
 mod trees;
 
 use elsa::sync::FrozenVec;
+use parking_lot::Mutex;
 use pkl_parser::ast::{self, TypeId};
 use pkl_parser::{
     Diagnostic, Interner, Origin, Parsed, Symbol, check_expression, check_module, parse_expression,
@@ -12,7 +13,7 @@ use pkl_parser::{
 };
 use rustc_hash::FxHashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use crate::error::{ErrorCode, Failure, Raised};
 use crate::ir::{
@@ -84,7 +85,7 @@ impl Store {
         if kept.parsed.load(Ordering::Relaxed) < WORTH_KEEPING {
             return None;
         }
-        let hashes = kept.hashes.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let hashes = kept.hashes.lock().clone();
         let modules = hashes.into_iter().map(|(id, source)| (source, &self.module(id).ast));
         kept.trees.continued(modules, &self.interner)
     }
@@ -96,7 +97,7 @@ impl Store {
         if kept.parsed.load(Ordering::Relaxed) < WORTH_KEEPING {
             return None;
         }
-        let hashes = kept.hashes.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let hashes = kept.hashes.lock().clone();
         let modules = hashes.into_iter().map(|(id, source)| (source, self.module(id)));
         // `old` modules already have a tree in the cache, and `new` ones do not.
         let (old, new): (Vec<_>, Vec<_>) = modules
@@ -146,7 +147,7 @@ impl Store {
 
     /// Like [`add`](Self::add), but a module with syntax errors is not stored.
     pub(crate) fn add_sound(&self, uri: &str, text: Arc<str>) -> Result<&ModuleIr, Box<Unsound>> {
-        if let Some(known) = self.known().get(uri).and_then(|versions| self.with_text(versions, &text)) {
+        if let Some(known) = self.known.lock().get(uri).and_then(|versions| self.with_text(versions, &text)) {
             return Ok(known);
         }
         // The standard library's trees are built in, and never cached.
@@ -157,26 +158,21 @@ impl Store {
             None => self.lower(self.parsed_source(uri, text)?),
         };
         // Parsing ran without the lock, so another thread may have added the same text meanwhile.
-        let mut known = self.known();
+        let mut known = self.known.lock();
         let versions = known.entry(Arc::clone(&module.uri)).or_default();
         if let Some(of_another_thread) = self.with_text(versions, &module.source) {
             return Ok(of_another_thread);
         }
         versions.push(module.id);
         if let Some((kept, hash)) = kept {
-            kept.hashes.lock().unwrap_or_else(PoisonError::into_inner).push((module.id, hash));
+            kept.hashes.lock().push((module.id, hash));
         }
         Ok(module)
     }
 
     /// The module that was added last under a URI.
     pub(crate) fn latest(&self, uri: &str) -> Option<&ModuleIr> {
-        Some(self.module(*self.known().get(uri)?.last()?))
-    }
-
-    /// Locks the table of modules by URI.
-    fn known(&self) -> MutexGuard<'_, FxHashMap<Arc<str>, Vec<IrId>>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        Some(self.module(*self.known.lock().get(uri)?.last()?))
     }
 
     /// The version of a module that has exactly this source.

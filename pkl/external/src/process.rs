@@ -2,12 +2,13 @@
 //! and output. The process starts on first use, gets one request at a time, and ends when dropped.
 
 use crate::message::{self, Kind, MessageError, Request, Response, Spec};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io::{BufReader, Write as _};
 use std::process::{Child, ChildStdin, ChildStdout, ExitStatus, Stdio};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -143,7 +144,7 @@ impl Process {
         &self,
         work: impl FnOnce(&mut Running) -> Result<T, ConnectionError>,
     ) -> Result<T, ProcessError> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if matches!(*state, State::NotStarted) {
             *state = match self.start() {
                 Ok(running) => State::Running(Box::new(running)),
@@ -258,7 +259,7 @@ impl Running {
 impl Drop for Process {
     /// Asks a running process to close, and kills it if it has not exited after `SHUTDOWN_GRACE`.
     fn drop(&mut self) {
-        let state = self.state.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let state = self.state.get_mut();
         if let State::Running(running) = std::mem::replace(state, State::NotStarted) {
             let Running { mut child, requests, .. } = *running;
             let mut message = Vec::new();

@@ -1,8 +1,9 @@
 //! Reads and writes the zip archive of a Pkl package. An archive is untrusted, so its paths and sizes are checked.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io::{Cursor, Read};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use pkl_core::host::{Listed, ReadError};
 use zip::ZipArchive;
@@ -99,7 +100,7 @@ impl Archive {
 
     /// Decompresses the entry at a position, and checks that it has its declared size.
     fn unpack(&self, position: usize) -> Result<Vec<u8>, ArchiveError> {
-        let mut zip = self.zip.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut zip = self.zip.lock();
         let entry = zip.by_index(position).map_err(|error| ArchiveError::Damaged(error.to_string()))?;
         let size = entry.size();
         let mut bytes = Vec::new();

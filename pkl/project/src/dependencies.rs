@@ -2,9 +2,10 @@
 //!
 //! A *local* dependency is another project on this machine. A *mirror* supplies a package in place of a download.
 
+use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use pkl_core::ErrorCode;
 use pkl_core::host::{Dependencies, ReadError};
@@ -213,7 +214,7 @@ impl ProjectDependencies {
 
     /// Tells the warning sink that a mirror replaces a local dependency, once for each name.
     fn warn(&self, name: &str) {
-        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warned = self.warned.lock();
         if let (Some(warn), true) = (&self.warnings, warned.insert(name.to_owned())) {
             warn(name);
         }

@@ -1,10 +1,11 @@
 //! Loads packages from a mirror (the host's own copy), the cache or the network, and verifies their checksums.
 
 use indexmap::IndexMap;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use crate::archive::{Archive, ArchiveError, LARGEST_ARCHIVE};
 use crate::cache::{Cache, Part};
@@ -200,7 +201,7 @@ impl Packages {
     /// It cannot be downloaded or read, is invalid, or has another checksum.
     pub fn package(&self, id: &PackageId, expected: Option<&Sha256>) -> Result<Arc<Package>, PackageError> {
         // The lock is not held while loading. If two threads load one package, the first to finish is kept.
-        let known = self.loaded.lock().unwrap_or_else(PoisonError::into_inner).get(id).cloned();
+        let known = self.loaded.lock().get(id).cloned();
         let loaded = if let Some(loaded) = known {
             loaded
         } else {
@@ -208,7 +209,7 @@ impl Packages {
                 Some(package) => Loaded { package: Arc::new(package), hash: None },
                 None => self.load(id, expected)?,
             };
-            let mut all = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut all = self.loaded.lock();
             all.entry(id.clone()).or_insert(loaded).clone()
         };
         // A package in memory is checked too, because each caller may expect a different checksum.
@@ -250,14 +251,14 @@ impl Packages {
         id: &PackageId,
         expected: Option<&Sha256>,
     ) -> Result<(Arc<Metadata>, Sha256), PackageError> {
-        let known = self.metadata.lock().unwrap_or_else(PoisonError::into_inner).get(id).cloned();
+        let known = self.metadata.lock().get(id).cloned();
         if let Some((metadata, hash)) = known {
             check_metadata(id, &hash, expected)?;
             return Ok((metadata, hash));
         }
         let FetchedMetadata { metadata, hash, .. } = self.find_metadata(id, expected)?;
         let found = (metadata, hash);
-        self.metadata.lock().unwrap_or_else(PoisonError::into_inner).insert(id.clone(), found.clone());
+        self.metadata.lock().insert(id.clone(), found.clone());
         Ok(found)
     }
 
@@ -398,12 +399,12 @@ mod tests {
         let other = Sha256::of(b"fish");
         let packages = Packages::new(Arc::new(Offline), None);
         let loaded = |hash: Option<&Sha256>| Loaded { package: Arc::clone(&package), hash: hash.cloned() };
-        packages.loaded.lock().unwrap().insert(id.clone(), loaded(Some(&hash)));
+        packages.loaded.lock().insert(id.clone(), loaded(Some(&hash)));
         assert!(packages.package(&id, None).is_ok());
         assert!(packages.package(&id, Some(&hash)).is_ok());
         let told = packages.package(&id, Some(&other)).err();
         assert!(matches!(told, Some(PackageError::MetadataChecksum { .. })), "{told:?}");
-        packages.loaded.lock().unwrap().insert(id.clone(), loaded(None));
+        packages.loaded.lock().insert(id.clone(), loaded(None));
         assert!(packages.package(&id, Some(&other)).is_ok());
     }
 }

@@ -16,8 +16,9 @@ use formwork_plugin::{
     PluginType, ProgressResult, PropertyProblem, ReadRequest, ReadResult, ResourcePlugin, Scope,
     ScopeRequest, UpdateRequest, ValidateRequest,
 };
+use parking_lot::{Mutex, MutexGuard};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::SystemTime;
 use tokio::sync::Semaphore;
 
@@ -121,7 +122,7 @@ fn lock_object<'a>(changing: &'a [Mutex<()>; LOCKS], id: &NativeId) -> MutexGuar
     // Ids share a fixed number of locks, by their hashes.
     let place = usize::try_from(hasher.finish() % LOCKS as u64).unwrap_or(0);
     // Nothing is guarded that a panic could have left half done.
-    changing[place].lock().unwrap_or_else(PoisonError::into_inner)
+    changing[place].lock()
 }
 
 /// Looks up a resource type by its name.

@@ -5,9 +5,10 @@ use crate::session::{Limits, Session};
 use crate::target::{Target, TlsMode};
 use formwork_libpq::Tls;
 use formwork_plugin::OperationErrorCode;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use tokio::sync::{RwLock, Semaphore};
 use tokio_postgres::config::{ChannelBinding, SslMode};
@@ -90,7 +91,7 @@ struct IdleConnection {
 impl Pools {
     /// The pool of a target, made if there is none.
     pub(crate) fn of(&self, target: Target) -> Result<Arc<Pool>, Failure> {
-        let mut pools = locked(&self.0);
+        let mut pools = self.0.lock();
         if let Some(pool) = pools.get(&target.key) {
             return Ok(pool.clone());
         }
@@ -139,7 +140,7 @@ impl Pool {
         if connection.client.is_closed() {
             return;
         }
-        locked(&self.idle).push(IdleConnection { database, connection, since: Instant::now() });
+        self.idle.lock().push(IdleConnection { database, connection, since: Instant::now() });
         // Start the task that closes idle connections, unless it is running.
         if !self.watched.swap(true, Ordering::AcqRel) {
             tokio::spawn(watch(Arc::downgrade(self)));
@@ -149,14 +150,14 @@ impl Pool {
     /// Closes the idle connections to a database of this name, in the pools of all targets.
     pub(crate) fn close_idle(&self, database: &str) {
         let Some(all) = self.all.upgrade() else { return };
-        for pool in locked(&all).values() {
-            locked(&pool.idle).retain(|idle| idle.database != database);
+        for pool in all.lock().values() {
+            pool.idle.lock().retain(|idle| idle.database != database);
         }
     }
 
     /// Takes the most recently used idle connection to a database. Without one, closes others to make room for one.
     fn take(&self, database: &str) -> Option<Connection> {
-        let mut idle = locked(&self.idle);
+        let mut idle = self.idle.lock();
         idle.retain(|kept| !kept.connection.client.is_closed() && kept.since.elapsed() < IDLE_TIMEOUT);
         let found = idle.iter().rposition(|kept| kept.database == database);
         let connection = found.map(|at| idle.remove(at).connection);
@@ -214,7 +215,7 @@ impl Pool {
 
     /// Closes the expired idle connections, and returns whether none is left.
     fn close_old(&self) -> bool {
-        let mut idle = locked(&self.idle);
+        let mut idle = self.idle.lock();
         idle.retain(|kept| !kept.connection.client.is_closed() && kept.since.elapsed() < IDLE_TIMEOUT);
         idle.is_empty()
     }
@@ -233,9 +234,4 @@ async fn watch(pool: Weak<Pool>) {
             }
         }
     }
-}
-
-/// Locks a mutex, even a poisoned one: no lock is held across anything that can panic with its data half changed.
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

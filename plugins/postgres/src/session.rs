@@ -8,8 +8,9 @@ use crate::pool::{Connection, Pool, ServerFacts};
 use crate::sql::{Name, add};
 use formwork_model::Json;
 use formwork_plugin::OperationErrorCode;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_postgres::types::{FromSqlOwned, ToSql, Type};
@@ -186,17 +187,17 @@ impl Session {
 
     /// Notes the statements that give back borrowed roles.
     pub(crate) fn add_loans(&self, statements: Vec<String>) {
-        self.loans.lock().unwrap_or_else(PoisonError::into_inner).extend(statements);
+        self.loans.lock().extend(statements);
     }
 
     /// Whether the transaction has borrowed a role.
     pub(crate) fn has_loans(&self) -> bool {
-        !self.loans.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+        !self.loans.lock().is_empty()
     }
 
     /// Removes and returns the statements that give back borrowed roles.
     fn take_loans(&self) -> Vec<String> {
-        std::mem::take(&mut self.loans.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.loans.lock())
     }
 
     /// Gives back borrowed roles.

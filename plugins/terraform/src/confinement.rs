@@ -1,11 +1,11 @@
 //! Starts programs in the sandboxes of the server that runs this plugin. Without a server there are none.
 
-use crate::provider::pool::lock;
 use formwork_sandbox::{Policy, Sandbox};
+use parking_lot::Mutex;
 use rustix::io::{FdFlags, fcntl_setfd};
 use std::fs::File;
 use std::io;
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, LazyLock};
 use tokio::process::{Child, Command};
 
 static POLICY: LazyLock<Option<Arc<Policy>>> = LazyLock::new(|| {
@@ -35,7 +35,7 @@ pub(crate) fn spawn(command: &mut Command, sandbox: Option<&Sandbox>, files: &[F
         |flags| files.iter().try_for_each(|file| fcntl_setfd(file, flags)).map_err(io::Error::from);
     sandbox.run(|| {
         let _runtime = runtime.enter();
-        let _starting = lock(&STARTING);
+        let _starting = STARTING.lock();
         let child = set_flags(FdFlags::empty()).and_then(|()| command.spawn());
         set_flags(FdFlags::CLOEXEC)?;
         child

@@ -3,11 +3,11 @@
 use crate::failure::Failure;
 use crate::installed::Installed;
 use crate::naming::TypeKind;
-use crate::provider::pool::lock;
 use crate::schema::{Type, TypeSchema};
 use formwork_model::TypeName;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// A resource type or data source.
 pub(crate) struct LoadedType {
@@ -30,7 +30,7 @@ impl LoadedTypes {
         installed: &Installed,
         type_name: &TypeName,
     ) -> Result<Arc<LoadedType>, Failure> {
-        let mut loaded = lock(&self.0);
+        let mut loaded = self.0.lock();
         if let Some(kind) = loaded.get(type_name) {
             return Ok(Arc::clone(kind));
         }

@@ -10,8 +10,9 @@ use crate::{PublicUrl, is_acceptable_issuer};
 use formwork_http::{Client, Limits, Method, Proxies, Request, Roots, Url, with_causes};
 use formwork_model::{Secret, Timestamp};
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -206,7 +207,7 @@ impl RelyingParty {
     ) -> Result<Arc<IssuerDocuments>, OidcError> {
         let asked = Instant::now();
         let shared = {
-            let mut issuers = self.issuers.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut issuers = self.issuers.lock();
             Arc::clone(issuers.entry(issuer.to_owned()).or_default())
         };
         // The lock is held during the fetch, so concurrent requests for one issuer wait for a single fetch.

@@ -6,9 +6,10 @@
 use crate::error::CommandError;
 use formwork_api::Detail;
 use formwork_core_model::ErrorCode;
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::cell::RefCell;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Checks a forma in JSON. The error is a clause that says why it is refused.
 pub(crate) type Check = Arc<dyn Fn(&Value) -> Result<(), String> + Send + Sync>;
@@ -20,13 +21,13 @@ pub(crate) struct Warnings(Arc<Mutex<Vec<Detail>>>);
 impl Warnings {
     /// Adds warnings, except those that are already there: a forma may be evaluated more than once.
     pub(crate) fn add(&self, warnings: impl IntoIterator<Item = Detail>) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         let new: Vec<Detail> = warnings.into_iter().filter(|warning| !all.contains(warning)).collect();
         all.extend(new);
     }
 
     pub(crate) fn take(&self) -> Vec<Detail> {
-        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.0.lock())
     }
 }
 

@@ -3,8 +3,9 @@
 
 use crate::args::{self, Assignment, ParameterArgs, VarFiles};
 use crate::ui::text::{lines, shell_word};
+use parking_lot::Mutex;
 use std::path::Path;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
 /// Stands for a value that the user must fill in.
 const OMITTED: char = '…';
@@ -25,8 +26,7 @@ static PROFILE_FLAG: Mutex<String> = Mutex::new(String::new());
 
 /// Records the profile that was passed.
 pub(crate) fn set_profile(profile: Option<&str>) {
-    *PROFILE_FLAG.lock().unwrap_or_else(PoisonError::into_inner) =
-        profile.map(|name| format!(" --profile {}", shell_word(name))).unwrap_or_default();
+    *PROFILE_FLAG.lock() = profile.map(|name| format!(" --profile {}", shell_word(name))).unwrap_or_default();
 }
 
 /// Records the selected environment.
@@ -56,7 +56,7 @@ fn environment_flag() -> &'static str {
 }
 
 fn profile_flag() -> String {
-    PROFILE_FLAG.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    PROFILE_FLAG.lock().clone()
 }
 
 /// Adds the profile and the environment to the commands in a hint that was written without knowing them, such as a server's.

@@ -9,11 +9,12 @@ use formwork_config::{DataDir, EvalLimits, LogLevel};
 use formwork_core_model::{Diagnostics, SourceMap};
 use formwork_forma::Expander;
 use formwork_plugin_host::BuiltInPlugins;
+use parking_lot::Mutex;
 use pkl_project::PackageId;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 pub use formwork_control::RollbackDelete;
 

@@ -6,10 +6,11 @@ use formwork_core_model::group::{CallView, EPHEMERAL_INPUTS, EphemeralValues, is
 use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Expr, ExprLeaf, Json, Path, Secret, Tree};
 use formwork_forma::Forma;
 use indexmap::IndexMap;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::fmt::Write as _;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The properties in which a forma sets a root's variables.
 const INPUTS: [&str; 2] = ["inputs", "secretInputs"];
@@ -23,7 +24,7 @@ pub struct SuppliedValues(Arc<Mutex<Vec<EphemeralValues>>>);
 impl SuppliedValues {
     /// Adds values, which take precedence. They replace any earlier ones for the same target, source and workspace.
     pub fn supply(&self, values: EphemeralValues) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         all.retain(|earlier| !is_for_same_root(earlier, &values));
         if !values.is_empty() {
             all.push(values);
@@ -33,7 +34,7 @@ impl SuppliedValues {
     /// The value of [`EPHEMERAL_HEADER`](formwork_api::EPHEMERAL_HEADER), in ASCII; `None` without values. Only a
     /// server in this process takes any size.
     pub(crate) fn header(&self, is_embedded: bool) -> Result<Option<Secret<String>>, ClientError> {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         if all.is_empty() {
             return Ok(None);
         }

@@ -1,8 +1,9 @@
 //! The logins that a CI job's token was exchanged for. They are kept in memory only.
 
 use formwork_core_model::Secret;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tokio::time::Instant;
 
 /// The logins that this process has obtained, by server.

@@ -4,9 +4,10 @@ use crate::error::FileError;
 use crate::files;
 use formwork_diagnostics::text::{self, MAX_BYTES};
 use formwork_secret::Secret;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The text of a pipe, or the reason why it could not be read. A second attempt would get only the rest.
 type PipeText = Result<Secret<String>, String>;
@@ -18,7 +19,7 @@ pub(crate) struct Pipes(Arc<Mutex<BTreeMap<PathBuf, PipeText>>>);
 impl Pipes {
     /// The text of a path, if it is a pipe or was one.
     pub(crate) fn text(&self, path: &Path) -> Option<Result<String, FileError>> {
-        let mut read = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut read = self.0.lock();
         if !read.contains_key(path) && files::is_pipe(path) {
             let text = if path == Path::new("-") {
                 text::read_from(std::io::stdin(), MAX_BYTES)
@@ -37,7 +38,7 @@ impl Pipes {
 
     /// Whether standard input is one of them.
     pub(crate) fn has_stdin(&self) -> bool {
-        let read = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let read = self.0.lock();
         ["-", "/dev/stdin"].iter().any(|path| read.contains_key(Path::new(path)))
     }
 }

@@ -8,8 +8,9 @@ use formwork_api::view::{Change, FormaResult};
 use formwork_api::{SettingChange, ShownAction};
 use formwork_model::TARGET_STACK;
 use formwork_secret::Secret;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The number of plans that are kept. A large one takes tens of megabytes.
 const KEPT: usize = 8;
@@ -57,7 +58,7 @@ pub(crate) struct Plans(Mutex<VecDeque<Arc<KeptPlan>>>);
 impl Plans {
     /// Stores a plan, and forgets the oldest one if there are too many.
     pub(crate) fn keep(&self, plan: KeptPlan) -> Arc<KeptPlan> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         let plan = Arc::new(plan);
         all.push_front(Arc::clone(&plan));
         all.truncate(KEPT);
@@ -65,7 +66,7 @@ impl Plans {
     }
 
     pub(crate) fn get(&self, id: &str) -> Result<Arc<KeptPlan>, Failure> {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         all.iter().find(|plan| plan.id == id).cloned().ok_or_else(|| {
             Failure::not_found(format!(
                 "There is no plan with this id. A server keeps its last {KEPT} plans, and forgets them when it restarts."

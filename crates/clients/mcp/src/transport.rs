@@ -1,12 +1,13 @@
 //! JSON-RPC messages, one on each line. A line that is too long or is not a message gets an error, and reading goes on.
 
+use parking_lot::Mutex;
 use rmcp::RoleServer;
 use rmcp::model::{ClientJsonRpcMessage, ErrorCode, ServerJsonRpcMessage};
 use rmcp::transport::Transport;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use std::io::{self, BufRead, BufReader, Read, Write};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::mpsc;
 
 /// The most bytes of a message.
@@ -25,7 +26,7 @@ struct Output(Arc<Mutex<dyn Write + Send>>);
 impl Output {
     fn write(&self, message: &Value) -> io::Result<()> {
         let line = format!("{message}\n");
-        let mut output = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut output = self.0.lock();
         output.write_all(line.as_bytes())?;
         output.flush()
     }

@@ -23,8 +23,9 @@ use formwork_plugin::ResourcePlugin;
 use formwork_plugin_conformance::TypeHints;
 use formwork_plugin_conformance::lifecycle::{Change, Deployed, Deployer, Drift};
 use formwork_store_core::{MemOptions, MemStore, SystemClock};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The name of the formation and of its project.
 const NAME: &str = "scenario";
@@ -87,13 +88,9 @@ impl Bench {
         Ok(Self { control, principal, served: Served(served), state: Mutex::default() })
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The id of the deployed formation.
     fn formation(&self) -> Result<StackId, String> {
-        self.state().formation.clone().ok_or_else(|| "nothing is deployed".to_owned())
+        self.state.lock().formation.clone().ok_or_else(|| "nothing is deployed".to_owned())
     }
 
     /// Waits for the end of an operation, and returns its failure as the error.
@@ -125,7 +122,7 @@ impl Bench {
 
     /// The configuration of the target that a resource names, as the template says it.
     fn target_config(&self, label: &str) -> Json {
-        target_config(&self.state().whole, label)
+        target_config(&self.state.lock().whole, label)
     }
 }
 
@@ -163,9 +160,9 @@ fn deployed(object: &Object) -> Deployed {
 impl Deployer for Bench {
     /// Creates the formation on the first call, and updates it on later ones. Waits for the operation to end.
     async fn deploy(&self, template: &Json) -> Result<(), String> {
-        let known = self.state().formation.clone();
+        let known = self.state.lock().formation.clone();
         if known.is_none() {
-            self.state().whole = template.clone();
+            self.state.lock().whole = template.clone();
         }
         let template = TemplateInput::Json(template.clone());
         // A failed deployment is not rolled back.
@@ -187,7 +184,7 @@ impl Deployer for Bench {
             self.control.formations().create(&self.principal, request).await
         };
         let deploy = deploy.map_err(|error| error_text(&error))?;
-        self.state().formation = Some(deploy.formation.clone());
+        self.state.lock().formation = Some(deploy.formation.clone());
         self.wait_for_success(&deploy).await
     }
 
@@ -333,7 +330,7 @@ impl Deployer for Bench {
 
     /// Deletes the formation, if there is one, and waits for the operation to end.
     async fn destroy(&self) -> Result<(), String> {
-        let Some(id) = self.state().formation.take() else { return Ok(()) };
+        let Some(id) = self.state.lock().formation.take() else { return Ok(()) };
         let deploy = self.control.formations().delete(&self.principal, &id, &RequestOptions::default()).await;
         self.wait_for_success(&deploy.map_err(|error| error_text(&error))?).await
     }

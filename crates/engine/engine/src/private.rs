@@ -17,8 +17,8 @@ use formwork_plugin::{
     CallContext, PluginError, Private, ReadRequest, ReadResult, ResourcePlugin, WithPrivate,
 };
 use formwork_store_core::{RowSlot, Store, StoreError};
+use parking_lot::Mutex;
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The name prefix of slots with private bytes. No digest begins with it.
 const PREFIX: &str = "private:";
@@ -59,10 +59,6 @@ fn adopted_object(step: &Step, plan: &Plan) -> Option<NativeId> {
     }
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// The private bytes that reads and imports returned during one planning. That planning's questions use them
 /// instead of the stored ones. They are stored only when a step runs.
 #[derive(Debug, Default)]
@@ -75,28 +71,28 @@ pub struct FreshPrivate {
 impl FreshPrivate {
     /// Records an object's bytes.
     pub fn insert(&self, type_name: &TypeName, target: &TargetName, native_id: &NativeId, private: Private) {
-        locked(&self.objects).insert((type_name.clone(), target.clone(), native_id.clone()), private);
+        self.objects.lock().insert((type_name.clone(), target.clone(), native_id.clone()), private);
     }
 
     /// Forgets an object's bytes, so that a question gets the stored ones.
     pub fn remove(&self, object: &Object) {
         let key = (object.type_name.clone(), object.target.name.clone(), object.native_id.clone());
-        locked(&self.objects).remove(&key);
+        self.objects.lock().remove(&key);
     }
 
     /// Makes a question about a group reuse the reads of the approved plan.
     pub fn repeat_reads(&self, question: QuestionKey, reads: GroupReads) {
-        locked(&self.shown_reads).insert(question, reads);
+        self.shown_reads.lock().insert(question, reads);
     }
 
     /// The reads that [`repeat_reads`](Self::repeat_reads) has set for a question.
     pub(crate) fn shown_reads(&self, question: QuestionKey) -> Option<GroupReads> {
-        locked(&self.shown_reads).get(&question).cloned()
+        self.shown_reads.lock().get(&question).cloned()
     }
 
     /// The bytes of an object, if there are any.
     pub fn get(&self, type_name: &TypeName, target: &TargetName, native_id: &NativeId) -> Option<Private> {
-        locked(&self.objects).get(&(type_name.clone(), target.clone(), native_id.clone())).cloned()
+        self.objects.lock().get(&(type_name.clone(), target.clone(), native_id.clone())).cloned()
     }
 
     /// Hands over the bytes of the objects that a plan adopts, and of the data sources that it records.
@@ -197,11 +193,11 @@ impl PendingPrivate {
     }
 
     pub(crate) fn put(&self, row: &RowId, type_name: &TypeName, native_id: &NativeId, private: Private) {
-        locked(&self.0).insert((row.clone(), slot_of(type_name, native_id)), private);
+        self.0.lock().insert((row.clone(), slot_of(type_name, native_id)), private);
     }
 
     pub(crate) fn get(&self, row: &RowId, type_name: &TypeName, native_id: &NativeId) -> Option<Private> {
-        locked(&self.0).get(&(row.clone(), slot_of(type_name, native_id))).cloned()
+        self.0.lock().get(&(row.clone(), slot_of(type_name, native_id))).cloned()
     }
 }
 
@@ -226,7 +222,7 @@ impl PrivateSlots {
         key: &InstanceKey,
     ) -> Vec<RowSlot> {
         let mut changes = Vec::new();
-        let mut pending = locked(&pending.0);
+        let mut pending = pending.0.lock();
         for row in rows {
             let now = slots_of(row, registry);
             let before = self.0.remove(&row.id).unwrap_or_default();

@@ -5,9 +5,10 @@ use crate::monitor::Monitored;
 use crate::versions::{Provider, VersionChoice};
 use formwork_core_model::{ErrorCode, Failure, PluginHints, TypeAbilities, TypeName, group};
 use formwork_plugin::ResourcePlugin;
+use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -88,7 +89,7 @@ impl Registry {
         if self.monitor.is_none() && !crate::log::is_on() {
             return plugin;
         }
-        let mut wrappers = self.wrappers.write().unwrap_or_else(PoisonError::into_inner);
+        let mut wrappers = self.wrappers.write();
         if let Some(known) = wrappers.iter().find(|known| Arc::ptr_eq(&known.plugin, &plugin)) {
             return known.wrapper.clone();
         }
@@ -108,7 +109,7 @@ impl Registry {
     ) -> Result<(), Clash> {
         let types: Vec<TypeName> = types.into_iter().collect();
         {
-            let mut plugins = self.plugins.write().unwrap_or_else(PoisonError::into_inner);
+            let mut plugins = self.plugins.write();
             for type_name in &types {
                 if let Some(other) = plugins.get(type_name) {
                     return Err(Clash {
@@ -129,7 +130,7 @@ impl Registry {
     /// Registers a plugin for its whole namespace. It is not queried until the namespace is used, because it may
     /// have thousands of types.
     pub fn register_namespace(&self, plugin: Arc<dyn ResourcePlugin>) {
-        self.namespaces.write().unwrap_or_else(PoisonError::into_inner).push(self.wrapped(plugin));
+        self.namespaces.write().push(self.wrapped(plugin));
         self.grown.send_replace(());
     }
 
@@ -142,7 +143,7 @@ impl Registry {
         {
             return provider.plugin(&version).cloned();
         }
-        let plugins = self.namespaces.read().unwrap_or_else(PoisonError::into_inner);
+        let plugins = self.namespaces.read();
         plugins.iter().find(|plugin| plugin.namespace().eq_ignore_ascii_case(namespace)).cloned()
     }
 
@@ -152,14 +153,14 @@ impl Registry {
         if limit == 0 {
             return;
         }
-        let mut limits = self.limits.write().unwrap_or_else(PoisonError::into_inner);
+        let mut limits = self.limits.write();
         let smallest = limits.entry(plugin.namespace().to_owned()).or_insert(limit);
         *smallest = limit.min(*smallest);
     }
 
     /// A namespace's rate limit in calls per second: the lowest that its plugins declare, or `None` if none does.
     pub(crate) fn rate_limit(&self, namespace: &str) -> Option<u32> {
-        let known = self.limits.read().unwrap_or_else(PoisonError::into_inner).get(namespace).copied();
+        let known = self.limits.read().get(namespace).copied();
         let own = self
             .namespace_plugin(namespace)
             .map(|plugin| plugin.rate_limit().max_requests_per_second_for_namespace);
@@ -169,7 +170,7 @@ impl Registry {
     /// The plugin that serves a type, in the version that this task has chosen. All types of one plugin give the same
     /// pointer.
     pub fn plugin(&self, type_name: &TypeName) -> Option<Arc<dyn ResourcePlugin>> {
-        let own = self.plugins.read().unwrap_or_else(PoisonError::into_inner).get(type_name).cloned();
+        let own = self.plugins.read().get(type_name).cloned();
         own.or_else(|| self.namespace_plugin(type_name.as_str().split_once("::")?.0))
     }
 
@@ -214,15 +215,14 @@ impl Registry {
     /// Whether a type's plugin can be asked for a [report](formwork_core_model::report). The plugin protocol has no such
     /// request, so only the plugins that run modules and providers can.
     pub fn gives_reports(&self, type_name: &TypeName) -> bool {
-        let has_own_plugin =
-            self.plugins.read().unwrap_or_else(PoisonError::into_inner).contains_key(type_name);
+        let has_own_plugin = self.plugins.read().contains_key(type_name);
         group::is_module_call(type_name)
             || !has_own_plugin && self.providers.iter().any(|provider| provider.serves(type_name))
     }
 
     /// The plugin that serves the first type of a namespace.
     pub(crate) fn plugin_of_namespace(&self, namespace: &str) -> Option<Arc<dyn ResourcePlugin>> {
-        let plugins = self.plugins.read().unwrap_or_else(PoisonError::into_inner);
+        let plugins = self.plugins.read();
         let first = plugins.values().find(|plugin| plugin.namespace().eq_ignore_ascii_case(namespace));
         first.cloned().or_else(|| self.namespace_plugin(namespace))
     }
@@ -243,7 +243,7 @@ impl Registry {
 
 impl fmt::Debug for Registry {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let plugins = self.plugins.read().unwrap_or_else(PoisonError::into_inner);
+        let plugins = self.plugins.read();
         formatter
             .debug_map()
             .entries(plugins.iter().map(|(type_name, plugin)| (type_name.as_str(), plugin.namespace())))

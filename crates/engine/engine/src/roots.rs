@@ -10,11 +10,11 @@ use formwork_core_model::reserved::DECLARED;
 use formwork_core_model::{
     Action, Handover, Json, Path, PlannedLeaf, RowId, Secret, SecretSlots, SlotId, Step, Tree,
 };
+use parking_lot::Mutex;
 use serde_json::json;
 use std::collections::HashMap;
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 static NEXT_PLANNING: AtomicU64 = AtomicU64::new(1);
 
@@ -97,10 +97,6 @@ impl RequestRoots {
         let planning = NEXT_PLANNING.fetch_add(1, Ordering::Relaxed).into();
         Self { planning, ephemeral, declared: Mutex::default() }
     }
-
-    fn declared(&self) -> MutexGuard<'_, HashMap<RowId, DeclaredRoot>> {
-        self.declared.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Requester {
@@ -108,7 +104,7 @@ impl Requester {
     pub fn begin_planning(&self) {
         if let Some(roots) = self.roots() {
             roots.planning.store(NEXT_PLANNING.fetch_add(1, Ordering::Relaxed), Ordering::Relaxed);
-            roots.declared().clear();
+            roots.declared.lock().clear();
         }
     }
 
@@ -120,19 +116,19 @@ impl Requester {
     /// Makes the later reads of a row run this declaration. The caller has checked that its code may run.
     pub fn declare_root(&self, row: &RowId, root: DeclaredRoot) {
         if let Some(roots) = self.roots() {
-            roots.declared().insert(row.clone(), root);
+            roots.declared.lock().insert(row.clone(), root);
         }
     }
 
     /// Drops the declaration of a row that is being written.
     pub(crate) fn forget_root(&self, row: &RowId) {
         if let Some(roots) = self.roots() {
-            roots.declared().remove(row);
+            roots.declared.lock().remove(row);
         }
     }
 
     pub(crate) fn declared_root(&self, row: &RowId) -> Option<DeclaredRoot> {
-        self.roots()?.declared().get(row).cloned()
+        self.roots()?.declared.lock().get(row).cloned()
     }
 
     /// A target's configuration with the row's declaration, if there is one.

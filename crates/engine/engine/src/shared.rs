@@ -4,8 +4,9 @@ use crate::calls::rate::Rates;
 use crate::{Clock, EngineOptions, Hooks, OperationHandle, Registry};
 use formwork_core_model::{InstanceKey, OperationId};
 use formwork_store_core::Store;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
@@ -62,26 +63,26 @@ impl Shared {
 
     /// Aborts the tasks of all operations.
     pub(crate) fn abort_all(&self) {
-        self.lock().running.values().for_each(|(_, task)| task.abort());
+        self.state.lock().running.values().for_each(|(_, task)| task.abort());
     }
 
     pub(crate) fn running(&self) -> Vec<OperationHandle> {
-        self.lock().running.values().map(|(handle, _)| handle.clone()).collect()
+        self.state.lock().running.values().map(|(handle, _)| handle.clone()).collect()
     }
 
     pub(crate) fn handle(&self, id: &OperationId) -> Option<OperationHandle> {
-        self.lock().running.get(id).map(|(handle, _)| handle.clone())
+        self.state.lock().running.get(id).map(|(handle, _)| handle.clone())
     }
 
     /// Whether an operation runs here, or is about to: one that was just stored has no handle yet.
     pub(crate) fn has_permit(&self, id: &OperationId) -> bool {
-        self.lock().permits.contains(id)
+        self.state.lock().permits.contains(id)
     }
 
     /// Starts an operation's task with `spawn` and registers it. The lock is held throughout, so that the task
     /// cannot unregister before it is registered.
     pub(crate) fn register_task(&self, handle: OperationHandle, spawn: impl FnOnce() -> AbortHandle) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let task = spawn();
         state.running.insert(handle.id().clone(), (handle, task));
     }
@@ -95,15 +96,11 @@ impl Shared {
             source = cause.source();
         }
         tracing::error!(operation = %id, reason, "an operation can't be recovered");
-        self.lock().unreadable.insert(id.clone(), reason);
+        self.state.lock().unreadable.insert(id.clone(), reason);
     }
 
     pub(crate) fn unreadable(&self) -> BTreeMap<OperationId, String> {
-        self.lock().unreadable.clone()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unreadable.clone()
     }
 }
 
@@ -116,7 +113,7 @@ pub(crate) struct RunPermit {
 impl RunPermit {
     /// Takes a permit. If the limit is reached, the error is the number of running operations.
     pub(crate) fn take(shared: &Arc<Shared>, id: OperationId) -> Result<Self, usize> {
-        let mut state = shared.lock();
+        let mut state = shared.state.lock();
         if state.permits.len() >= shared.options.max_operations {
             return Err(state.permits.len());
         }
@@ -126,7 +123,7 @@ impl RunPermit {
 
     /// Takes a permit regardless of the limit, for an operation that had one before a crash.
     pub(crate) fn force(shared: &Arc<Shared>, id: OperationId) -> Self {
-        shared.lock().permits.insert(id.clone());
+        shared.state.lock().permits.insert(id.clone());
         Self { shared: Arc::clone(shared), id }
     }
 
@@ -137,7 +134,7 @@ impl RunPermit {
 
 impl Drop for RunPermit {
     fn drop(&mut self) {
-        let mut state = self.shared.lock();
+        let mut state = self.shared.state.lock();
         state.permits.remove(&self.id);
         state.running.remove(&self.id);
     }

@@ -22,9 +22,10 @@ use formwork_core_model::{
 };
 use formwork_engine_core::{SecretFill, SecretPiece};
 use formwork_plugin::ResourcePlugin;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -381,7 +382,7 @@ impl ConfigCache {
     ) -> Result<Config, Failure> {
         let TargetLocation::Target(stored) = location else { return location.config(providers, known).await };
         let entry = {
-            let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut all = self.0.lock();
             Arc::clone(all.entry(stored.row.clone()).or_default())
         };
         let mut entry = entry.lock().await;

@@ -15,11 +15,12 @@ use formwork_plugin::wire::{Announcement, CHECKS_KEY, Description, LARGEST_MESSA
 use formwork_rules::Backoff;
 use formwork_secret::{Secret, hex, random_bytes};
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use tokio::net::UnixStream;
@@ -349,7 +350,7 @@ async fn connect(socket: &Path) -> io::Result<UnixStream> {
 async fn channel(stream: UnixStream) -> Result<Channel, tonic::transport::Error> {
     let only = Arc::new(Mutex::new(Some(stream)));
     let connector = tower::service_fn(move |_| {
-        let stream = only.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let stream = only.lock().take();
         let gone = || io::Error::new(io::ErrorKind::NotConnected, "the connection to the process is closed");
         std::future::ready(stream.map(TokioIo::new).ok_or_else(gone))
     });

@@ -4,8 +4,9 @@
 use crate::escape::shown;
 use crate::options::Overhear;
 use crate::redact::LogRedactor;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
@@ -31,7 +32,7 @@ pub(crate) struct StderrTail(Arc<Mutex<VecDeque<String>>>);
 impl StderrTail {
     /// Appends a line, dropping the oldest if necessary.
     fn add(&self, line: &str) {
-        let mut lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lines = self.0.lock();
         if lines.len() == LAST_LINES {
             lines.pop_front();
         }
@@ -40,7 +41,7 @@ impl StderrTail {
 
     /// Formats the lines as a suffix for an error message; empty if there are none.
     pub(crate) fn quoted(&self) -> String {
-        let lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let lines = self.0.lock();
         let said: Vec<&str> = lines.iter().map(String::as_str).collect();
         if said.is_empty() { String::new() } else { format!("; it wrote: {}", said.join(" / ")) }
     }

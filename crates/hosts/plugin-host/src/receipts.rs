@@ -7,11 +7,11 @@ use formwork_core_model::InstanceKey;
 use formwork_files::{Draft, Flush, Mode};
 use formwork_plugin::Receipts;
 use formwork_secret::{hex, random_bytes};
+use parking_lot::Mutex;
 use std::fs::{self, DirBuilder};
 use std::io::{self, Write as _};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use tempfile::TempDir;
 
 /// The file that holds the directory's random id.
@@ -36,12 +36,12 @@ impl ReceiptsDirectory {
         // The plugin's process has another working directory.
         let directory = parent.join(plugin);
         let directory = std::path::absolute(&directory).unwrap_or(directory);
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).chosen = Some((directory, key));
+        self.0.lock().chosen = Some((directory, key));
     }
 
     /// Creates the directory if necessary, and returns its path, key and token scope.
     pub(crate) fn open(&self) -> io::Result<Receipts> {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         if let Some(opened) = &state.opened {
             return Ok(opened.clone());
         }

@@ -2,9 +2,10 @@
 
 use formwork_core_model::{Json, Path};
 use formwork_secret::{Redactor, Secret, for_each_text};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The maximum number and total size of the remembered secrets. A plugin mostly logs its current or recent
 /// work, so the oldest can be forgotten.
@@ -35,7 +36,7 @@ impl LogRedactor {
         if paths.is_empty() {
             return;
         }
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         for secret in paths.iter().filter_map(|path| path.get(told)) {
             for_each_text(secret, &mut |text| known.remember(text));
         }
@@ -43,7 +44,7 @@ impl LogRedactor {
 
     /// Remembers every string in a secret.
     pub(crate) fn learn(&self, secret: &Json) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         for_each_text(secret, &mut |text| known.remember(text));
     }
 
@@ -51,7 +52,7 @@ impl LogRedactor {
     /// its end is removed too.
     pub(crate) fn clean(&self, line: &str, whole: bool) -> String {
         let (redactor, longest) = {
-            let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut known = self.0.lock();
             (known.redactor(), known.latest.iter().map(|secret| secret.expose().len()).max().unwrap_or(0))
         };
         let mut clean = redactor.redact(line).into_owned();
@@ -161,6 +162,6 @@ mod tests {
             "secret number 0; (secret)"
         );
         assert_eq!(log_redactor.clean("secret number 256;", true), "(secret)");
-        assert_eq!(log_redactor.0.lock().unwrap().latest.len(), MAX_SECRETS);
+        assert_eq!(log_redactor.0.lock().latest.len(), MAX_SECRETS);
     }
 }

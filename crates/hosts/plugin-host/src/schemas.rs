@@ -12,10 +12,11 @@ use formwork_forma::Schemas;
 use formwork_forma::extract::write::PackageShapes;
 use formwork_forma::extract::{ClassShape, ResourceDescriptor};
 use formwork_forma::versions::{Narrowing, SchemaDiff, SchemaManifest};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tempfile::TempDir;
 
 /// The schema of an installed or built-in plugin, as files.
@@ -133,7 +134,7 @@ impl Package {
     fn shapes(&self, narrowing: &Narrowing) -> Result<Vec<ClassShape>, String> {
         let narrowed = self.indexed.as_ref().map(|indexed| indexed.narrow(narrowing)).transpose()?;
         let narrowing = narrowed.as_ref().unwrap_or(narrowing);
-        let mut known = self.shapes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.shapes.lock();
         Ok(match known.entry(narrowing.globs()) {
             Entry::Occupied(found) => found.get().clone(),
             Entry::Vacant(place) => {

@@ -8,7 +8,8 @@ use crate::process::{Ended, Running};
 use crate::redact::LogRedactor;
 use formwork_rules::Backoff;
 use formwork_secret::random_bytes;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
@@ -90,7 +91,7 @@ impl Supervisor {
 
     /// Advances the state machine, starting a process if one is due, until it knows what the caller should do.
     fn next(self: &Arc<Self>) -> Next {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         loop {
             match &*state {
                 State::Stopped => return Next::GiveUp(LaunchError::Stopping),
@@ -161,7 +162,7 @@ impl Supervisor {
             tracing::warn!(plugin = &*self.launch.name, error, "cannot start the plugin");
         }
         {
-            let mut state = self.state();
+            let mut state = self.state.lock();
             if !matches!(*state, State::Stopped) {
                 *state = match &started {
                     Ok(process) => State::Running { process: Arc::clone(process), failures },
@@ -177,10 +178,6 @@ impl Supervisor {
         Err(LaunchError::Stopping)
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The state after a failure, with a jittered delay before the next start.
     fn failed(&self, why: LaunchError, failures: u32) -> State {
         let pause = pause(&self.launch.limits, failures, random_bytes::<1>()[0]);
@@ -190,7 +187,7 @@ impl Supervisor {
     /// Stops the process, if one is running or starting, and prevents new ones from starting.
     pub(crate) async fn stop(&self) {
         self.stopping.send_replace(true);
-        let before = std::mem::replace(&mut *self.state(), State::Stopped);
+        let before = std::mem::replace(&mut *self.state.lock(), State::Stopped);
         match before {
             State::Running { process, .. } => process.stop().await,
             State::Starting { outcome, .. } => _ = wait_for_start(outcome).await,

@@ -1,7 +1,8 @@
 //! Hands a large answer to a client in the same process without encoding it.
 
 use formwork_model::Json;
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 /// The value of a large, successful answer, as an extension of its response.
 ///
@@ -18,6 +19,6 @@ impl LargeAnswer {
 
     /// The value, and null from then on.
     pub fn take(&self) -> Json {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.0.lock().take()
     }
 }

@@ -11,10 +11,11 @@ use formwork_api::{CallProgress, PROGRESS_HEADER, RequestProgress, TargetProgres
 use formwork_control::Principal;
 use formwork_control::progress::{Recorder, Snapshot, TargetCalls};
 use formwork_core_model::ActorId;
+use parking_lot::Mutex;
 use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The route that shows a record, below `/api/v1`.
@@ -47,7 +48,7 @@ struct Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        self.requests.lock().remove(&self.key);
+        self.requests.0.lock().remove(&self.key);
     }
 }
 
@@ -64,7 +65,7 @@ impl RecordedRequests {
 
     /// The progress of a request, if the caller has sent it and has lost no permission since.
     pub(crate) fn progress(&self, caller: &Principal, id: String) -> Option<RequestProgress> {
-        let requests = self.lock();
+        let requests = self.0.lock();
         let request = requests.get(&(caller.actor.clone(), id))?;
         let recorder = request.recorder.clone();
         let sender = request.caller.clone();
@@ -81,14 +82,10 @@ impl RecordedRequests {
         let Caller(caller) = request.extensions().get::<Caller>()?;
         let key = (caller.actor.clone(), id.to_owned());
         let recorder = Recorder::start();
-        let mut requests = self.lock();
+        let mut requests = self.0.lock();
         let Entry::Vacant(entry) = requests.entry(key.clone()) else { return None };
         entry.insert(RecordedRequest { caller: caller.clone(), recorder: recorder.clone() });
         Some(Registration { requests: self.clone(), key, recorder })
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Key, RecordedRequest>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

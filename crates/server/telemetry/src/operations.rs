@@ -11,8 +11,9 @@ use formwork_engine::{CallRecord, Finished, Monitor, PluginCall};
 use formwork_plugin::CallContext;
 use opentelemetry::KeyValue;
 use opentelemetry::trace::SpanKind;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
 /// The operations that run in this process.
@@ -39,7 +40,7 @@ impl Operations {
     /// Records which plugin a step calls. Returns the trace context of that step, or else of its operation.
     pub(crate) fn calling(&self, context: &CallContext, plugin: &Arc<str>) -> Option<String> {
         let id = context.operation.as_ref()?;
-        let mut all = self.lock();
+        let mut all = self.0.lock();
         let operation = all.get_mut(id)?;
         let span = match context.step.and_then(|step| operation.steps.get_mut(&step)) {
             Some(step) => {
@@ -53,11 +54,7 @@ impl Operations {
 
     /// Forgets all operations, which ends their open spans.
     pub(crate) fn clear(&self) {
-        self.lock().clear();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<OperationId, Operation>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().clear();
     }
 }
 
@@ -83,12 +80,12 @@ impl Monitor for Telemetry {
             traces.start("operation".to_owned(), SpanKind::Internal, trace, attributes)
         });
         let running = Operation { steps: BTreeMap::new(), began: Instant::now(), span };
-        self.0.operations.lock().insert(operation.clone(), running);
+        self.0.operations.0.lock().insert(operation.clone(), running);
     }
 
     /// Starts and ends the steps that newly stored events report.
     fn committed(&self, events: &[Event]) {
-        let mut all = self.0.operations.lock();
+        let mut all = self.0.operations.0.lock();
         for event in events {
             if let Some((subject, operation)) = event.subject.as_ref().zip(all.get_mut(&event.operation)) {
                 operation.follow(event, subject, &self.0);
@@ -98,7 +95,9 @@ impl Monitor for Telemetry {
 
     /// Records the outcome and duration of an operation that leaves this process, and ends its span.
     fn ended(&self, operation: &OperationId, finished: &Finished) {
-        let Some(Operation { began, span, .. }) = self.0.operations.lock().remove(operation) else { return };
+        let Some(Operation { began, span, .. }) = self.0.operations.0.lock().remove(operation) else {
+            return;
+        };
         let status = match finished {
             Finished::Done { status: OperationStatus::Succeeded, .. } => "succeeded",
             Finished::Done { .. } => "failed",

@@ -12,9 +12,9 @@ use crate::object::{
 use formwork_core_model::{Json, NativeId, OperationErrorCode, Secret};
 use formwork_plugin::{Operation, ProgressResult};
 use kube::core::params::ListParams;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Tells the engine that the change was made, and that only the wait for it failed.
@@ -116,7 +116,7 @@ impl Waits {
         // A success has no message, so a dropped field is reported as progress.
         let Some(note) = lost.or(note) else { return ProgressResult::success(operation, id, answer) };
         let wait = Wait::new(operation, id, live);
-        let mut answers = self.answers();
+        let mut answers = self.0.lock();
         if answers.len() >= MAX_CACHED_ANSWERS {
             answers.pop_first();
         }
@@ -160,7 +160,7 @@ impl Waits {
         // The object was deleted during the wait. If it is a Job that its TTL removed, its events tell how it ended.
         let Some(live) = live.filter(|live| !is_terminating(live) || has_ended(live)) else {
             let outcome = finished_jobs::outcome(session, &identity, &wait.uid).await;
-            let first = self.answers().remove(request_id);
+            let first = self.0.lock().remove(request_id);
             return Ok(match outcome {
                 Some(Readiness::Ready) => ProgressResult {
                     resource_properties: first.map(|answer| answer.expose().clone()),
@@ -175,12 +175,12 @@ impl Waits {
         // `Ok` continues the wait, and `Err` has the reason to give up.
         let waiting = match if is_awaited(&live) { readiness(&live) } else { Readiness::Ready } {
             Readiness::Ready => {
-                let first = self.answers().remove(request_id);
+                let first = self.0.lock().remove(request_id);
                 let answer = properties(of, &live, first.as_ref().map(Secret::expose), Secrets::Omit);
                 return Ok(ProgressResult::success(wait.operation, wait.id, answer));
             }
             Readiness::Failed(reason) if runs_once(&live) => {
-                self.answers().remove(request_id);
+                self.0.lock().remove(request_id);
                 let pods = trouble_of_pods(session, &identity, &live).await.unwrap_or_default();
                 return Ok(wait.failed_permanently(&format!("{identity} failed: {reason}{pods}")));
             }
@@ -194,16 +194,11 @@ impl Waits {
         match waiting {
             Ok(result) => Ok(result),
             Err(reason) => {
-                self.answers().remove(request_id);
+                self.0.lock().remove(request_id);
                 let pods = trouble_of_pods(session, &identity, &live).await.unwrap_or_default();
                 Ok(wait.failed(format!("{identity} {reason}{pods}")))
             }
         }
-    }
-
-    /// Locks the cache of first answers.
-    fn answers(&self) -> MutexGuard<'_, BTreeMap<String, Secret<Json>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

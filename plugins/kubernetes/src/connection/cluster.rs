@@ -8,9 +8,10 @@ use formwork_core_model::Json;
 use http_body_util::{BodyExt as _, Limited};
 use kube::client::{AuthError, Body, ConfigExt as _};
 use kube::{Client, Config};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
@@ -159,7 +160,7 @@ impl Session {
 
     /// Locks the cache of the routes of custom kinds.
     pub(crate) fn apis(&self) -> MutexGuard<'_, HashMap<(String, String), Route>> {
-        self.cluster.apis.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cluster.apis.lock()
     }
 
     /// Locks the cache of the objects in Helm's release records.
@@ -169,7 +170,7 @@ impl Session {
 
     /// Locks the set of the uids whose deletes a plan has checked for dependents that are marked to be kept.
     pub(crate) fn cleared(&self) -> MutexGuard<'_, HashSet<String>> {
-        self.cluster.cleared.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cluster.cleared.lock()
     }
 
     /// Locks the results of the latest searches for objects that are marked to be kept.
@@ -179,7 +180,7 @@ impl Session {
 
     /// Locks the cached minor version of the cluster.
     pub(crate) fn known_minor(&self) -> MutexGuard<'_, Option<u32>> {
-        self.cluster.minor.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cluster.minor.lock()
     }
 
     /// Reads a path.

@@ -17,9 +17,10 @@ pub(crate) use servers::Servers;
 use crate::failure::Failure;
 use cluster::Cluster;
 use formwork_core_model::{Json, Secret, canonical_bytes, sha256_hex};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use target::Target;
 use tokio::time::Instant;
@@ -95,7 +96,7 @@ impl Connections {
 
     /// The cache entry for a configuration's digest. Adding an entry evicts the expired ones.
     fn slot(&self, key: String) -> Arc<Slot> {
-        let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slots = self.0.lock();
         if !slots.contains_key(&key) {
             // Rotating tokens make a new key each time.
             let is_old = |built: &Option<CachedCluster>| {

@@ -3,8 +3,8 @@
 
 use crate::failure::{Cause, Failure};
 use formwork_core_model::{Json, OperationId, Secret, canonical_bytes, sha256_hex};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 
 /// How many pairs of an operation and a target are remembered.
 const REMEMBERED: usize = 256;
@@ -23,7 +23,7 @@ impl Servers {
     ) -> Result<(), Failure> {
         let Some(operation) = operation else { return Ok(()) };
         let key = (operation.clone(), sha256_hex(&canonical_bytes(config.expose())));
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         let Some((_, first)) = known.iter().find(|(other, _)| *other == key) else {
             known.truncate(REMEMBERED - 1);
             known.push_front((key, host.to_owned()));

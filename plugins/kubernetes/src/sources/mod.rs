@@ -29,11 +29,11 @@ use crate::manifests::{FileLine, Manifest, Problem};
 use formwork_core_model::{Diagnostic, ErrorCode, Expr, Json, Path, PathPattern, ReplaceOrder, sha256_hex};
 use formwork_forma_model::expansion::{Expander, Expansion, SourceCall};
 use formwork_forma_model::wire;
+use parking_lot::Mutex;
 use serde_json::json;
 use std::collections::HashMap;
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
 
 /// How to delete the objects of a source.
 pub(crate) const UNINSTALL: &str = "remove it from the forma and apply, or run `formwork destroy --query stack:NAME` if its stack has nothing else";
@@ -270,7 +270,7 @@ impl Sources {
 
     /// Adds the secret settings of a call to those of earlier calls for the same source, and returns them all.
     fn secret_settings(&self, call: &SourceCall<'_>) -> Vec<Path> {
-        let mut all = self.secret_settings.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.secret_settings.lock();
         let known = all.entry(call.label.to_owned()).or_default();
         for path in call.surroundings.secret_settings {
             if !known.contains(path) {
@@ -320,7 +320,7 @@ impl Sources {
         let seen = json!([capabilities, situation, situation.real]);
         let key = json!([name, request.label, request.stack, request.minor, settings, seen]);
         let key = sha256_hex(key.to_string().as_bytes());
-        let mut cache = self.rendered.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.rendered.lock();
         if let Some(known) = cache.get(&key) {
             return Ok(known.clone());
         }

@@ -19,10 +19,11 @@ use formwork_core_model::{
 use formwork_forma_model::expansion::{Expanded, Origin, Sharing};
 use formwork_forma_model::extract::FoundResource;
 use formwork_forma_model::{Safeguards, TypeSchema, secret};
+use parking_lot::Mutex;
 use serde_json::json;
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The top-level fields that are properties of a custom resource too.
 const OWN_FIELDS: [&str; 4] = ["apiVersion", "kind", "metadata", "spec"];
@@ -474,7 +475,7 @@ pub(super) struct Schemas(Mutex<HashMap<(String, u32), Arc<TypeSchema>>>);
 impl Schemas {
     /// The schema of a type in a minor version; `None` if that version lacks the type.
     fn of(&self, type_name: &str, minor: u32) -> Option<Arc<TypeSchema>> {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         let key = (type_name.to_owned(), minor);
         if let Some(schema) = known.get(&key) {
             return Some(Arc::clone(schema));

@@ -13,7 +13,6 @@ use formwork_forma_model::observers::Completeness;
 use serde_json::json;
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{MutexGuard, PoisonError};
 
 /// The most empty lookups that an error names.
 const MAX_NOTES: usize = 3;
@@ -68,10 +67,6 @@ impl Source<'_> {
         [self.call.stack, self.call.surroundings.target, self.call.label].map(str::to_owned)
     }
 
-    fn situations(&self) -> MutexGuard<'_, HashMap<[String; 3], Situation>> {
-        self.all.situations.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn rendering(&self) -> Result<Rendering, Vec<Diagnostic>> {
         let (Some(needs), Some(reader)) = (&self.needs.release, self.call.surroundings.reader) else {
             return self.in_situation(Situation::default());
@@ -79,12 +74,12 @@ impl Source<'_> {
         let key = self.key();
         // The stand-ins of secret variables would look like an edit.
         if reader.is_repeating() {
-            let known = self.situations().get(&key).cloned();
+            let known = self.all.situations.lock().get(&key).cloned();
             return self.in_situation(known.unwrap_or_default());
         }
-        self.situations().remove(&key);
+        self.all.situations.lock().remove(&key);
         let rendering = release::rendered(self.call, reader, needs, self, self.request.command == "destroy")?;
-        self.situations().insert(key, rendering.situation.clone());
+        self.all.situations.lock().insert(key, rendering.situation.clone());
         Ok(rendering)
     }
 
@@ -96,7 +91,8 @@ impl Source<'_> {
     ) -> Result<(), Vec<Diagnostic>> {
         let needs = self.needs.release.as_ref().filter(|needs| needs.calls_lookup);
         // One that has a situation was rendered, and fails only with the stand-ins of secret variables.
-        let may_wait = self.request.command != "destroy" && !self.situations().contains_key(&self.key());
+        let may_wait =
+            self.request.command != "destroy" && !self.all.situations.lock().contains_key(&self.key());
         let Some(needs) = needs.filter(|_| may_wait) else { return Err(errors) };
         // An upgrade may fail before its first `lookup`, although it has a cluster.
         let is_blind = !self.was_open.get() && self.answers.borrow().is_empty();

@@ -15,10 +15,11 @@ mod parse;
 
 use crate::kinds::Kind;
 use indexmap::IndexMap;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::LazyLock;
 
 /// The table as it is committed.
 const TEXT: &str = include_str!("../../table/api.tsv");
@@ -42,7 +43,7 @@ fn parsed(text: &'static str) -> Table {
 pub(crate) fn of_text(text: &str) -> Result<&'static Table, String> {
     type Parsed = Result<&'static Table, String>;
     static KNOWN: Mutex<BTreeMap<&'static str, Parsed>> = Mutex::new(BTreeMap::new());
-    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut known = KNOWN.lock();
     if let Some(table) = known.get(text) {
         return table.clone();
     }

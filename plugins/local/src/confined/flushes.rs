@@ -1,10 +1,11 @@
 //! Flushes to disk. The calls that change one directory share a flush of it.
 
+use parking_lot::{Condvar, Mutex};
 use rustix::fd::AsFd;
 use rustix::io::Errno;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// A directory's device and inode.
@@ -64,27 +65,23 @@ struct Progress {
     failed: Option<(u64, Errno)>,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Returns once a flush that started after this call has ended: this caller's `flush`, or another's.
 pub(super) fn shared(directory: Identity, flush: impl FnOnce() -> Result<(), Errno>) -> Result<(), Errno> {
     // Find this directory's shared state, or create it.
     let flushes = {
-        let mut active = lock(&ACTIVE);
+        let mut active = ACTIVE.lock();
         active.retain(|_, flushes| flushes.strong_count() > 0);
         let flushes = active.get(&directory).and_then(Weak::upgrade).unwrap_or_default();
         active.insert(directory, Arc::downgrade(&flushes));
         flushes
     };
-    let mut progress = lock(&flushes.progress);
+    let mut progress = flushes.progress.lock();
     // A flush that is running may have missed this caller's change.
     let running = progress.ended + 1;
     let needed = progress.started + 1;
     // Wait while another caller is flushing or about to. If that does not cover this change, flush below.
     while progress.ended < needed && (progress.is_gathering || progress.started > progress.ended) {
-        progress = flushes.ended.wait(progress).unwrap_or_else(PoisonError::into_inner);
+        flushes.ended.wait(&mut progress);
     }
     if progress.ended < needed {
         // Under load, pause with the lock released, so that more callers can share this flush.
@@ -92,13 +89,13 @@ pub(super) fn shared(directory: Identity, flush: impl FnOnce() -> Result<(), Err
             progress.is_gathering = true;
             drop(progress);
             std::thread::sleep(GATHERING);
-            progress = lock(&flushes.progress);
+            progress = flushes.progress.lock();
             progress.is_gathering = false;
         }
         progress.started = needed;
         drop(progress);
         let outcome = flush();
-        progress = lock(&flushes.progress);
+        progress = flushes.progress.lock();
         progress.ended = needed;
         progress.failed = outcome.err().map(|errno| (needed, errno)).or(progress.failed);
         flushes.ended.notify_all();

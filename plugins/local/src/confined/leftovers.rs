@@ -3,12 +3,13 @@
 use super::Root;
 use super::directory::{Directory, Kind};
 use super::path::{FilePath, STATE, TEMPORARY, is_temporary};
+use parking_lot::Mutex;
 use rustix::fs::{AtFlags, FlockOperation, Mode, OFlags};
 use rustix::io::Errno;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::os::unix::fs::MetadataExt as _;
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::LazyLock;
 use std::time::{Duration, SystemTime};
 
 /// How this process's temporary names begin.
@@ -47,7 +48,7 @@ impl Root {
 impl Directory {
     /// Removes the abandoned temporary files of other processes from this directory.
     fn remove_leftovers(&self) {
-        let swept = || SWEPT.lock().unwrap_or_else(PoisonError::into_inner);
+        let swept = || SWEPT.lock();
         let metadata = self.descriptor.try_clone().and_then(|descriptor| File::from(descriptor).metadata());
         let Ok(id) = metadata.map(|metadata| (metadata.dev(), metadata.ino(), metadata.created().ok()))
         else {

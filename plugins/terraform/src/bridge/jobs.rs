@@ -11,14 +11,14 @@ use crate::failure::Failure;
 use crate::object::Object;
 use crate::provider::ChangeRegistration;
 use crate::provider::caller::Caller;
-use crate::provider::pool::lock;
 use crate::receipts::{ChangeOutcome, ChangeStart, Receipt, ReceiptState, Receipts};
 use crate::wire::Method;
 use formwork_model::{ClientToken, Json, OperationErrorCode as Code, OperationId, Secret, TypeName};
 use formwork_plugin::{CallContext, Operation, OperationStatus, ProgressResult, StatusRequest};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::io;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{OwnedMutexGuard, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
@@ -77,7 +77,7 @@ impl Jobs {
     /// Waits until no other create with this [name](super::existing::Lookup::name) runs.
     pub(super) async fn lock_name(&self, name: &str) -> OwnedMutexGuard<()> {
         let turn = {
-            let mut name_locks = lock(&self.name_locks);
+            let mut name_locks = self.name_locks.lock();
             name_locks.retain(|_, turn| turn.strong_count() > 0);
             let slot = name_locks.entry(name.to_owned()).or_default();
             let turn = slot.upgrade().unwrap_or_default();
@@ -89,7 +89,7 @@ impl Jobs {
 
     /// Signals a cancel to the change with this token, if it runs in this process.
     pub(super) fn cancel(&self, token: ClientToken) {
-        if let Some(handle) = lock(&self.running).get(&token) {
+        if let Some(handle) = self.running.lock().get(&token) {
             handle.canceled.send_replace(true);
         }
     }
@@ -97,7 +97,7 @@ impl Jobs {
     /// Lets the changes that have started end, and drops the others.
     pub(super) async fn finish(&self) {
         self.closing.send_replace(true);
-        let running: Vec<JobHandle> = lock(&self.running).values().cloned().collect();
+        let running: Vec<JobHandle> = self.running.lock().values().cloned().collect();
         for mut handle in running {
             let _ = handle.progress.wait_for(|progress| matches!(progress, Progress::Over(_))).await;
         }
@@ -213,7 +213,7 @@ impl Job {
             }
         }
         let Self { token, bridge, receipt, progress, .. } = self;
-        lock(&bridge.0.jobs.running).remove(&token);
+        bridge.0.jobs.running.lock().remove(&token);
         drop(receipt);
         progress.send_replace(Progress::Over(Box::new(outcome)));
     }
@@ -302,7 +302,10 @@ impl Bridge {
             canceled: watch::Sender::new(false),
         };
         let progress = job.progress.subscribe();
-        lock(&self.0.jobs.running)
+        self.0
+            .jobs
+            .running
+            .lock()
             .insert(token, JobHandle { progress: progress.clone(), canceled: job.canceled.clone() });
         tokio::spawn(self.caller(context).scope(job.run(change)).in_current_span());
         progress
@@ -316,7 +319,7 @@ impl Bridge {
             return unknown(NO_RECEIPT);
         };
         let until = Instant::now() + STATUS_WAIT;
-        let running = lock(&self.0.jobs.running).get(&token).map(|handle| handle.progress.clone());
+        let running = self.0.jobs.running.lock().get(&token).map(|handle| handle.progress.clone());
         if let Some(progress) = running
             && let Some(outcome) = outcome_by(progress, until).await
         {

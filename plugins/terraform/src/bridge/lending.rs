@@ -3,7 +3,6 @@
 use super::Bridge;
 use crate::provider::caller::{Caller, CommonDirectory};
 use crate::provider::loans::{Lender, LoanRequest};
-use crate::provider::pool::lock;
 use crate::provider::usage::Usage;
 use formwork_model::Secret;
 use futures_util::future::BoxFuture;
@@ -17,7 +16,7 @@ pub(super) fn start(bridge: &Bridge, common: &CommonDirectory) {
         Box::pin(async move { usage_for(bridge?, request).await })
     };
     match Lender::start(common, bridge.settings(), Arc::new(supply)) {
-        Ok(lender) => *lock(&bridge.0.lender) = Some(lender),
+        Ok(lender) => *bridge.0.lender.lock() = Some(lender),
         Err(error) => tracing::warn!("cannot share the provider's processes with modules: {error}"),
     }
 }

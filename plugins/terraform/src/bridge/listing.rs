@@ -8,15 +8,15 @@ use crate::calls::ProviderSession;
 use crate::failure::Failure;
 use crate::naming::TypeKind;
 use crate::object::{ImportKey, identity_id};
-use crate::provider::pool::{Key, lock};
+use crate::provider::pool::Key;
 use crate::type_facts::FACTS;
 use crate::value::Value;
 use formwork_model::{Json, NativeId, OperationErrorCode, Secret, TypeName};
 use formwork_plugin::{DataRequest, ListRequest, ListResult};
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
-use std::sync::Mutex;
 
 const DEFAULT_PAGE_SIZE: usize = 100;
 const MAX_PAGE_SIZE: usize = 500;
@@ -47,7 +47,7 @@ impl Bridge {
         let key = (self.target(&request.target_config)?.key, request.resource_type.clone(), given);
         let listings = &self.0.listings.0;
         // Ask the provider for the first page, or after a restart. Spellings that are known already are kept.
-        if request.page_token.is_none() || !lock(listings).contains_key(&key) {
+        if request.page_token.is_none() || !listings.lock().contains_key(&key) {
             let lists = self.list_arguments(&session.kind.name, request).await?;
             let mut identities: Vec<Value> = Vec::new();
             for arguments in &lists {
@@ -57,7 +57,7 @@ impl Bridge {
                 respell_domains(&session.kind.name, identity);
             }
             let ids = identities.iter().filter_map(|identity| identity_id(&session.kind.schema, identity));
-            let mut listings = lock(listings);
+            let mut listings = listings.lock();
             let mut earlier = listings.remove(&key).unwrap_or_default();
             listings.insert(key.clone(), ids.map(|id| (id.clone(), earlier.remove(&id).flatten())).collect());
         }
@@ -69,7 +69,7 @@ impl Bridge {
             request.page_token.as_deref().map(NativeId::from).map_or(Bound::Unbounded, Bound::Excluded);
         // One entry more than the page's size shows whether there is a next page.
         let mut page: Vec<(NativeId, Option<NativeId>)> = {
-            let listings = lock(listings);
+            let listings = listings.lock();
             let later = listings
                 .get(&key)
                 .map(|listing| listing.range::<NativeId, _>((start, Bound::Unbounded)))
@@ -82,7 +82,7 @@ impl Bridge {
             if known.is_some() { known.clone() } else { as_read(session.clone(), id).await }
         }))
         .await;
-        if let Some(listing) = lock(listings).get_mut(&key) {
+        if let Some(listing) = listings.lock().get_mut(&key) {
             listing.extend(page.iter().map(|(id, _)| id.clone()).zip(spelled.iter().cloned()));
         }
         let ids = page.into_iter().zip(spelled).map(|((listed, _), spelled)| spelled.unwrap_or(listed));

@@ -31,7 +31,7 @@ use crate::module::confined_launch;
 use crate::options::{Options, duration};
 use crate::provider::caller::{Caller, CommonDirectory};
 use crate::provider::loans::Lender;
-use crate::provider::pool::{Pool, PoolLimits, lock};
+use crate::provider::pool::{Pool, PoolLimits};
 use crate::provider::{Launch, Process};
 use crate::receipts::Receipts;
 use crate::schema::Block;
@@ -39,8 +39,9 @@ use crate::secrets::Secrets;
 use formwork_core_model::reserved::{CODE, CONFINED};
 use formwork_model::{Json, Secret, TypeName};
 use formwork_plugin::{CallContext, HostPaths};
+use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 /// How many targets' parsed configurations are remembered.
 const RECENT_TARGETS: usize = 16;
@@ -116,7 +117,7 @@ impl Bridge {
 
     /// Parses and checks a target's configuration, or finds it among the recent ones.
     fn target(&self, config: &Secret<Json>) -> Result<Arc<Target>, Failure> {
-        let mut recent = lock(&self.0.targets);
+        let mut recent = self.0.targets.lock();
         if let Some((_, target)) = recent.iter().find(|(known, _)| known.expose() == config.expose()) {
             return Ok(Arc::clone(target));
         }

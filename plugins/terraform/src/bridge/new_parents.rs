@@ -3,11 +3,10 @@
 //!
 //! They are kept in memory, for the undo of a step. The host decides from its state for later operations.
 
-use crate::provider::pool::lock;
 use crate::value::Value;
 use formwork_model::{Json, OperationId, Secret};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::Mutex;
 
 /// The number of objects that are remembered.
 const CAPACITY: usize = 10_000;
@@ -49,7 +48,7 @@ impl NewParents {
         else {
             return;
         };
-        let mut objects = lock(&self.0);
+        let mut objects = self.0.lock();
         if objects.len() == CAPACITY {
             objects.pop_front();
         }
@@ -64,7 +63,7 @@ impl NewParents {
 
     /// Whether another resource has just created the object with this name, as a repeated declaration does.
     pub(super) fn has_named(&self, origin: &Origin, name: &str) -> bool {
-        lock(&self.0).iter().any(|new| new.origin == *origin && new.name.as_deref() == Some(name))
+        self.0.lock().iter().any(|new| new.origin == *origin && new.name.as_deref() == Some(name))
     }
 
     /// Whether a new object has this id, and a type that begins the name of `provider_type`.
@@ -74,7 +73,7 @@ impl NewParents {
                 && new.id == id
                 && provider_type.starts_with(&format!("{}_{}_", new.service, new.kind))
         };
-        lock(&self.0).iter().any(is_it)
+        self.0.lock().iter().any(is_it)
     }
 
     /// Whether an object is a part of a new one: its id includes that one's, which it has in an attribute that is called after
@@ -94,7 +93,7 @@ impl NewParents {
                 && own_id.trim_start_matches("auth/").starts_with(&format!("{}/", parent.id))
         };
         self.has(origin, provider_type, own_id)
-            || lock(&self.0).iter().any(|new| new.origin == *origin && (is_parent(new) || is_mount(new)))
+            || self.0.lock().iter().any(|new| new.origin == *origin && (is_parent(new) || is_mount(new)))
     }
 }
 

@@ -6,7 +6,6 @@ use crate::failure::Failure;
 use crate::naming::TypeKind;
 use crate::provider::caller::CommonDirectory;
 use crate::provider::orphans;
-use crate::provider::pool::lock;
 use crate::receipts::{self, ChangeOutcome};
 use async_trait::async_trait;
 use formwork_model::{ClientToken, LookupRule, OperationErrorCode, RetryRule, TypeCapabilities, TypeName};
@@ -254,7 +253,7 @@ impl ResourcePlugin for Bridge {
     /// Waits for the changes and the modules' runs that have started, and then stops all provider processes.
     async fn shut_down(&self) {
         self.0.jobs.finish().await;
-        let lender = lock(&self.0.lender).take();
+        let lender = self.0.lender.lock().take();
         if let Some(lender) = lender {
             lender.finish().await;
         }

@@ -7,9 +7,9 @@ use super::existing::Found;
 use crate::calls::{Planned, ProviderSession};
 use crate::declared::CheckedDeclaration;
 use crate::provider::Process;
-use crate::provider::pool::lock;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// How long a plan is kept at most.
@@ -49,18 +49,18 @@ impl RecentPlans {
 
     /// Removes and returns the cached result of a lookup.
     pub(super) fn take_found(&self, session: &ProviderSession, name: &str) -> Option<Found> {
-        Some(lock(&self.0).found.remove(&found_key(session, name))?.1)
+        Some(self.0.lock().found.remove(&found_key(session, name))?.1)
     }
 
     /// Counts an entry, and returns the cache unless it is full. The first entry starts a timer that empties it.
     fn with_room_for(&self, bytes: usize) -> Option<MutexGuard<'_, PlanCache>> {
-        let mut kept = lock(&self.0);
+        let mut kept = self.0.lock();
         if kept.bytes == 0 {
             // Plans hold secrets, and most are never applied.
             let shared = Arc::clone(&self.0);
             tokio::spawn(async move {
                 tokio::time::sleep(LIFETIME).await;
-                *lock(&shared) = PlanCache::default();
+                *shared.lock() = PlanCache::default();
             });
         }
         kept.bytes = kept.bytes.saturating_add(bytes);
@@ -69,14 +69,14 @@ impl RecentPlans {
 
     /// A copy of the cached plan of a declaration, if the session's process made it.
     pub(super) fn get(&self, session: &ProviderSession, declared: &CheckedDeclaration) -> Option<Planned> {
-        let kept = lock(&self.0);
+        let kept = self.0.lock();
         let (process, planned) = kept.plans.get(&key(session, declared))?;
         (process.as_ptr() == Arc::as_ptr(&session.process)).then(|| planned.clone())
     }
 
     /// Removes the cached plan of a declaration, and returns it if the session's process made it.
     pub(super) fn take(&self, session: &ProviderSession, declared: &CheckedDeclaration) -> Option<Planned> {
-        let (process, planned) = lock(&self.0).plans.remove(&key(session, declared))?;
+        let (process, planned) = self.0.lock().plans.remove(&key(session, declared))?;
         (process.as_ptr() == Arc::as_ptr(&session.process)).then_some(planned)
     }
 }

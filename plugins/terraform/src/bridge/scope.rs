@@ -10,15 +10,15 @@ use crate::failure::Failure;
 use crate::installed::Settings;
 use crate::naming::TypeKind;
 use crate::provider::Process;
-use crate::provider::pool::lock;
 use crate::type_facts::{FACTS, FixedCredentials, ScopeProbe, ScopeRecipe};
 use crate::value::Value;
 use formwork_core_model::{Place, TargetAddress, Tree};
 use formwork_model::module_call::is_state_only;
 use formwork_model::{Json, Secret};
 use formwork_plugin::{DataRequest, Scope};
+use parking_lot::Mutex;
 use std::ffi::OsString;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 /// The scopes of the running processes whose credentials are fixed.
 #[derive(Default)]
@@ -26,12 +26,12 @@ pub(super) struct KnownScopes(Mutex<Vec<(Weak<Process>, Scope)>>);
 
 impl KnownScopes {
     fn of(&self, process: &Arc<Process>) -> Option<Scope> {
-        let known = lock(&self.0);
+        let known = self.0.lock();
         known.iter().find(|(asked, _)| asked.as_ptr() == Arc::as_ptr(process)).map(|(_, scope)| scope.clone())
     }
 
     fn insert(&self, process: &Arc<Process>, scope: Scope) {
-        let mut known = lock(&self.0);
+        let mut known = self.0.lock();
         known.retain(|(asked, _)| asked.strong_count() > 0);
         known.push((Arc::downgrade(process), scope));
     }

@@ -3,12 +3,11 @@
 //! A module may write beside its own files, and a stack may manage the result. So only the copied files are deleted. Their
 //! list is beside the copy, where no run can change it, and its time is that of the copy's last use.
 
-use crate::provider::pool::lock;
 use formwork_sandbox::Sandbox;
+use parking_lot::Mutex;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::time::{Duration, SystemTime};
 
 /// The ending of a target's directory of copies.
@@ -23,13 +22,13 @@ static LISTS: Mutex<()> = Mutex::new(());
 
 /// Records the files that are about to be copied.
 pub(super) fn record(copy: &Path, files: &[String]) -> io::Result<()> {
-    let _lists = lock(&LISTS);
+    let _lists = LISTS.lock();
     fs::write(copy.with_extension(LIST), files.join("\0"))
 }
 
 /// Notes that a call still has a copy's code.
 pub(super) fn keep(copy: &Path) {
-    let _lists = lock(&LISTS);
+    let _lists = LISTS.lock();
     // Only a module that uses `path.module` has a list.
     let _ = File::open(copy.with_extension(LIST)).and_then(|list| list.set_modified(SystemTime::now()));
 }
@@ -43,7 +42,7 @@ pub(super) fn delete_managed(copies: &Path, file: &Path, sandbox: &Sandbox) -> i
     let Some(copy) = file.ancestors().skip(1).find(|above| above.parent() == Some(copies.as_path())) else {
         return Ok(false);
     };
-    let _lists = lock(&LISTS);
+    let _lists = LISTS.lock();
     let copied = match fs::read_to_string(copy.with_extension(LIST)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
         read => read?,
@@ -56,7 +55,7 @@ pub(super) fn delete_managed(copies: &Path, file: &Path, sandbox: &Sandbox) -> i
 
 /// Deletes the unused copies of all targets in `parent`. Their code may have left links, so a `sandbox` limits each.
 pub(super) fn prune(parent: &Path, sandbox: &Sandbox) {
-    let _lists = lock(&LISTS);
+    let _lists = LISTS.lock();
     for list in entries(parent, COPIES).iter().flat_map(|copies| entries(copies, LIST)) {
         let used = list.metadata().and_then(|found| found.modified());
         if used.is_ok_and(|time| time.elapsed().is_ok_and(|age| age > KEPT_FOR))

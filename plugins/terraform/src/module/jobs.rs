@@ -24,16 +24,16 @@ use super::stored::CallState;
 use super::unsaved::{self, Creates};
 use super::workspace::{PLAN, Workspace};
 use crate::failure::Failure;
-use crate::provider::pool::lock;
 use formwork_core_model::group::LogLine;
 use formwork_core_model::reserved::LOG;
 use formwork_model::module_call::{APPROVED, Approved, DECIDED, Decided};
 use formwork_model::{Json, NativeId, OperationErrorCode as Code, Path, Secret};
 use formwork_plugin::{Operation, Private, ProgressResult, WithPrivate};
+use parking_lot::Mutex;
 use serde::Deserialize as _;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::time::{Instant, sleep};
@@ -117,7 +117,7 @@ impl Jobs {
     /// Stops a run. Returns whether it belongs to this process.
     fn stop(&self, run: &str, is_graceful: bool) -> bool {
         let order = if is_graceful { RunSignal::Interrupt } else { RunSignal::Stop };
-        let running = lock(&self.running);
+        let running = self.running.lock();
         let Some(switch) = running.get(run) else { return false };
         switch.send_if_modified(|current| *current < order && std::mem::replace(current, order) != order);
         true
@@ -126,7 +126,7 @@ impl Jobs {
     /// Keeps the new lines of a run's log for its next poll.
     fn publish(&self, run: &str, lines: Vec<LogLine>) {
         if !lines.is_empty() {
-            lock(&self.logs).entry(run.to_owned()).or_default().extend(lines);
+            self.logs.lock().entry(run.to_owned()).or_default().extend(lines);
         }
     }
 
@@ -140,7 +140,7 @@ impl Jobs {
 
     /// Waits for all runs to end. Those that have not started will get no poll.
     pub(super) async fn finish(&self) {
-        let switches: Vec<_> = lock(&self.running).values().cloned().collect();
+        let switches: Vec<_> = self.running.lock().values().cloned().collect();
         for switch in &switches {
             signal_if_waiting(switch, RunSignal::Stop);
         }
@@ -246,12 +246,12 @@ impl Runner {
         job.record.continues = continues;
         job.record.stored.run.clone_from(&request.run);
         job.record.stored.saves = 0;
-        lock(&job.creates).update(&mut job.record.stored);
+        job.creates.lock().update(&mut job.record.stored);
         journal.write(&job.id, &job.record)?;
         journal.reset_tally(&job.id, false).unwrap_or_else(|failure| tracing::warn!("{failure}"));
         let answer = in_progress(&job.id, &job.record);
         let (switch, orders) = watch::channel(RunSignal::Wait);
-        lock(&self.0.jobs.running).insert(request.run, switch);
+        self.0.jobs.running.lock().insert(request.run, switch);
         tokio::spawn(self.clone().work(job, held, orders).in_current_span());
         Ok(answer)
     }
@@ -437,9 +437,9 @@ impl Runner {
             sleep(STATUS_WAIT).await;
         }
         drop((workspace, root.sent, held));
-        lock(&self.0.jobs.running).remove(&record.stored.run);
+        self.0.jobs.running.lock().remove(&record.stored.run);
         if *orders.borrow() == RunSignal::Stop {
-            lock(&self.0.jobs.logs).remove(&record.stored.run);
+            self.0.jobs.logs.lock().remove(&record.stored.run);
         }
         drop(orders);
     }
@@ -489,8 +489,8 @@ impl Runner {
         let report = {
             let note = |event: Json| {
                 left_files.note(&event);
-                lock(&log).note(&event);
-                lock(creates).note(&event);
+                log.lock().note(&event);
+                creates.lock().note(&event);
             };
             let invocation = Invocation {
                 arguments: arguments.as_slice(),
@@ -506,7 +506,7 @@ impl Runner {
                     () = &mut overdue => break Report::of_kill(),
                     () = sleep(POLL_INTERVAL) => {}
                 }
-                self.0.jobs.publish(&record.stored.run, lock(&log).take());
+                self.0.jobs.publish(&record.stored.run, log.lock().take());
                 if let Some(is_graceful) = journal.stop_request(id, &record.stored.run) {
                     self.0.jobs.stop(&record.stored.run, is_graceful);
                 }
@@ -522,14 +522,14 @@ impl Runner {
             proxy.close(report.is_orderly).await;
         }
         if report.is_orderly && workspace.state().is_some() {
-            lock(creates).note_orderly_end();
+            creates.lock().note_orderly_end();
         }
         catch_up(record, workspace, creates, set_aside);
         record.stored.note_caller_secrets(caller::secrets(root));
         root.secrets.extend(&record.stored.secrets(&self.0.providers));
         record.stored.public_texts = root.secrets.public_with_secrets();
-        end_log(&mut lock(&log), &report, root, &record.stored);
-        record.last_lines = lock(&log).take();
+        end_log(&mut log.lock(), &report, root, &record.stored);
+        record.last_lines = log.lock().take();
         // A run that fails has dropped its deleted files from the state too.
         let deleted = left_files.finish(root.sent.as_deref());
         report.into_result(root)?;
@@ -554,7 +554,7 @@ impl Runner {
         let ticket = RequestId::parse(request_id)
             .ok_or_else(|| Failure::rejected("the request id is not a module's"))?;
         let mut answer = self.wait_for_news(&ticket).await?;
-        if let Some(lines) = lock(&self.0.jobs.logs).remove(&ticket.run) {
+        if let Some(lines) = self.0.jobs.logs.lock().remove(&ticket.run) {
             answer.result.resource_properties.get_or_insert_default()[LOG] = json!(lines);
         }
         Ok(answer)
@@ -565,7 +565,7 @@ impl Runner {
         let id = &ticket.id;
         let began = Instant::now();
         let until = began + STATUS_WAIT;
-        if let Some(switch) = lock(&self.0.jobs.running).get(&ticket.run) {
+        if let Some(switch) = self.0.jobs.running.lock().get(&ticket.run) {
             signal_if_waiting(switch, RunSignal::Go);
         }
         loop {
@@ -577,12 +577,12 @@ impl Runner {
                 return Ok(unfinished(id, message.to_owned(), None).into());
             };
             if !is_running {
-                lock(&self.0.jobs.reported).insert(ticket.run.clone(), id.clone());
+                self.0.jobs.reported.lock().insert(ticket.run.clone(), id.clone());
                 self.0.jobs.publish(&ticket.run, record.last_lines.clone());
                 return Ok(WithPrivate::new(self.outcome(id, &record), Some(record.stored.private())));
             }
             let has_news =
-                record.stored.saves > ticket.saves || lock(&self.0.jobs.logs).contains_key(&ticket.run);
+                record.stored.saves > ticket.saves || self.0.jobs.logs.lock().contains_key(&ticket.run);
             if record.outcome.is_none()
                 && (has_news && began.elapsed() >= SHORTEST_POLL || Instant::now() >= until)
             {
@@ -618,7 +618,7 @@ impl Runner {
 
     /// Removes the records of runs whose outcomes the host has stored. Any other record may have a state that it lacks.
     pub(super) fn release(&self, run: &str) {
-        let id = lock(&self.0.jobs.reported).remove(run);
+        let id = self.0.jobs.reported.lock().remove(run);
         if let (Some(id), Ok(journal)) = (id, self.journal()) {
             journal.remove(&id, run);
         }
@@ -632,7 +632,7 @@ fn catch_up(
     creates: &Mutex<Creates>,
     set_aside: &SetAside,
 ) -> bool {
-    let mut creates = lock(creates);
+    let mut creates = creates.lock();
     let mut has_news = std::mem::replace(&mut record.starts, creates.starts) != creates.starts;
     let saved = workspace.state().map(|state| set_aside.put_back(state));
     if let Some(state) = saved.filter(|state| *state != record.stored.state) {

@@ -6,10 +6,9 @@ use super::sent::SentCode;
 use super::stored::CallState;
 use crate::failure::Failure;
 use crate::local_files::{SeenFile, not_deleted};
-use crate::provider::pool::lock;
 use formwork_model::Json;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 
 /// A call's files before a run, and the objects that the run has deleted, by address.
 pub(super) struct LeftFiles {
@@ -38,14 +37,14 @@ impl LeftFiles {
             && event["hook"]["action"] == "delete"
             && let Some(address) = event["hook"]["resource"]["addr"].as_str()
         {
-            lock(&self.deleted).insert(inner_address(address).to_owned());
+            self.deleted.lock().insert(inner_address(address).to_owned());
         }
     }
 
     /// Completes the deletes in the copies of `sent` code. Fails if another deleted file is still there.
     pub(super) fn finish(&self, sent: Option<&SentCode>) -> Result<(), Failure> {
         let mut left = Vec::new();
-        for file in lock(&self.deleted).iter().filter_map(|address| self.before.get(address)) {
+        for file in self.deleted.lock().iter().filter_map(|address| self.before.get(address)) {
             if file.is_untouched() && !sent.is_some_and(|sent| sent.delete_from_copy(&file.path)) {
                 left.push(file);
             }

@@ -9,13 +9,13 @@ use crate::failure::Failure;
 use crate::installed::{Installed, InstalledError, Settings};
 use crate::naming::TypeKind;
 use crate::options::{Limits, ModuleLimits, Options};
-use crate::provider::pool::lock;
 use crate::schema::Block;
 use crate::secrets::Secrets;
 use formwork_core_model::reserved::{CODE, CONFINED, PROVIDERS};
 use formwork_model::{Json, Secret};
 use formwork_plugin::{HostPaths, ResourcePlugin as _, Scope};
 use formwork_secret::hex;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use std::collections::hash_map::Entry;
@@ -26,7 +26,7 @@ use std::io::{self, Read as _};
 use std::num::NonZeroU16;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use tokio::sync::OnceCell;
 
 /// The registries that serve the same providers: OpenTofu's default, then Terraform's.
@@ -117,7 +117,7 @@ impl Provider {
     pub(super) async fn check(self: &Arc<Self>) -> Result<(), Failure> {
         let provider = Arc::clone(self);
         let path = self.installed.binary();
-        let checked = move || lock(&provider.installation).is_at(&provider.installed.binary());
+        let checked = move || provider.installation.lock().is_at(&provider.installed.binary());
         let why = match tokio::task::spawn_blocking(checked).await.unwrap_or_else(|error| Err(error.into())) {
             Ok(true) => return Ok(()),
             Ok(false) => "its checksum has changed since it was installed".to_owned(),
@@ -136,7 +136,7 @@ impl Provider {
             let entry = self.installed.provider_entry(TypeKind::Resource, provider_type)?;
             Some(Arc::new(self.installed.type_schema(entry).ok()?.block))
         };
-        lock(&self.types).entry(provider_type.to_owned()).or_insert_with(read).clone()
+        self.types.lock().entry(provider_type.to_owned()).or_insert_with(read).clone()
     }
 }
 
@@ -185,7 +185,7 @@ impl ConfiguredProvider {
     async fn scope_for(&self, directory: &Path, sent: Option<&SentCode>) -> Result<Scope, Failure> {
         self.provider.check().await?;
         let owner = sent.map(|sent| sent.own_directory().to_owned());
-        let bridge = match lock(&self.provider.bridges).entry(owner) {
+        let bridge = match self.provider.bridges.lock().entry(owner) {
             Entry::Occupied(opened) => opened.get().clone(),
             Entry::Vacant(free) => free.insert(self.open_bridge(directory, sent)?).clone(),
         };
@@ -302,7 +302,7 @@ impl Providers {
     /// other than the chosen one are installed.
     fn find(&self, is_match: impl Fn(&Settings) -> bool) -> Result<Option<Arc<Provider>>, Failure> {
         let is_wanted = |settings: &Settings| is_match(settings) && self.is_chosen(settings);
-        let mut opened = lock(&self.opened);
+        let mut opened = self.opened.lock();
         if let Some(found) = opened.iter().find(|provider| is_wanted(&provider.installed.settings)) {
             return Ok(Some(Arc::clone(found)));
         }
@@ -416,9 +416,11 @@ impl Providers {
 
     /// Stops the providers that were started to ask for scopes.
     pub(super) async fn shut_down(&self) {
-        let bridges: Vec<Bridge> = lock(&self.opened)
+        let bridges: Vec<Bridge> = self
+            .opened
+            .lock()
             .iter()
-            .flat_map(|provider| std::mem::take(&mut *lock(&provider.bridges)).into_values())
+            .flat_map(|provider| std::mem::take(&mut *provider.bridges.lock()).into_values())
             .collect();
         for bridge in bridges {
             bridge.shut_down().await;

@@ -4,18 +4,17 @@
 //! time, so that plan gets the answers of the one that was shown. The host keeps them among the plan's secrets.
 
 use super::read_arguments::Exchange;
-use crate::provider::pool::lock;
 use crate::type_facts::FACTS;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_secret::{hex, random_bytes};
+use parking_lot::Mutex;
 use prost::Message;
 use prost::bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The most bytes of encoded answers. They travel in one message with the module's state.
@@ -91,7 +90,7 @@ impl Recorder {
 
     /// The earlier plan's next answer to a request.
     pub(super) fn take_earlier(&self, digest: &str) -> Option<Bytes> {
-        let answer = lock(&self.earlier).get_mut(digest)?.pop_front()?;
+        let answer = self.earlier.lock().get_mut(digest)?.pop_front()?;
         STANDARD.decode(answer).ok().map(Bytes::from)
     }
 
@@ -99,23 +98,23 @@ impl Recorder {
     pub(super) fn note(&self, digest: String, answer: &[u8]) {
         let answer = STANDARD.encode(answer);
         if self.bytes.fetch_add(answer.len(), Ordering::Relaxed) + answer.len() <= MAX_BYTES {
-            lock(&self.reads).answers.entry(digest).or_default().push_back(answer);
+            self.reads.lock().answers.entry(digest).or_default().push_back(answer);
         }
     }
 
     /// Records a request with the answer that the program got.
     pub(super) fn note_exchange(&self, request: Bytes, answer: Bytes) {
-        lock(&self.exchanges).push(Exchange { request, answer });
+        self.exchanges.lock().push(Exchange { request, answer });
     }
 
     /// The requests that have been answered so far.
     pub(super) fn exchanges(&self) -> Vec<Exchange> {
-        lock(&self.exchanges).clone()
+        self.exchanges.lock().clone()
     }
 
     /// Drops the answers of a run that is repeated.
     pub(super) fn forget(&self) {
-        lock(&self.reads).answers.clear();
+        self.reads.lock().answers.clear();
         self.bytes.store(0, Ordering::Relaxed);
     }
 
@@ -128,7 +127,7 @@ impl Recorder {
 
     /// The reads that have been recorded so far.
     pub(super) fn reads(&self) -> Reads {
-        lock(&self.reads).clone()
+        self.reads.lock().clone()
     }
 }
 

@@ -29,7 +29,6 @@ use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::naming::WORKING_DIRECTORY_KEY;
 use crate::options::{ModuleLimits, duration};
-use crate::provider::pool::lock;
 use crate::secrets::Secrets;
 use crate::state_file::ProviderConfig;
 use formwork_core_model::group::{EphemeralValues, PARTLY_APPLIED};
@@ -40,13 +39,14 @@ use formwork_core_model::reserved::{
 use formwork_model::module_call::{ON_DESTROY, READS, RESOURCES};
 use formwork_model::{Json, NativeId, Secret, canonical_bytes, sha256_hex};
 use formwork_plugin::{HostPaths, Private};
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsString;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 
@@ -330,14 +330,14 @@ impl Runner {
     ) -> Option<Arc<ModuleTraits>> {
         let call = stored.call.as_ref()?;
         let checksum = call.checksum().ok()?;
-        if let Some(known) = lock(&self.0.traits).get(checksum) {
+        if let Some(known) = self.0.traits.lock().get(checksum) {
             return Some(Arc::clone(known));
         }
         let module = Module::open(&self.0.modules, sent, call).ok()?;
         let is_self_contained = !module.manifest.is_root && outside::is_self_contained(&module);
         tracing::debug!(target: "formwork::inference", checksum, is_self_contained, "searched a module for outside reads");
         let found = Arc::new(ModuleTraits { is_self_contained, on_destroy: OnDestroy::of(&module) });
-        lock(&self.0.traits).insert(checksum.to_owned(), Arc::clone(&found));
+        self.0.traits.lock().insert(checksum.to_owned(), Arc::clone(&found));
         Some(found)
     }
 
@@ -580,7 +580,7 @@ impl Runner {
             both.is_none_or(|(shown, own)| shown.id == own.id)
         };
         if !reuses {
-            lock(&self.0.plans).retain(|(own, ..)| *own != key);
+            self.0.plans.lock().retain(|(own, ..)| *own != key);
         } else if let Some(kept) = self.kept_plan(&key).filter(has_shown_reads) {
             return Ok(kept);
         }
@@ -592,13 +592,13 @@ impl Runner {
     }
 
     pub(super) fn kept_plan(&self, key: &str) -> Option<Arc<ModulePlan>> {
-        let mut plans = lock(&self.0.plans);
+        let mut plans = self.0.plans.lock();
         plans.retain(|(_, at, _)| at.elapsed() < KEPT_FOR);
         plans.iter().find(|(own, ..)| own == key).map(|(.., planned)| Arc::clone(planned))
     }
 
     pub(super) fn keep_plan(&self, key: String, planned: Arc<ModulePlan>) {
-        let mut plans = lock(&self.0.plans);
+        let mut plans = self.0.plans.lock();
         plans.retain(|(own, at, _)| *own != key && at.elapsed() < KEPT_FOR);
         plans.truncate(KEPT_PLANS - 1);
         plans.insert(0, (key, Instant::now(), planned));
@@ -606,7 +606,7 @@ impl Runner {
 
     /// Drops a plan that is applied.
     pub(super) fn discard_plan(&self, planned: &Arc<ModulePlan>) {
-        lock(&self.0.plans).retain(|(.., kept)| !Arc::ptr_eq(kept, planned));
+        self.0.plans.lock().retain(|(.., kept)| !Arc::ptr_eq(kept, planned));
     }
 
     /// The check for each `fileset` of a module that runs as sent code.

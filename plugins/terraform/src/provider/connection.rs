@@ -9,11 +9,12 @@ use crate::wire::opaque::Opaque;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use prost::Message;
 use prost::bytes::Bytes;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::UnixStream;
 use tonic::body::Body;
@@ -91,7 +92,7 @@ impl Connection {
     {
         let only = Arc::new(Mutex::new(Some(stream)));
         let connector = tower::service_fn(move |_| {
-            let stream = only.lock().unwrap_or_else(PoisonError::into_inner).take();
+            let stream = only.lock().take();
             std::future::ready(
                 stream.map(TokioIo::new).ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected)),
             )

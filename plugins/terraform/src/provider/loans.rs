@@ -9,17 +9,18 @@ use super::SocketDirectory;
 use super::caller::{CommonDirectory, HostOperation};
 use super::connection::Connection;
 use super::orphans;
-use super::pool::{digest, lock};
+use super::pool::digest;
 use super::usage::Usage;
 use crate::installed::Settings;
 use formwork_model::{Json, OperationId, Secret};
 use formwork_secret::{hex, random_bytes};
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use prost::bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -144,7 +145,7 @@ impl LentProcess {
             STOP_PATH => self.usage.stop(),
             END_PATH => {
                 self.usage.end().await;
-                *lock(&self.open) = None;
+                *self.open.lock() = None;
             }
             _ => return self.usage.forward(request).await.unwrap_or_else(Status::into_http),
         }

@@ -2,7 +2,8 @@
 //! providers print secrets there. Otherwise only a panic and the words of a failed start are kept.
 
 use super::ProviderLog;
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
 /// The longest line that is kept, in bytes. A longer one is dropped whole, since a secret that is cut cannot be redacted.
@@ -44,7 +45,7 @@ impl Output {
         if line.starts_with(b"{") {
             return;
         }
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.0.lock();
         let is_panic =
             !kept.panic.is_empty() || line.starts_with(b"panic: ") || line.starts_with(b"fatal error: ");
         let lines = if is_panic { &mut kept.panic } else { &mut kept.first };
@@ -55,12 +56,12 @@ impl Output {
 
     /// The start of a panic, not yet redacted; empty if there was none.
     pub(super) fn panic(&self) -> String {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).panic.concat()
+        self.0.lock().panic.concat()
     }
 
     /// The first lines. Show them only for a process that was sent nothing.
     pub(super) fn first_lines(&self) -> String {
-        let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = self.0.lock();
         kept.first.concat() + &kept.panic.concat()
     }
 }

@@ -12,9 +12,10 @@ use crate::options::is_on_server;
 use formwork_model::OperationId;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared, join_all};
+use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -160,7 +161,7 @@ impl Pool {
         let asked = Instant::now();
         let started = loop {
             {
-                let mut state = lock(&self.state);
+                let mut state = self.state.lock();
                 if let Some(process) = state.kept_for(key, operation.as_ref()) {
                     return Ok(process);
                 }
@@ -218,7 +219,7 @@ impl Pool {
 
     /// Keeps a process until an operation ends. Returns the one that it has already, if another call was first.
     fn keep(&self, key: Key, operation: HostOperation, process: Arc<Process>) -> Arc<Process> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         if let Some(first) = state.kept_for(key, Some(&operation)) {
             return first;
         }
@@ -240,7 +241,7 @@ impl Pool {
         own: &Arc<Process>,
         operation: Option<&OperationId>,
     ) -> Option<(Arc<Process>, ChangeRegistration)> {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         let renewed =
             state.earlier.iter().filter(|(of, _)| *of == key).filter_map(|(_, weak)| weak.upgrade());
         let mut all = renewed.chain(state.slots.get(&key).and_then(Slot::process).cloned());
@@ -253,7 +254,7 @@ impl Pool {
 
     /// Ends every process that has started.
     pub(crate) async fn shut_down(&self) {
-        let State { slots, earlier, kept } = std::mem::take(&mut *lock(&self.state));
+        let State { slots, earlier, kept } = std::mem::take(&mut *self.state.lock());
         let mut running: Vec<_> = earlier.iter().filter_map(|(_, weak)| weak.upgrade()).collect();
         running.extend(slots.values().filter_map(Slot::process).cloned());
         running.extend(kept.into_iter().map(|kept| kept.process));
@@ -291,7 +292,7 @@ async fn release_after(operation: HostOperation, state: Weak<Mutex<State>>) {
         tokio::time::sleep(END_POLL_INTERVAL).await;
     }
     if let Some(state) = state.upgrade() {
-        lock(&state).kept.retain(|kept| kept.operation != operation.id);
+        state.lock().kept.retain(|kept| kept.operation != operation.id);
     }
 }
 
@@ -311,7 +312,7 @@ impl IdleWatch {
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
             let Some(shared) = state.upgrade() else { return };
-            let mut state = lock(&shared);
+            let mut state = shared.lock();
             state.shrink_to(self.limits.max_processes);
             let Some(slot) = state.slots.get_mut(&self.key).filter(|slot| slot.created == self.created)
             else {
@@ -341,9 +342,4 @@ pub(crate) fn digest(parts: &[&[u8]]) -> Key {
         digest.update(part);
     }
     digest.finalize().into()
-}
-
-/// Locks a mutex, even a poisoned one: no lock of the bridge guards an invariant that a panic could break.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -3,13 +3,13 @@
 //! Each run makes ten calls at once, and many run side by side. Terraform makes ten for everything together, and a
 //! provider that does not retry may fail with more.
 
-use super::pool::lock;
 use crate::type_facts::FACTS;
 use crate::wire::Method;
 use formwork_model::OperationId;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -48,7 +48,7 @@ impl RunLimits {
     }
 
     fn shared_by(&self, operation: Option<&OperationId>) -> Arc<Permits> {
-        let mut in_use = lock(&self.in_use);
+        let mut in_use = self.in_use.lock();
         in_use.retain(|_, permits| permits.strong_count() > 0);
         let known = in_use.entry(operation.cloned()).or_default();
         let permits = known.upgrade().unwrap_or_else(|| Arc::new(Permits::new(CALLS_OF_RUN.into())));

@@ -3,15 +3,15 @@
 //! **Architecture invariant:** a run that is stopped or killed interrupts no other change. Its process gets no new work, and
 //! is stopped or killed once the others have ended.
 
-use super::pool::lock;
 use super::run_limits::Permits;
 use super::writers::{WriteLock, WriteTurn};
 use super::{ChangeRegistration, Process};
 use crate::wire::Method;
 use formwork_model::OperationId;
+use parking_lot::Mutex;
 use prost::bytes::Bytes;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
@@ -104,14 +104,14 @@ impl Usage {
     pub(crate) fn stop(&self) {
         if self.close() {
             let process = Arc::clone(&self.process);
-            lock(&self.stopping).spawn(async move { process.stop_when_all_canceled(STOP_GRACE).await });
+            self.stopping.lock().spawn(async move { process.stop_when_all_canceled(STOP_GRACE).await });
         }
     }
 
     /// Ends the use, and waits until no change of the run can go on.
     pub(crate) async fn end(&self) {
         self.close();
-        lock(&self.stopping).abort_all();
+        self.stopping.lock().abort_all();
         if self.has_unanswered_change() {
             self.process.kill_when_all_canceled().await;
         }
@@ -119,7 +119,7 @@ impl Usage {
 
     /// Refuses further changes. Returns whether it was open until now.
     fn close(&self) -> bool {
-        *lock(&self.registration) = None;
+        *self.registration.lock() = None;
         !self.is_closed.send_replace(true)
     }
 

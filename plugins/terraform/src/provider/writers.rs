@@ -4,16 +4,17 @@
 //! may belong to different plugins, so the lock between them is on a file.
 
 use super::caller::HostOperation;
-use super::pool::{digest, lock};
+use super::pool::digest;
 use crate::failure::Failure;
 use crate::module::short;
 use formwork_secret::hex;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::OnceCell;
 
@@ -125,7 +126,7 @@ impl WriteTurns {
     pub(crate) async fn take(&self, wanted: Option<&WriteLock>) -> Result<Option<WriteTurn>, Failure> {
         let Some(wanted) = wanted else { return Ok(None) };
         let turn = {
-            let mut turns = lock(&self.0);
+            let mut turns = self.0.lock();
             turns.retain(|_, turn| turn.strong_count() > 0);
             let known = turns.entry(wanted.clone()).or_default();
             let turn = known.upgrade().unwrap_or_default();

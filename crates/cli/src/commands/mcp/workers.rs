@@ -2,12 +2,12 @@
 
 use formwork_core_model::ErrorCode;
 use formwork_mcp::{Backend, Failure, Job, Reply};
+use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ impl Workers {
     }
 
     fn pids(&self) -> Vec<Pid> {
-        let running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        let running = self.running.lock();
         running.iter().filter(|worker| !worker.waiting.is_finished()).map(|worker| worker.pid).collect()
     }
 
@@ -70,7 +70,7 @@ impl Workers {
             let _ = child.wait();
         });
         {
-            let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut running = self.running.lock();
             running.retain(|worker| !worker.waiting.is_finished());
             running.push(Worker { pid, waiting });
         }

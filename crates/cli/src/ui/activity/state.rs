@@ -5,7 +5,8 @@ use super::phase::Phase;
 use super::timings::ServerTimes;
 use formwork_api::Client;
 use formwork_engine::progress::Timeline;
-use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::LazyLock;
 use std::time::Instant;
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
@@ -61,5 +62,5 @@ impl Drop for RunningRequest {
 
 /// Locks the state. A thread that also needs the lock of stderr takes that one first.
 pub(super) fn lock() -> MutexGuard<'static, State> {
-    STATE.lock().unwrap_or_else(PoisonError::into_inner)
+    STATE.lock()
 }

@@ -3,8 +3,9 @@
 use formwork_api::LookupRequest;
 use formwork_core_model::{Expr, ExprLeaf, Json, Part, ProjectId, RefTarget};
 use formwork_forma::{Awaited, Lookup, LookupKind, wire};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The source of a stack's outputs.
 #[derive(Clone)]
@@ -68,7 +69,7 @@ impl Gate {
     }
 
     pub(crate) fn trace(&self) -> MutexGuard<'_, LookupTrace> {
-        self.trace.lock().unwrap_or_else(PoisonError::into_inner)
+        self.trace.lock()
     }
 
     /// Records a lookup, and answers it if its stack is planned. `None` leaves it to the server.

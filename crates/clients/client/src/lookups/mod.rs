@@ -17,9 +17,10 @@ use formwork_api::{
     Client, ClientError, HttpMethod, LookupAnswer, LookupRequest, StackOutputs, TransportError,
 };
 use formwork_forma::{Forma, Lookup, LookupKind};
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 use tokio::runtime::Handle;
 
@@ -112,7 +113,7 @@ impl Lookups {
 
     /// The same answers, for one forma among several. The records that count are not [narrowed](Self::narrow_to) yet.
     pub(crate) fn for_forma(&self, gate: &Arc<Gate>) -> Self {
-        self.state().stacks = None;
+        self.state.lock().stacks = None;
         Self { gate: Some(Arc::clone(gate)), ..self.clone() }
     }
 
@@ -132,7 +133,7 @@ impl Lookups {
 
     /// The lookups that were met and not performed, as messages name them.
     pub fn unanswered(&self) -> Vec<String> {
-        self.state().unanswered.iter().cloned().collect()
+        self.state.lock().unanswered.iter().cloned().collect()
     }
 
     /// From now on, uses only the records of a forma's own stacks. Returns whether that changes an answer, in which case
@@ -141,14 +142,10 @@ impl Lookups {
         let declared = forma.stacks.iter().map(|stack| stack.label.to_string());
         let own =
             Some(declared.chain(forma.resources.iter().map(|resource| resource.stack.to_string())).collect());
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let before = std::mem::replace(&mut state.stacks, own);
         let differs = |all: &[_]| agreed(all, before.as_ref()) != agreed(all, state.stacks.as_ref());
         state.recorded.iter().any(|(_, all)| differs(all))
-    }
-
-    fn state(&self) -> MutexGuard<'_, SharedAnswers> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether the answers that stacks were last applied with are preferred to current ones.
@@ -158,7 +155,7 @@ impl Lookups {
 
     /// Answers a lookup from the recorded answers if the options prefer them, else from the cache or the server.
     fn answer(&self, server: &Server, question: &LookupRequest) -> Result<Lookup, ClientError> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if server.options.as_applied {
             if state.recorded.iter().all(|(known, _)| known != question) {
                 let all = server.ask(question, true)?.recorded.into_iter();

@@ -7,9 +7,10 @@ use crate::error::LoadError;
 use formwork_api::{ClientError, Detail, LookupRequest};
 use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Json, Path, Secret};
 use formwork_forma::{Forma, Lookup, LookupKind};
+use parking_lot::Mutex;
 use pkl_core::host::{ReadError, Resource, ResourceReader};
 use pkl_core::reader::percent_decode_strict;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The question that only tests whether lookups are allowed.
 const PROBE: &str = "needs-formwork";
@@ -77,20 +78,16 @@ impl LookupReader {
         Self { lookups: lookups.clone(), log: Arc::default() }
     }
 
-    fn log(&self) -> MutexGuard<'_, Log> {
-        self.log.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Forgets the lookups of earlier evaluations.
     pub(crate) fn begin(&self) {
-        let mut log = self.log();
+        let mut log = self.log.lock();
         log.made = Vec::new();
         log.failure = None;
     }
 
     /// Adds to a forma the distinct lookups that were made since [`begin`](Self::begin), with their questions.
     pub(crate) fn add_made(&self, forma: &mut Forma) {
-        for (question, lookup) in &self.log().made {
+        for (question, lookup) in &self.log.lock().made {
             if !forma.lookups.contains(lookup) {
                 forma.lookups.push(lookup.clone());
                 let question =
@@ -103,13 +100,13 @@ impl LookupReader {
     /// Repeats an evaluation without asking the server: its lookups get the answers of `first`'s last evaluation,
     /// whatever the configuration of its targets.
     pub(crate) fn repeating<T>(&self, first: &Self, evaluate: impl FnOnce() -> T) -> T {
-        let earlier = first.log().made.clone();
-        self.log().repeated = Some(earlier);
-        let real = std::mem::take(&mut self.lookups.state().unanswered);
+        let earlier = first.log.lock().made.clone();
+        self.log.lock().repeated = Some(earlier);
+        let real = std::mem::take(&mut self.lookups.state.lock().unanswered);
         let result = evaluate();
-        self.log().repeated = None;
+        self.log.lock().repeated = None;
         // A subject that differs between the two evaluations depends on a secret.
-        let unanswered = &mut self.lookups.state().unanswered;
+        let unanswered = &mut self.lookups.state.lock().unanswered;
         let shown = |subject: String| if unanswered.contains(&subject) { subject } else { HIDDEN.to_owned() };
         *unanswered = real.into_iter().map(shown).collect();
         result
@@ -117,7 +114,7 @@ impl LookupReader {
 
     /// The error for a lookup that was made at the stored configuration of a target which the forma declares.
     pub(crate) fn misdirected(&self, forma: &Forma) -> Option<Diagnostic> {
-        self.log().made.iter().find_map(|(question, lookup)| {
+        self.log.lock().made.iter().find_map(|(question, lookup)| {
             let label = question.target.as_ref()?.as_str()?;
             let target = forma.targets.iter().find(|target| target.label.as_str() == label)?;
             let message =
@@ -132,9 +129,9 @@ impl LookupReader {
     /// Runs `evaluate`, which evaluates a forma's properties, and returns an error if that makes a lookup. The log of
     /// earlier lookups is restored afterwards.
     pub(crate) fn made_by_properties(&self, evaluate: impl FnOnce()) -> Option<Diagnostic> {
-        let earlier = std::mem::take(&mut self.log().made);
+        let earlier = std::mem::take(&mut self.log.lock().made);
         evaluate();
-        let (_, lookup) = std::mem::replace(&mut self.log().made, earlier).pop()?;
+        let (_, lookup) = std::mem::replace(&mut self.log.lock().made, earlier).pop()?;
         let message = format!("Cannot look up {lookup} for the default of a property");
         let error = Diagnostic::error(ErrorCode::EvaluationFailed, Path::root(), message);
         let hint = "let the property be null, and write `properties.NAME ?? …` where it is used";
@@ -144,7 +141,7 @@ impl LookupReader {
     /// Replaces the error that ended an evaluation with that of the lookup which caused it, at the same line. A provider
     /// may quote a secret variable that it was sent as a plain value, so messages pass through `masked`.
     pub(crate) fn explain(&self, error: LoadError, masked: impl Fn(&str) -> String) -> LoadError {
-        let failure = self.log().failure.take();
+        let failure = self.log.lock().failure.take();
         let mut found = match failure {
             None => return error,
             Some(LookupFailure::Request(error)) => return LoadError::Lookup(error),
@@ -205,14 +202,14 @@ impl LookupReader {
         }
         let gate = self.lookups.gate.as_deref();
         let mut planned = None;
-        if let Some(gate) = gate.filter(|_| self.log().repeated.is_none()) {
+        if let Some(gate) = gate.filter(|_| self.log.lock().repeated.is_none()) {
             let stopped =
                 |_| LookupFailure::new(&subject, "they are not planned yet", "apply that stack first");
             planned = gate.admit(kind, &question).map_err(stopped)?;
         }
         // Without a server, record the lookup as unanswered, and return a stand-in or fail.
         let AnswerSource::Server(server) = &self.lookups.source else {
-            let unanswered = &mut self.lookups.state().unanswered;
+            let unanswered = &mut self.lookups.state.lock().unanswered;
             if unanswered.len() < Lookup::MAX_COUNT {
                 unanswered.insert(subject.clone());
             }
@@ -230,7 +227,7 @@ impl LookupReader {
             let error = LookupFailure::diagnostic(&subject, &reason, "do without this lookup");
             return Err(LookupFailure::Invalid(vec![error.detail(DiagnosticDetail::DisallowedLookup)]));
         }
-        let mut log = self.log();
+        let mut log = self.log.lock();
         let lookup = match (&log.repeated, planned) {
             (Some(earlier), _) => repeated(earlier, &question).ok_or_else(|| {
                 LookupFailure::new(
@@ -294,7 +291,7 @@ impl ResourceReader for LookupReader {
                 .unwrap_or_default(),
             LookupFailure::Request(error) => (format!("A lookup failed: {error}"), None),
         };
-        let mut log = self.log();
+        let mut log = self.log.lock();
         // The caller of a repeated evaluation reports its outcome.
         if log.repeated.is_none() {
             log.failure = Some(failure);

@@ -9,10 +9,11 @@ use formwork_forma::expansion::{
 };
 use formwork_forma::observers::Completeness;
 use formwork_forma::{Forma, Lookup, LookupKind, wire};
+use parking_lot::Mutex;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// An expander whose sources can ask the server about their targets.
 pub(crate) struct InformedSources {
@@ -73,10 +74,6 @@ impl InformedSources {
         Self { expander, lookups: lookups.clone(), log: Mutex::default() }
     }
 
-    fn log(&self) -> MutexGuard<'_, Log> {
-        self.log.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn server(&self) -> Option<&Server> {
         match &self.lookups.source {
             AnswerSource::Server(server) => Some(server),
@@ -86,19 +83,19 @@ impl InformedSources {
 
     /// Forgets the lookups of earlier evaluations.
     pub(crate) fn begin(&self) {
-        self.log().recorded.clear();
+        self.log.lock().recorded.clear();
     }
 
     /// Runs an evaluation that gets only the answers which are known already.
     pub(crate) fn repeating(&self, evaluate: impl FnOnce()) {
-        self.log().is_repeating = true;
+        self.log.lock().is_repeating = true;
         evaluate();
-        self.log().is_repeating = false;
+        self.log.lock().is_repeating = false;
     }
 
     /// Gives a forma the lookups since [`begin`](Self::begin). A saved plan never repeats them, so they need no questions.
     pub(crate) fn add_recorded(&self, forma: &mut Forma) {
-        for (target, record) in &self.log().recorded {
+        for (target, record) in &self.log.lock().recorded {
             forma.lookups.push(Lookup {
                 kind: LookupKind::Data,
                 name: record.type_name.clone(),
@@ -114,7 +111,7 @@ impl InformedSources {
     /// The server to send a question to, or the reason why it is not sent.
     fn server_for(&self, question: &LookupRequest) -> Result<&Server, String> {
         let server = self.server().ok_or("this command performs no lookups")?;
-        if self.log().is_repeating {
+        if self.log.lock().is_repeating {
             return Err("the target differs between two evaluations".to_owned());
         }
         self.lookups.check.as_ref().map_or(Ok(()), |check| check(question))?;
@@ -161,11 +158,11 @@ impl TargetReader for InformedSources {
     /// Asks the server for the capabilities of the source's target, once for each target.
     fn capabilities(&self, call: &SourceCall<'_>, type_name: &str) -> TargetAnswer {
         let target = call.surroundings.target;
-        if let Some(known) = self.log().capabilities.get(target) {
+        if let Some(known) = self.log.lock().capabilities.get(target) {
             return known.clone();
         }
         let answer = self.ask(&question(call, type_name));
-        let mut log = self.log();
+        let mut log = self.log.lock();
         if !log.is_repeating {
             log.capabilities.insert(target.to_owned(), answer.clone());
         }
@@ -175,21 +172,21 @@ impl TargetReader for InformedSources {
     /// The capabilities that the source's stack was last applied with, from the server's records.
     fn applied_capabilities(&self, call: &SourceCall<'_>, type_name: &str) -> Option<Json> {
         let target = call.surroundings.target;
-        if !self.log().applied.contains_key(target) {
+        if !self.log.lock().applied.contains_key(target) {
             let question = question(call, type_name);
             let answer = self.server_for(&question).ok()?.ask(&question, true);
             let records = answer.map(|answer| answer.recorded).unwrap_or_default();
             let by_stack = records.into_iter().map(|record| (record.stack, record.lookup.values)).collect();
-            self.log().applied.insert(target.to_owned(), by_stack);
+            self.log.lock().applied.insert(target.to_owned(), by_stack);
         }
-        let log = self.log();
+        let log = self.log.lock();
         let by_stack = log.applied.get(target)?;
         stack_labels(call).find_map(|stack| by_stack.get(stack)).cloned()
     }
 
     /// Logs the capabilities that a source was expanded with, for `add_recorded`. A repeated evaluation logs nothing.
     fn record(&self, call: &SourceCall<'_>, type_name: &str, mut values: Json, is_guess: bool) {
-        let mut log = self.log();
+        let mut log = self.log.lock();
         let Some(members) = values.as_object_mut() else { return };
         if log.is_repeating {
             return;
@@ -206,7 +203,7 @@ impl TargetReader for InformedSources {
 
     /// Logs an object that the source leaves out only because it exists already, so that no plan deletes it.
     fn rely_on(&self, call: &SourceCall<'_>, type_name: &str, native_id: &str) {
-        let mut log = self.log();
+        let mut log = self.log.lock();
         if !log.is_repeating
             && let Some(record) = log.recorded.get_mut(call.surroundings.target)
         {
@@ -221,7 +218,7 @@ impl TargetReader for InformedSources {
         let server = self.server()?;
         // A term that matches everything is an error.
         let ids = if id_prefix.is_empty() { String::new() } else { format!(" native_id:{id_prefix}*") };
-        let mut log = self.log();
+        let mut log = self.log.lock();
         let mut found = Vec::new();
         for stack in stack_labels(call) {
             let query = format!("stack:{} type:{}{ids}", Json::from(stack), Json::from(type_name));
@@ -236,7 +233,7 @@ impl TargetReader for InformedSources {
 
     fn own_resources(&self, call: &SourceCall<'_>) -> Option<Vec<StoredResource>> {
         let server = self.server()?;
-        let mut log = self.log();
+        let mut log = self.log.lock();
         let mut found = Vec::new();
         for stack in stack_labels(call) {
             let query = format!("stack:{}", Json::from(stack));
@@ -259,7 +256,7 @@ impl TargetReader for InformedSources {
     }
 
     fn is_repeating(&self) -> bool {
-        self.log().is_repeating
+        self.log.lock().is_repeating
     }
 }
 

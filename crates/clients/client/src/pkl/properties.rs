@@ -1,9 +1,10 @@
 //! Readers of external properties and environment variables that record which ones were requested.
 
+use parking_lot::Mutex;
 use pkl_core::host::{Listed, ReadError, Resource, ResourceReader};
 use pkl_core::reader::percent_decode;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The values that an evaluation requested, by `scheme:name`; `None` for one that is not set. Clones share them. It has
 /// no `Debug`, since the values may be secret.
@@ -13,12 +14,12 @@ pub(super) struct RequestedProperties(Arc<Mutex<BTreeMap<String, Option<String>>
 impl RequestedProperties {
     /// Whether a property was requested.
     pub(super) fn has(&self, name: &str) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&format!("prop:{name}"))
+        self.0.lock().contains_key(&format!("prop:{name}"))
     }
 
     /// The values that were requested and are set.
     pub(super) fn values(&self) -> BTreeMap<String, String> {
-        let requested = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let requested = self.0.lock();
         requested.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect()
     }
 }
@@ -49,7 +50,7 @@ impl<R: ResourceReader> ResourceReader for RecordingReader<R> {
         let found = self.reader.read(uri)?;
         let value = if let Some(Resource::Text(text)) = &found { Some(text.to_string()) } else { None };
         let name = format!("{}:{name}", self.scheme());
-        self.requested.0.lock().unwrap_or_else(PoisonError::into_inner).insert(name, value);
+        self.requested.0.lock().insert(name, value);
         Ok(found)
     }
 

@@ -9,13 +9,14 @@ use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{Diagnostic, Json};
 use formwork_forma::{Forma, RootState, has_frame};
 use formwork_hcl::Inputs;
+use parking_lot::Mutex;
 use pkl_core::ErrorCode;
 use pkl_core::host::{ReadError, Resource, ResourceReader};
 use pkl_core::reader::percent_decode;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -63,20 +64,20 @@ impl RootReader {
 
     /// The variables of the roots that were read.
     pub(crate) fn variables(&self) -> BTreeSet<String> {
-        let answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+        let answers = self.answers.lock();
         answers.values().flatten().flat_map(|root| root.variables.iter().cloned()).collect()
     }
 
     /// Takes the values of ephemeral variables out of a forma, and supplies them to the context's sessions.
     pub(crate) fn take_ephemeral(&self, forma: &mut Forma) -> formwork_core_model::Diagnostics {
-        let answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+        let answers = self.answers.lock();
         let roots: Vec<&RootDescription> = answers.values().flatten().collect();
         crate::ephemeral::take_from(forma, &roots, &self.context.ephemeral)
     }
 
     /// Lists the sensitive variables of a forma's roots in it, so that a server can use their stored values.
     pub(crate) fn add_sensitive_variables(&self, forma: &mut Forma) {
-        let answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+        let answers = self.answers.lock();
         let roots: Vec<&RootDescription> = answers.values().flatten().collect();
         for root in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
             let Some(description) = description_of(&root.properties, &roots) else { continue };
@@ -93,8 +94,8 @@ impl RootReader {
 
     /// Lists in a forma the states that its roots take the place of. Returns the warnings about the states that they read.
     pub(crate) fn add_states(&self, forma: &mut Forma) -> Vec<Diagnostic> {
-        let answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
-        let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let answers = self.answers.lock();
+        let links = self.links.lock();
         let roots: Vec<&RootDescription> = answers.values().flatten().collect();
         let mut warnings = Vec::new();
         for root in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
@@ -124,7 +125,7 @@ impl RootReader {
 
     /// Undoes the links to a forma's own stacks, which it cannot look up. Returns whether it must be evaluated again.
     pub(crate) fn unlink_own_stacks(&self, forma: &Forma) -> bool {
-        let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.links.lock();
         if links.answers.is_empty() {
             return false;
         }
@@ -140,8 +141,8 @@ impl RootReader {
 
     /// Why a root could not be read, if one could not.
     pub(crate) fn failure(&self) -> Option<String> {
-        let answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
-        let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let answers = self.answers.lock();
+        let links = self.links.lock();
         let of_links = links.answers.values().filter_map(|(_, linked)| linked.as_ref().err());
         answers.values().filter_map(|answer| answer.as_ref().err()).chain(of_links).next().cloned()
     }
@@ -151,14 +152,14 @@ impl RootReader {
         let question = percent_decode(uri.split_once(':').map_or(uri, |(_, question)| question));
         let Question { path, var_files, link } =
             serde_json::from_str(&question).map_err(|error| error.to_string())?;
-        let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut answers = self.answers.lock();
         let described =
             answers.entry((path, var_files)).or_insert_with_key(|(path, files)| self.describe(path, files));
         let root = described.as_ref().map_err(Clone::clone)?;
         let Some(LinkQuestion { workspace, inputs: given }) = link else {
             return Ok(serde_json::json!(root));
         };
-        let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.links.lock();
         let Links { answers: known, own_stacks } = &mut *links;
         let (_, linked) = known.entry(uri.to_owned()).or_insert_with(|| {
             let mut inputs: Inputs = root.code.inputs.clone();

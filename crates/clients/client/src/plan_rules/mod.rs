@@ -8,9 +8,10 @@ mod tests;
 use formwork_control::rule_engine::{
     BuiltInType, Finding, FindingKind, LoadedRule, Mentions, RuleChange, RuleEngine, RuleSettings,
 };
+use parking_lot::Mutex;
 use pkl_core::{Error, ErrorCode, Evaluator, Handle, Limits, Session, from_tree};
 use serde::Deserialize;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The beginning of the message that `rule.pkl` throws for a value that cannot be read.
@@ -56,7 +57,7 @@ impl RuleEngine for PklRules {
         // `rule.pkl` traces each path that it finds no value for, which reveals the paths that a rule computes.
         let trace = move |line: &str| {
             if let Some((path, _)) = line.split_once(ABSENT).and_then(|(_, rest)| rest.split_once('"')) {
-                mentions::add_path(&mut traced.lock().unwrap_or_else(PoisonError::into_inner), path);
+                mentions::add_path(&mut traced.lock(), path);
             }
         };
         let evaluator = sandbox::evaluator(source, limits, Arc::new(trace));
@@ -131,7 +132,7 @@ impl LoadedRule for Rule {
 
     /// The paths in the rule's text, and the computed paths for which it has found no value so far.
     fn mentions(&self) -> Mentions {
-        self.mentions.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.mentions.lock().clone()
     }
 }
 

@@ -8,7 +8,7 @@ use formwork_plugin_host::{InstalledSchema, PluginIndex, PluginOrigin};
 use serde::Deserialize as _;
 use std::fs;
 use std::path::{Component, Path};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 /// Downloads a plugin's schema from the configured server, in `version` if the server has that. The files are left out
 /// if they have this `digest`. Returns `None` if there is no server, or it has no such plugin.
@@ -21,7 +21,7 @@ pub fn download(
     version: Option<&str>,
     digest: Option<&str>,
 ) -> Result<Option<Arc<PluginSchema>>, SchemaError> {
-    let mut downloaded = context.downloaded.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut downloaded = context.downloaded.lock();
     let key = format!("{name} {}", version.unwrap_or_default());
     if let Some(known) = downloaded.get(&key) {
         return Ok(Some(Arc::clone(known)));

@@ -25,9 +25,10 @@ use formwork_platform::Platform;
 use formwork_plugin_host::Plugins;
 use formwork_server::{Listeners, ServerOptions, Shutdown, Tls};
 use formwork_store::Store;
+use parking_lot::Mutex;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The time that work in flight gets to finish when the process is asked to stop.
@@ -337,7 +338,7 @@ impl Host {
 
     /// The URL of its TCP listener, if it has one besides its Unix socket.
     pub fn url(&self) -> Option<String> {
-        self.server.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?.url.clone()
+        self.server.lock().as_ref()?.url.clone()
     }
 
     pub(super) fn client(&self) -> &Client {
@@ -437,7 +438,7 @@ impl Host {
     }
 
     async fn shut_down(&self) {
-        let server = self.server.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let server = self.server.lock().take();
         let serving = async {
             match server {
                 Some(server) => server.stop().await,

@@ -16,8 +16,9 @@ use formwork_control::{Control, InterruptedOperation, PendingRollback, RestoreDe
 use formwork_core_model::restore::{restore_id, restored_apply};
 use formwork_core_model::{OperationId, OperationKind, OperationStatus};
 use formwork_engine::{Clock as _, Finished, OperationHandle, Resumption, SystemClock};
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How often the waiting steps of a resumed operation are checked and reported.
@@ -108,14 +109,14 @@ impl Resumer {
     ) -> Result<(), SessionError> {
         for operation in operations {
             // A forced cancel may have come since the operation was left alone.
-            if !operation.is_inert && self.memory().left.contains(&operation.record.id) {
+            if !operation.is_inert && self.memory.lock().left.contains(&operation.record.id) {
                 continue;
             }
             match self.resume_found(&operation, wait).await {
                 Ok(()) => {}
                 Err(reason) if reason.is_operation_left() => {
                     self.context.notify(Notice::LeftInterrupted(&reason));
-                    self.memory().left.insert(operation.record.id);
+                    self.memory.lock().left.insert(operation.record.id);
                 }
                 Err(error) => return Err(error),
             }
@@ -208,7 +209,7 @@ impl Resumer {
 
     /// Whether this command has resumed a destroy of the stack or formation with this name or id.
     pub(super) fn has_resumed_destroy(&self, name: &str) -> bool {
-        self.memory().destroyed.contains(name)
+        self.memory.lock().destroyed.contains(name)
     }
 
     /// Resumes an operation, or starts the restore of one that has ended. Returns `None` if another process was first.
@@ -249,7 +250,7 @@ impl Resumer {
         // Remembered for `has_resumed_destroy`.
         if record.kind == OperationKind::Delete {
             let names = record.names.iter().map(ToString::to_string);
-            self.memory().destroyed.extend(names.chain(record.stacks.iter().map(ToString::to_string)));
+            self.memory.lock().destroyed.extend(names.chain(record.stacks.iter().map(ToString::to_string)));
         }
         Ok(Some(handle))
     }
@@ -352,9 +353,5 @@ impl Resumer {
             Finished::Left => return Err(SessionError::GivenUp { operation: handle.id().to_string() }),
         }
         Ok(finished)
-    }
-
-    fn memory(&self) -> MutexGuard<'_, ResumerState> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -8,7 +8,6 @@ use formwork_core_model::{ErrorCode, Secret};
 use formwork_http::header::{ACCEPT, AUTHORIZATION, HeaderValue};
 use formwork_http::{Limits, Method, Proxies, Request, Roots};
 use std::io;
-use std::sync::PoisonError;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -88,7 +87,7 @@ impl Bearer for JobLogin {
     /// `rejected`. The lock is not held during an exchange. Two requests may then both exchange, which does no harm.
     fn token<'a>(&'a self, rejected: Option<&'a Secret<String>>) -> BearerFuture<'a> {
         Box::pin(async move {
-            let logins = || self.issued.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let logins = || self.issued.0.lock();
             let known = logins().get(&self.audience).cloned();
             let is_usable = |known: &Issued| {
                 Instant::now() < known.renew_at

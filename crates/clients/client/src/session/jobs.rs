@@ -4,8 +4,8 @@
 
 use formwork_control::Control;
 use formwork_core_model::OwnerId;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -36,7 +36,7 @@ impl<'c> Jobs<'c> {
         if self.owner.is_none() {
             return job().await;
         }
-        self.wanted.lock().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned());
+        self.wanted.lock().insert(name.to_owned());
         let mut held = self.held.subscribe();
         while held.wait_for(|held| held.contains(name)).await.is_ok() {
             tracing::info!(job = name, "this agent now runs a periodic job");
@@ -57,7 +57,7 @@ impl<'c> Jobs<'c> {
         loop {
             let renew = async {
                 let asked = Instant::now();
-                let wanted = self.wanted.lock().unwrap_or_else(PoisonError::into_inner).clone();
+                let wanted = self.wanted.lock().clone();
                 (asked, self.control.job_leases().claim(owner, wanted, LEASE_MILLIS).await)
             };
             match self.expiring(ends, renew).await {

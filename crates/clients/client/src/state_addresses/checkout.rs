@@ -6,10 +6,11 @@ use crate::project_file::{self, ProjectFile};
 use formwork_core_model::Json;
 use formwork_forma::RootCandidate;
 use formwork_hcl::{Configuration, Inputs};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 /// The most directories that are searched for projects, nearest to the top first.
 const MAX_DIRECTORIES: usize = 20_000;
@@ -32,7 +33,7 @@ impl Checkouts {
             Some(top) => (top, usize::MAX),
             None => (root.ancestors().nth(2).unwrap_or(root), 2),
         };
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         let new = || {
             Arc::new(Checkout {
                 top: top.to_owned(),

@@ -18,10 +18,11 @@ use formwork_client::pkl::Confinement;
 use formwork_client::project::{Project, definition, schemas};
 use formwork_core_model::Diagnostic;
 use gen_lsp_types::DiagnosticSeverity;
+use parking_lot::Mutex;
 use pkl_core::Cancellation;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The limits of one evaluation.
@@ -61,14 +62,14 @@ struct Warnings(Mutex<Vec<Diagnostic>>);
 
 impl Warnings {
     fn take(&self) -> Vec<Diagnostic> {
-        std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.0.lock())
     }
 }
 
 impl Observer for Warnings {
     fn notice(&self, notice: Notice<'_>) {
         if let Notice::Warnings { diagnostics, .. } = notice {
-            self.0.lock().unwrap_or_else(PoisonError::into_inner).extend(diagnostics.iter().cloned());
+            self.0.lock().extend(diagnostics.iter().cloned());
         }
     }
 

@@ -19,9 +19,10 @@ use formwork_client::session::{Need, Session};
 use formwork_core_model::{Diagnostic, ErrorCode, Path, SourceRange};
 use formwork_forma::{Forma, wire};
 use gen_lsp_types::DiagnosticSeverity;
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::runtime::{Builder, Runtime};
 
@@ -180,7 +181,7 @@ impl Check<'_> {
             let connection = Connection::open(Session::connect(&self.unconfined, Need::Read))?;
             return self.ask(&connection, forma, true);
         }
-        let mut kept = self.job.empty_server.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.job.empty_server.0.lock();
         let connection = match kept.take().filter(|connection| connection.opened.elapsed() < EMPTY_SERVER_AGE)
         {
             Some(connection) => connection,

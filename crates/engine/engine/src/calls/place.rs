@@ -18,8 +18,9 @@ use formwork_core_model::{
 use formwork_plugin::Scope;
 use formwork_rules::Law;
 use formwork_store_core::{AuditRecord, DomainTx};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -131,7 +132,7 @@ impl Calls {
         }
         let TargetLocation::Target(target) = location else { return Ok(()) };
         let latest = {
-            let mut all = self.places.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut all = self.places.0.lock();
             Arc::clone(all.entry(target.row.clone()).or_default())
         };
         let asked_at = Instant::now();

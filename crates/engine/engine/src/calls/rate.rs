@@ -7,8 +7,9 @@ use crate::Registry;
 use crate::concurrency::Gates;
 use crate::reads::recent::WriteCounter;
 use formwork_plugin::ResourcePlugin;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -55,7 +56,7 @@ impl Rates {
         let namespace = plugin.namespace();
         let now = Instant::now();
         let declared = self.registry.rate_limit(namespace).map(f64::from);
-        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = self.buckets.lock();
         if let Some(bucket) = buckets.get(namespace) {
             bucket.declare(declared, now);
             return Arc::clone(bucket);
@@ -135,7 +136,7 @@ impl Bucket {
 
     /// Applies a declared limit that changed after the bucket was created.
     fn declare(&self, declared: Option<f64>, now: Instant) {
-        let mut pace = self.lock();
+        let mut pace = self.pace.lock();
         if pace.declared == declared {
             return;
         }
@@ -147,14 +148,14 @@ impl Bucket {
 
     /// Reserves the next call. Returns when it is due, or `None` if it may be made immediately.
     pub(crate) fn reserve(&self, now: Instant) -> Option<Instant> {
-        let mut pace = self.lock();
+        let mut pace = self.pace.lock();
         pace.busy = Some(now);
         pace.take(now)
     }
 
     /// Reserves a call from the spare capacity, if there is any.
     fn reserve_spare(&self, now: Instant) -> SpareCall {
-        let mut pace = self.lock();
+        let mut pace = self.pace.lock();
         if let Some(allowed) = pace.allowed {
             let share = if pace.is_busy(now) { SPARE_WHEN_BUSY } else { SPARE };
             let interval = Duration::from_secs_f64(1.0 / (allowed.rate * share));
@@ -196,7 +197,7 @@ impl Bucket {
     /// Halves the rate after the provider reported `THROTTLING`. It recovers by a twentieth of the ceiling per
     /// second.
     pub(crate) fn throttled(&self, now: Instant) {
-        let mut pace = self.lock();
+        let mut pace = self.pace.lock();
         let observed = pace.counted.max(1.0);
         // Without a declared limit, the rate observed just now is the best estimate of the provider's.
         let ceiling = pace.declared.unwrap_or(observed);
@@ -210,10 +211,6 @@ impl Bucket {
         tracing::warn!(calls_per_second = allowed.rate, "the provider is throttling; reducing the call rate");
         let rate = allowed.rate;
         log_rate(&pace.namespace, Some(rate), "throttled");
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Pace> {
-        self.pace.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -7,8 +7,9 @@ use super::Purpose;
 use super::limit::{Bounds, CallOutcome, Limit};
 use crate::calls::rate::Share;
 use formwork_core_model::TypeName;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -64,16 +65,16 @@ impl Gate {
     }
 
     pub(super) fn limit(&self) -> u32 {
-        self.lock().limit.current()
+        self.state.lock().limit.current()
     }
 
     pub(super) fn unused_for(&self) -> Duration {
-        self.lock().used_at.elapsed()
+        self.state.lock().used_at.elapsed()
     }
 
     /// See [`Limit::start_at`].
     pub(super) fn start_at(&self, calls: u32) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let before = state.limit.current();
         state.limit.start_at(calls);
         self.log_change(before, state.limit.current(), "--parallelism");
@@ -105,7 +106,7 @@ impl Gate {
 
     /// Changes the state, and then admits the calls for which there is room.
     fn change(self: &Arc<Self>, change: impl FnOnce(&mut State)) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         change(&mut state);
         let mut admitted = Vec::new();
         while let Some(next) = state.admit_next(self.bounds.initial) {
@@ -123,10 +124,6 @@ impl Gate {
                 outcome: CallOutcome::Inconclusive,
             });
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -173,7 +170,7 @@ impl State {
 impl Pass {
     /// Tells the limit that the call has been sent, which starts the measurement of its latency.
     pub(super) fn sent(&mut self, kind: (TypeName, Purpose)) {
-        self.number = Some(self.gate.lock().limit.sent(kind, self.gate.created_at.elapsed()));
+        self.number = Some(self.gate.state.lock().limit.sent(kind, self.gate.created_at.elapsed()));
     }
 
     /// See [`Limit::continues`].
@@ -188,7 +185,7 @@ impl Pass {
 
     /// See [`Limit::is_strained`].
     pub(super) fn is_strained(&self) -> bool {
-        self.number.is_some_and(|number| self.gate.lock().limit.is_strained(number))
+        self.number.is_some_and(|number| self.gate.state.lock().limit.is_strained(number))
     }
 }
 
@@ -268,6 +265,6 @@ mod tests {
         passes.truncate(5);
         drop(waiting);
         drop(passes);
-        assert!(gate.lock().queues.is_empty());
+        assert!(gate.state.lock().queues.is_empty());
     }
 }

@@ -23,8 +23,9 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, FuturesUnordered, StreamExt as _};
 use gate::Pass;
 use limit::Bounds;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
@@ -252,7 +253,7 @@ impl Gates {
             return usize::from(calls.get()).min(MAX_READS);
         }
         let mut window = Bounds::PLUGIN_READS.initial;
-        for entry in self.lock().targets.get(key).into_iter().flatten() {
+        for entry in self.table.lock().targets.get(key).into_iter().flatten() {
             if matches!(entry.class, Class::Reads | Class::Questions) {
                 window = window.max(entry.gate.limit());
             }
@@ -279,7 +280,7 @@ impl Gates {
     /// The gate of a call's target, plugin and class of call. It is created on first use.
     fn gate(&self, call: CallDescriptor<'_>, class: Class, is_group: bool) -> Arc<Gate> {
         let namespace = call.plugin.namespace();
-        let mut table = self.lock();
+        let mut table = self.table.lock();
         table.sweep(Instant::now());
         let entries = table.targets.entry((call.project.clone(), call.target.clone())).or_default();
         if let Some(entry) = entries.iter().find(|entry| entry.class == class && entry.namespace == namespace)
@@ -299,10 +300,6 @@ impl Gates {
         let gate = Arc::new(Gate::new(name, if is_group { bounds.fixed() } else { bounds }));
         entries.push(Entry { namespace: namespace.to_owned(), class, gate: Arc::clone(&gate) });
         gate
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Table> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

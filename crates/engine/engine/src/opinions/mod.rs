@@ -27,10 +27,11 @@ use formwork_plugin::{
     CallContext, DataRequest, Finding, PlanChangeRequest, PropertyChange, PropertyProblem, ResourcePlugin,
 };
 use futures_util::FutureExt as _;
+use parking_lot::Mutex;
 use secrets::SecretResolver;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The maximum number of problems, and of warnings, kept from one answer.
 const MAX_MESSAGES: usize = 100;
@@ -74,8 +75,7 @@ impl Observer {
             let timed_out = &timed_out;
             let key = (&question.type_name, &question.target.name);
             let asked = async move {
-                let earlier: Option<Failure> =
-                    timed_out.lock().unwrap_or_else(PoisonError::into_inner).get(&key).cloned();
+                let earlier: Option<Failure> = timed_out.lock().get(&key).cloned();
                 let answer = if let Some(failure) = earlier {
                     Err(failure)
                 } else {
@@ -84,7 +84,7 @@ impl Observer {
                 };
                 let opinion = answer.unwrap_or_else(|failure| {
                     if failure.code == ErrorCode::RequestTimeout.as_str() {
-                        timed_out.lock().unwrap_or_else(PoisonError::into_inner).insert(key, failure.clone());
+                        timed_out.lock().insert(key, failure.clone());
                     }
                     Opinion { failure: Some(failure.message), ..Opinion::default() }
                 });

@@ -19,10 +19,11 @@ use formwork_planner::{Lender, Piece, QuestionTarget, QuestionValue};
 use formwork_plugin::{CallContext, Private, ReadRequest, ResourcePlugin};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::convert::Infallible;
 use std::hash::Hash;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::OnceCell;
 
 /// The timeout of one call if the type is unknown, in milliseconds.
@@ -48,7 +49,7 @@ impl<K: Eq + Hash, V: Clone> OnceMap<K, V> {
     }
 
     async fn get(&self, key: K, work: impl Future<Output = Result<V, Failure>>) -> Result<V, Failure> {
-        let cell = Arc::clone(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default());
+        let cell = Arc::clone(self.0.lock().entry(key).or_default());
         cell.get_or_init(|| work).await.clone()
     }
 }

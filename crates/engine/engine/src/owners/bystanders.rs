@@ -16,9 +16,10 @@ use formwork_engine_core::{Operation, OwnerQuery, may_overlap, namespace_of};
 use formwork_planner::{drift, observed_as_declared};
 use formwork_rules::shell_word;
 use futures_util::future::{BoxFuture, join_all};
+use parking_lot::Mutex;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The most objects of a type and target that are watched although the operation does not write them.
@@ -101,7 +102,7 @@ impl Bystanders {
                 && self.search.plan.types.get(&object.type_name).is_some_and(may_overlap)
                 && !is_identified(object)
             {
-                self.queue().unread.entry(object.type_name.clone()).or_default().insert(row.clone());
+                self.queue.lock().unread.entry(object.type_name.clone()).or_default().insert(row.clone());
             }
         }
     }
@@ -120,7 +121,7 @@ impl Bystanders {
             formwork_engine_core::object_for_step(row, operation.plan().step(query.step)?, &query.native_id)?;
         self.search.plan.types.get(&deleted.type_name).filter(|pinned| may_overlap(pinned))?;
         let type_name = deleted.type_name.clone();
-        let mut queue = self.queue();
+        let mut queue = self.queue.lock();
         if queue.chosen.insert((type_name.clone(), deleted.target.name.clone())) {
             queue.unread.entry(type_name.clone()).or_default().extend(nearest_kept(operation, deleted));
         }
@@ -136,7 +137,7 @@ impl Bystanders {
     /// Reads the bystanders that are queued for a type, and stores their baselines.
     async fn read_queued(&self, type_name: &TypeName) {
         let mut before = self.before.lock().await;
-        let ids = self.queue().unread.remove(type_name).unwrap_or_default();
+        let ids = self.queue.lock().unread.remove(type_name).unwrap_or_default();
         let reader = self.search.observer.store.reader();
         let mut rows = Vec::new();
         for id in ids {
@@ -233,10 +234,6 @@ impl Bystanders {
             Observation::Gone { .. } => Ok(None),
             Observation::Failed { message, .. } => Err(message),
         }
-    }
-
-    fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -39,13 +39,14 @@ use index::{Index, Key};
 use names::NameIndex;
 use namesakes::PlannedChanges;
 pub use namesakes::{DeclaredTargets, Namesake, OwnerFate, may_take_over};
+use parking_lot::Mutex;
 use parts::{Share, Views, share};
 use places::KnownTargets;
 pub use reach::Reach;
 pub(crate) use reach::{Asker, OUTSIDER};
 pub(crate) use side_effects::SideEffects;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use tokio::sync::OnceCell;
 
 /// The most objects that are read because they share a key with one being deleted. An id that more share proves nothing.
@@ -147,7 +148,7 @@ impl OwnerSearch {
 
     /// Notes rows that the operation has changed.
     pub(crate) fn follow(&self, rows: &[Row]) {
-        let mut index = self.index();
+        let mut index = self.index.lock();
         for row in rows {
             let Some(object) = &row.current else { continue };
             let pinned = self.plan.types.get(&object.type_name);
@@ -254,7 +255,7 @@ impl OwnerSearch {
         self.loaded().await?;
         let is_deposed = deleted.held.is_deposed();
         let others = |key: Key| -> Vec<RowId> {
-            let index = self.index();
+            let index = self.index.lock();
             let rows = index.rows(&object.type_name, key).filter(|id| is_deposed || **id != row.id);
             rows.take(MAX_CANDIDATES + 1).cloned().collect()
         };
@@ -530,10 +531,6 @@ impl OwnerSearch {
             context,
         );
         Box::pin(reading).await
-    }
-
-    fn index(&self) -> MutexGuard<'_, Index> {
-        self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

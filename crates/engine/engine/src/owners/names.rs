@@ -15,8 +15,9 @@ use formwork_engine_core::namespace_of;
 use formwork_planner::{ObjectName, with_plain_path};
 use formwork_plugin::{AttributeRole, ObjectIdentity, ResourceProperties};
 use formwork_store_core::StoreError;
+use parking_lot::MutexGuard;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The longest string that can be part of a name, in bytes.
 const MAX_NAME_BYTES: usize = 4096;
@@ -114,7 +115,7 @@ impl NameIndex {
 
 impl OwnerSearch {
     pub(super) fn names(&self) -> MutexGuard<'_, NameIndex> {
-        self.names.lock().unwrap_or_else(PoisonError::into_inner)
+        self.names.lock()
     }
 
     /// Asks for the names of the objects of a namespace that were added since the last time.

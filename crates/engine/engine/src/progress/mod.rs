@@ -14,8 +14,9 @@ pub use timeline::Timeline;
 
 use counter::{Counter, Expectation};
 use formwork_core_model::{Catalog, Row, TargetName};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 tokio::task_local! {
@@ -125,7 +126,7 @@ impl Recorder {
 
     /// The record so far.
     pub fn snapshot(&self) -> Snapshot {
-        let mut record = self.lock();
+        let mut record = self.0.lock();
         let now = Instant::now();
         let spent = record.timeline.spent(now).clone();
         Snapshot {
@@ -142,11 +143,7 @@ impl Recorder {
 
     /// This task's recorder, unless its current phase must not reveal calls.
     fn counting_calls() -> Option<Self> {
-        Self::current().filter(|recorder| !recorder.lock().hides_calls())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Record> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        Self::current().filter(|recorder| !recorder.0.lock().hides_calls())
     }
 }
 
@@ -170,7 +167,7 @@ pub fn enter(phase: Phase) -> OpenPhase {
 
 fn enter_in(recorder: Option<Recorder>, phase: Phase) -> OpenPhase {
     if let Some(recorder) = &recorder {
-        recorder.lock().timeline.enter(phase, Instant::now());
+        recorder.0.lock().timeline.enter(phase, Instant::now());
     }
     OpenPhase { recorder, phase }
 }
@@ -178,7 +175,7 @@ fn enter_in(recorder: Option<Recorder>, phase: Phase) -> OpenPhase {
 impl Drop for OpenPhase {
     fn drop(&mut self) {
         if let Some(recorder) = &self.recorder {
-            recorder.lock().timeline.leave(self.phase, Instant::now());
+            recorder.0.lock().timeline.leave(self.phase, Instant::now());
         }
     }
 }
@@ -246,7 +243,7 @@ fn announce<'t>(
         for target in targets {
             *calls.entry(target).or_default() += 1;
         }
-        recorder.lock().counter(kind).expect(expectation, calls);
+        recorder.0.lock().counter(kind).expect(expectation, calls);
     }
     Expected { recorder, kind }
 }
@@ -254,7 +251,7 @@ fn announce<'t>(
 impl Drop for Expected {
     fn drop(&mut self) {
         if let Some(recorder) = &self.recorder {
-            recorder.lock().counter(self.kind).end_expectation();
+            recorder.0.lock().counter(self.kind).end_expectation();
         }
     }
 }
@@ -273,7 +270,7 @@ pub(crate) struct OpenCall<'t> {
 pub(crate) fn call(kind: CallKind, target: &TargetName) -> OpenCall<'_> {
     let recorder = Recorder::counting_calls();
     if let Some(recorder) = &recorder {
-        recorder.lock().counter(kind).begin_call(target, Instant::now());
+        recorder.0.lock().counter(kind).begin_call(target, Instant::now());
     }
     OpenCall { recorder, kind, target, objects: 1 }
 }
@@ -288,7 +285,7 @@ impl OpenCall<'_> {
 impl Drop for OpenCall<'_> {
     fn drop(&mut self) {
         if let Some(recorder) = &self.recorder {
-            recorder.lock().counter(self.kind).end_call(self.target, self.objects, Instant::now());
+            recorder.0.lock().counter(self.kind).end_call(self.target, self.objects, Instant::now());
         }
     }
 }

@@ -6,10 +6,10 @@
 use crate::calls::answer::RawResponse;
 use formwork_core_model::NativeId;
 use formwork_plugin::{Private, ReadRequest, ReadResult, ResourcePlugin, WithPrivate};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -135,7 +135,7 @@ impl RecentReads {
 
     /// Locks the reads, and drops those that are too old.
     fn fresh(&self) -> MutexGuard<'_, VecDeque<RecentRead>> {
-        let mut reads = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reads = self.0.lock();
         reads.retain(|read| read.answered_at.elapsed() < MAX_AGE);
         reads
     }

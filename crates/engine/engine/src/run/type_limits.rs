@@ -5,8 +5,8 @@ use crate::calls::bounded;
 use formwork_core_model::TypeName;
 use formwork_engine_core::TypeLimits;
 use formwork_plugin::ResourcePlugin;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// How long a plugin may take to answer, in milliseconds.
 const TIMEOUT_MILLIS: u64 = 10_000;
@@ -20,7 +20,7 @@ pub(crate) struct FetchedLimits(Mutex<BTreeMap<TypeName, TypeLimits>>);
 impl FetchedLimits {
     /// Asks the plugin for a type's limits, unless they are known.
     pub(crate) async fn fetch(&self, plugin: &dyn ResourcePlugin, type_name: &TypeName) {
-        if self.lock().contains_key(type_name) {
+        if self.0.lock().contains_key(type_name) {
             return;
         }
         let ask = async { Ok(plugin.call_limits(type_name).await) };
@@ -32,15 +32,11 @@ impl FetchedLimits {
             poll_millis: asked.poll_limit_millis.map(|millis| millis.min(MAX_POLL_MILLIS)),
             orphan_millis: asked.orphan_millis,
         };
-        self.lock().insert(type_name.clone(), limits);
+        self.0.lock().insert(type_name.clone(), limits);
     }
 
     /// All limits fetched so far.
     pub(crate) fn all(&self) -> BTreeMap<TypeName, TypeLimits> {
-        self.lock().clone()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<TypeName, TypeLimits>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().clone()
     }
 }

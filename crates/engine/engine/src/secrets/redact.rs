@@ -6,9 +6,10 @@ use crate::secrets::quoted_parts::PartRedactor;
 use formwork_core_model::{Desired, Json, Plan, Planned, Row, SecretSlots, StepId};
 use formwork_engine_core::{SecretFill, SecretPiece};
 use formwork_secret::Redactor;
+use parking_lot::Mutex;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The maximum stored length of a provider's message, in bytes.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 4096;
@@ -168,12 +169,12 @@ impl KnownSecrets {
 
     /// The redactor for the responses to a step's calls.
     pub(crate) fn of_step(&self, step: Option<StepId>) -> Arc<OperationRedactor> {
-        let learned = self.learned.lock().unwrap_or_else(PoisonError::into_inner);
+        let learned = self.learned.lock();
         step.and_then(|step| learned.get(&step)).map_or_else(|| self.common(), Arc::clone)
     }
 
     fn common(&self) -> Arc<OperationRedactor> {
-        Arc::clone(&self.common.lock().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.common.lock())
     }
 
     /// Adds a target's secrets, which apply to all steps. For a step with secrets of its own, call this before
@@ -182,7 +183,7 @@ impl KnownSecrets {
         if secrets.is_empty() {
             return;
         }
-        let mut common = self.common.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut common = self.common.lock();
         let redactor = Arc::make_mut(&mut common);
         for secret in secrets.values() {
             redactor.add(secret.expose());
@@ -196,7 +197,7 @@ impl KnownSecrets {
         for secret in secrets.values() {
             redactor.add(secret.expose());
         }
-        self.learned.lock().unwrap_or_else(PoisonError::into_inner).insert(step, Arc::new(redactor));
+        self.learned.lock().insert(step, Arc::new(redactor));
     }
 
     /// Adds the secrets in a step's call that are in none of the operation's slots. Values that are public at their
@@ -237,7 +238,7 @@ impl KnownSecrets {
             }
         }
         if let Some(redactor) = redactor {
-            let mut learned = self.learned.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut learned = self.learned.lock();
             learned.insert(step, Arc::new(redactor));
         }
     }

@@ -8,9 +8,10 @@
 
 use super::{ProviderVersions, StackVersions};
 use formwork_core_model::StackId;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 tokio::task_local! {
     static CURRENT: VersionChoice;
@@ -121,7 +122,7 @@ impl VersionChoice {
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, ChoiceState> {
-        self.shared.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shared.state.lock()
     }
 
     pub(super) fn loading(&self) -> &tokio::sync::Mutex<()> {

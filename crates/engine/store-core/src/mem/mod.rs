@@ -16,10 +16,11 @@ use crate::backend::{Backend, Holder, LeaseTables, Snapshots, Tables, Write};
 use crate::{Clock, StoreError, SystemClock};
 use fault::Injected;
 use formwork_core_model::{Fence, StackId, Timestamp};
+use parking_lot::{Mutex, MutexGuard};
 use state::State;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::watch;
 
 /// The duration of the lease that the other process takes in [`Fault::LeaseLost`].
@@ -161,7 +162,7 @@ impl MemStore {
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, Inner> {
         // A panic inside a transaction is caught and undone, so the state is whole.
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock()
     }
 
     /// Runs a job as one transaction, with the fault that is scheduled for this write, if any.

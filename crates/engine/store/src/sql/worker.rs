@@ -6,7 +6,8 @@
 use super::{SqlTables, SqlTx};
 use crate::StoreError;
 use formwork_store_core::backend::StoreResult;
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc::error::TryRecvError;
@@ -316,7 +317,7 @@ impl Drop for Readers {
 fn read_all(mut connection: impl Connection, queue: &Mutex<mpsc::Receiver<ReadJob>>) {
     loop {
         // One thread waits at the queue, the others for their turn to wait.
-        let next = queue.lock().unwrap_or_else(PoisonError::into_inner).blocking_recv();
+        let next = queue.lock().blocking_recv();
         let Some(job) = next else { return };
         match connection.revive().and_then(|()| connection.control(Control::Begin)) {
             Ok(()) => job(Ok(&mut SqlTables::new(&mut connection))),

@@ -13,9 +13,10 @@ use formwork_core_model::{Expr, Json, NativeId, Path, TextAt, Tier, TypeName, Ty
 use formwork_forma::extract::{ConfigDescriptor, ResourceDescriptor};
 use formwork_forma::versions::{self, Narrowing, SchemaManifest};
 use formwork_plugin::wire::{Announcement, Description};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use tempfile::TempDir;
 
 /// The data that evaluating a plugin's files and starting its process would yield. The schema has a module
@@ -147,7 +148,7 @@ impl Generated {
                 |descriptor| Arc::new(outline.described_by(descriptor, self.schema.hooks)),
             )
         };
-        let mut known = self.rules.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.rules.lock();
         Arc::clone(known.entry(name.clone()).or_insert_with(completed))
     }
 

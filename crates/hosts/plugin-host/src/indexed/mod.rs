@@ -18,9 +18,10 @@ use formwork_forma::versions::Narrowing;
 use formwork_plugin::ResourcePlugin;
 use formwork_plugin::wire::{Announcement, Description};
 use index::Table;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 /// Code in the host's program that serves indexed plugins.
 #[derive(Clone, Copy, Debug)]
@@ -152,7 +153,7 @@ impl IndexedTypes {
 
     /// Loads and caches the rules of a type; `None` if the table lacks the type.
     pub(crate) fn get(&self, name: &TypeName, plugin: &dyn ResourcePlugin) -> Option<Arc<PluginTypeRules>> {
-        let mut known = self.rules.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.rules.lock();
         if let Some(rules) = known.get(name) {
             return Some(Arc::clone(rules));
         }

@@ -1,9 +1,10 @@
 //! Edited modules that are not written yet.
 
+use parking_lot::Mutex;
 use pkl_core::host::{Listed, ModuleReader, ReadError};
 use pkl_core::reader::{FileReader, percent_decode};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Source text that an evaluator reads in place of files. It is keyed by decoded URI, since an import may or
 /// may not percent-encode a path. Clones share the same drafts.
@@ -19,7 +20,7 @@ impl Drafts {
     /// Replaces all drafts with these texts, each with its URI.
     pub fn set(&self, texts: impl Iterator<Item = (String, Arc<str>)>) {
         let texts = texts.map(|(uri, text)| (percent_decode(&uri), text));
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = texts.collect();
+        *self.0.lock() = texts.collect();
     }
 }
 
@@ -44,8 +45,7 @@ impl ModuleReader for Reader {
     }
 
     fn read(&self, uri: &str) -> Result<String, ReadError> {
-        let draft =
-            self.drafts.0.lock().unwrap_or_else(PoisonError::into_inner).get(&percent_decode(uri)).cloned();
+        let draft = self.drafts.0.lock().get(&percent_decode(uri)).cloned();
         draft.map_or_else(|| self.files.read(uri), |text| Ok(text.to_string()))
     }
 

@@ -8,11 +8,12 @@ mod password_hash;
 mod random;
 
 use formwork_core_model::Secret;
+use parking_lot::Mutex;
 use pkl_core::EvaluatorBuilder;
 use pkl_core::host::{ReadError, Resource, ResourceReader};
 use serde_json::{Value, json};
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use call::Call;
 use formwork_secret::{MIN_SECRET_BYTES, SystemDraw};
@@ -56,7 +57,7 @@ impl RandomValues {
         match answer {
             Value::Object(members) => members.values().for_each(|member| self.note(member)),
             Value::String(text) if text.len() >= MIN_SECRET_BYTES => {
-                let mut drawn = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut drawn = self.0.lock();
                 if drawn.len() < MAX_RECORDED {
                     drawn.push(Secret::new(text.clone()));
                 }
@@ -67,12 +68,12 @@ impl RandomValues {
 
     /// Whether no value was recorded.
     pub fn is_empty(&self) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+        self.0.lock().is_empty()
     }
 
     /// Whether a string contains a recorded value.
     pub fn is_in(&self, text: &str) -> bool {
-        let drawn = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let drawn = self.0.lock();
         drawn.iter().any(|value| text.contains(value.expose().as_str()))
     }
 }

@@ -6,8 +6,9 @@
 use super::replay::Shared;
 use formwork_core_model::{Diagnostic, ErrorCode, Expr, Json, Path};
 use formwork_forma_model::expansion::{Expander, Expansion, SourceCall, Surroundings};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The settings of a source that are plain strings, by name.
 type Texts = BTreeMap<Arc<str>, String>;
@@ -41,17 +42,13 @@ impl<'a> Holding<'a> {
 
     /// Whether a source has been held back, and not yet been seen with stand-ins.
     pub(super) fn awaits_stand_ins(&self) -> bool {
-        let held = self.held();
+        let held = self.held.lock();
         held.real.keys().any(|label| !held.with_stand_ins.contains_key(label))
     }
 
     /// From now on a source is expanded, unless a setting was not the same with stand-ins.
     pub(super) fn release(&self) {
-        self.held().is_released = true;
-    }
-
-    fn held(&self) -> MutexGuard<'_, Held> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+        self.held.lock().is_released = true;
     }
 }
 
@@ -119,7 +116,7 @@ impl Expander for Holding<'_> {
             let record = self.record.lock();
             (record.has_secrets, record.stand_in.is_none())
         };
-        let mut held = self.held();
+        let mut held = self.held.lock();
         if has_secrets && !held.is_released {
             let settings = call.settings.members().unwrap_or_default().into_iter();
             let texts =

@@ -1,8 +1,9 @@
 //! Replays the reads of the real evaluation in one with stand-ins, so that only the secrets differ.
 
+use parking_lot::{Mutex, MutexGuard};
 use pkl_core::host::{Listed, ReadError, Resource, ResourceReader};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The property that `@formae` reads when it meets a secret variable. Its value is the first stand-in to try.
 const STAND_INS: &str = "prop:$standIns";
@@ -50,7 +51,7 @@ pub(super) struct Shared(Arc<Mutex<Record>>);
 
 impl Shared {
     pub(super) fn lock(&self) -> MutexGuard<'_, Record> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -9,13 +9,13 @@ use formwork_http::{Method, Url};
 use formwork_model::{Secret, Timestamp};
 use formwork_secret::Redactor;
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
+use parking_lot::{Mutex, MutexGuard};
 use rsa::pkcs1::EncodeRsaPrivateKey as _;
 use rsa::pkcs8::DecodePrivateKey as _;
 use serde::Deserialize;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 const TOKEN_URI: &str = "https://oauth2.googleapis.com/token";
 const GRANT: &str = "grant_type=urn%3Aietf%3Aparams%3Aoauth%3Agrant-type%3Ajwt-bearer";
@@ -35,7 +35,7 @@ struct Cache(Mutex<Cached>);
 impl Cache {
     /// Locks the runtime's token cache.
     fn of(runtime: &Runtime) -> MutexGuard<'_, Cached> {
-        runtime.state::<Self>().0.lock().unwrap_or_else(PoisonError::into_inner)
+        runtime.state::<Self>().0.lock()
     }
 }
 

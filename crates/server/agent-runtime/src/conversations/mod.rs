@@ -13,10 +13,11 @@ use crate::{Error, Result, Runtime};
 use formwork_http::Method;
 use formwork_model::{ErrorCode, Json};
 use formwork_server::Shutdown;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 const GENERATE: &str = "conversations:GenerateConversationMessage";
 const WAIT: &str = "Wait for the reply, instead of answering 202 at once.";

@@ -15,7 +15,7 @@ use formwork_secret::Wipe;
 use formwork_server::Shutdown;
 use serde::Deserialize;
 use serde_json::json;
-use std::sync::{Arc, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 const SEND: &str = "agents:SendSessionMessage";
@@ -52,7 +52,7 @@ impl Wipe for Session {
 /// and a weak reference to the old reply's signal, which stays alive until that reply has ended.
 fn supersede(runtime: &Runtime, session_id: &str) -> (Arc<Shutdown>, Weak<Shutdown>) {
     let signal = Arc::new(Shutdown::new());
-    let mut replies = runtime.state::<super::State>().replies.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut replies = runtime.state::<super::State>().replies.lock();
     replies.retain(|_, signal| signal.strong_count() > 0);
     let earlier = replies.insert(session_id.to_owned(), Arc::downgrade(&signal)).unwrap_or_default();
     if let Some(earlier) = earlier.upgrade() {

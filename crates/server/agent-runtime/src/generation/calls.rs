@@ -14,7 +14,6 @@ use formwork_model::{ErrorCode, Json};
 use formwork_platform::records::{iso, new_id};
 use futures_util::future::join_all;
 use serde_json::json;
-use std::sync::PoisonError;
 
 /// The most calls of one step that are run.
 const MOST_CALLS: usize = 32;
@@ -128,7 +127,7 @@ impl Run {
         };
         let handled = self.handle_all(&self.state.steps[last], &active).await?;
         // `finished` matters only if the step is interrupted. From here on, results go into the step itself.
-        self.finished.get_mut().unwrap_or_else(PoisonError::into_inner).clear();
+        self.finished.get_mut().clear();
         let mut failure = None;
         for (index, handled) in handled.into_iter().enumerate() {
             if self.state.steps[last].approved {
@@ -194,7 +193,7 @@ impl Run {
             return error;
         }
         let Some(step) = self.state.steps.last_mut() else { return error };
-        for (index, result) in self.finished.get_mut().unwrap_or_else(PoisonError::into_inner).drain(..) {
+        for (index, result) in self.finished.get_mut().drain(..) {
             step.calls[index].1 = Some(result);
         }
         for (_, result) in &mut step.calls {
@@ -232,7 +231,7 @@ impl Run {
             running.push(Box::pin(async move {
                 let handled = self.handle(scope, active, call, index).await;
                 if let Ok(CallDisposition::Done(result)) = &handled {
-                    let mut finished = self.finished.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut finished = self.finished.lock();
                     finished.push((index, to_call_result(Ok(result.clone()))));
                 }
                 // Store this result at once, since the other calls may take long.

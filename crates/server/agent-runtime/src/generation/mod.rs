@@ -260,7 +260,7 @@ fn run_of(
         cancel: None,
         progress: None,
         unsaved: Vec::new(),
-        finished: std::sync::Mutex::default(),
+        finished: parking_lot::Mutex::default(),
         unfulfilled: None,
         warnings: Vec::new(),
         _place: acquire_slot(runtime)?,

@@ -44,7 +44,7 @@ pub(super) struct Run {
     /// The model calls that have no usage event yet.
     pub(super) unsaved: Vec<ModelUse>,
     /// The results of the running step's calls that have ended, by their index.
-    pub(super) finished: std::sync::Mutex<Vec<(usize, CallResult)>>,
+    pub(super) finished: parking_lot::Mutex<Vec<(usize, CallResult)>>,
     /// The reason why the approved call of a follow-up did not succeed.
     pub(super) unfulfilled: Option<Unfulfilled>,
     pub(super) warnings: Vec<String>,

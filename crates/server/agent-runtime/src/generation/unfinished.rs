@@ -9,7 +9,6 @@ use crate::{Code, Record, Result, Runtime, Tx};
 use formwork_model::ProjectId;
 use formwork_platform::records::{PAUSED, RUNNING, UNFINISHED};
 use serde_json::json;
-use std::sync::PoisonError;
 
 /// The reply that a generation would add if it were cut off now.
 pub(super) struct Unfinished {
@@ -51,7 +50,7 @@ impl Run {
         settings.attribution.session_id.as_ref().or(settings.conversation_id.as_ref())?;
         let mut state = self.state.clone();
         let step = state.steps.last_mut()?;
-        let finished = self.finished.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let finished = self.finished.lock().clone();
         for (index, result) in finished {
             step.calls[index].1 = Some(result);
         }

@@ -11,10 +11,10 @@ use crate::{Code, Error, Record, Result, Runtime};
 use formwork_http::{Method, Url};
 use formwork_model::{Json, ProjectId};
 use formwork_secret::Redactor;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// The largest whole answer, in bytes.
@@ -153,7 +153,7 @@ impl Endpoint {
     /// Sends the request, and drops one rejected feature after another until it succeeds or nothing is left to drop.
     async fn negotiate(&self, call: &mut Call<'_>) -> Result<Completion> {
         let host = self.base.origin().ascii_serialization();
-        let mut conceded = self.conceded.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut conceded = self.conceded.lock().clone();
         let mut before_switch = None;
         loop {
             let api = self.api(call.prompt, &conceded);
@@ -163,7 +163,7 @@ impl Endpoint {
                 Ok(completion) => {
                     // Remember the concessions for later calls, except this one: their reasoning may be valid.
                     conceded.retain(|concession| *concession != Concession::Reasoning);
-                    *self.conceded.lock().unwrap_or_else(PoisonError::into_inner) = conceded;
+                    *self.conceded.lock() = conceded;
                     return Ok(completion);
                 }
                 Err(error) => error,

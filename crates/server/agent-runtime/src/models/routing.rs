@@ -10,11 +10,11 @@ use crate::whole::Whole;
 use crate::{Code, Error, Result, Runtime};
 use formwork_model::{ErrorCode, Json, ProjectId};
 use formwork_rules::Backoff;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How long one request may take, unless its target says otherwise. A local model can be this slow.
@@ -27,12 +27,6 @@ const BACKOFF: Backoff = Backoff::from_millis(250, 20_000);
 /// For each provider and model of a route: its failures in a row, and the time of the last.
 #[derive(Debug, Default)]
 struct State(Mutex<HashMap<(String, String), (u64, Instant)>>);
-
-impl State {
-    fn lock(&self) -> MutexGuard<'_, HashMap<(String, String), (u64, Instant)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 struct Target {
     endpoint: Endpoint,
@@ -156,7 +150,7 @@ impl Models {
 
     /// The indexes of the targets that are not cooling down, or the first target if all are.
     fn available_targets(&self, state: &State) -> Vec<usize> {
-        let failures = state.lock();
+        let failures = state.0.lock();
         let rests = |target: &Target| {
             let known = self.route.as_ref().zip(failures.get(&target.key()));
             known.is_some_and(|(route, (count, last))| {
@@ -178,9 +172,9 @@ impl Models {
     fn record_attempt(&self, state: &State, target: &Target, succeeded: bool, class: Option<Class>) -> bool {
         let Some(route) = &self.route else { return class.is_some() };
         if succeeded {
-            state.lock().remove(&target.key());
+            state.0.lock().remove(&target.key());
         } else if class.is_some() {
-            let mut failures = state.lock();
+            let mut failures = state.0.lock();
             let (count, last) = failures.entry(target.key()).or_insert((0, Instant::now()));
             *count += 1;
             *last = Instant::now();

@@ -11,12 +11,13 @@ use formwork_http::header::HeaderMap;
 use formwork_http::{Method, Url};
 use formwork_model::Json;
 use formwork_secret::Redactor;
+use parking_lot::Mutex;
 use rmcp::model::{CallToolRequestParams, ClientJsonRpcMessage, ServerJsonRpcMessage};
 use rmcp::service::RunningService;
 use rmcp::transport::Transport;
 use rmcp::{RoleClient, ServiceExt as _};
 use serde::Deserialize;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -45,22 +46,14 @@ struct Link {
     failure: Mutex<Option<Error>>,
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Link {
     fn request(&self, method: Method, timeout: Duration) -> Outbound {
-        Outbound {
-            headers: locked(&self.headers).clone(),
-            timeout,
-            ..Outbound::new(method, self.url.clone())
-        }
+        Outbound { headers: self.headers.lock().clone(), timeout, ..Outbound::new(method, self.url.clone()) }
     }
 
     /// The error to report: the stored failure of the transport if there is one, and else `problem`, redacted.
     fn error(&self, problem: &dyn std::fmt::Display) -> Error {
-        locked(&self.failure).take().unwrap_or_else(|| {
+        self.failure.lock().take().unwrap_or_else(|| {
             let problem = self.secrets.redact(&problem.to_string()).into_owned();
             let name = &self.name;
             let problem = egress::excerpt(&problem, 4096);
@@ -74,7 +67,7 @@ impl Link {
         let request = self.request(Method::POST, self.timeout).json(message);
         let arriving = self.open(request.header("accept", "application/json, text/event-stream")?).await?;
         if let Some(session) = arriving.headers.get(SESSION) {
-            locked(&self.headers).insert(SESSION, session.clone());
+            self.headers.lock().insert(SESSION, session.clone());
         }
         // Only a JSON-RPC request gets a response; notifications and responses do not.
         if message.get("method").is_none() || message.get("id").is_none() {
@@ -174,7 +167,7 @@ impl Link {
             if let Some(version) =
                 json["result"]["protocolVersion"].as_str().and_then(|text| text.parse().ok())
             {
-                locked(&self.headers).insert("mcp-protocol-version", version);
+                self.headers.lock().insert("mcp-protocol-version", version);
             }
         }
         let message = serde_json::from_slice(bytes).map_err(|_| self.error(&"its answer is not JSON-RPC"))?;
@@ -199,7 +192,7 @@ impl Transport<RoleClient> for Http {
         let message = serde_json::to_value(item).unwrap_or_default();
         async move {
             let posted = link.post(&message, &inbox).await.map_err(|error| error.redacted(&link.secrets));
-            posted.inspect_err(|error| *locked(&link.failure) = Some(error.clone()))
+            posted.inspect_err(|error| *link.failure.lock() = Some(error.clone()))
         }
     }
 

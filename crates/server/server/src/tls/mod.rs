@@ -7,9 +7,10 @@ pub use pair::TlsError;
 use crate::protocol_errors;
 use axum::http::StatusCode;
 use pair::{Files, Pair};
+use parking_lot::RwLock;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -60,7 +61,7 @@ impl Tls {
             }
             match read.and_then(|pair| self.files.config(&pair)) {
                 Ok(config) => {
-                    *self.config.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(config);
+                    *self.config.write() = Arc::new(config);
                     tracing::info!("reloaded the TLS certificate");
                 }
                 Err(error) => tracing::warn!(
@@ -79,7 +80,7 @@ impl Tls {
                 reject_plain(&mut stream).await?;
                 return Err(io::Error::new(io::ErrorKind::InvalidData, "the client does not use TLS"));
             }
-            let config = Arc::clone(&self.config.read().unwrap_or_else(PoisonError::into_inner));
+            let config = Arc::clone(&self.config.read());
             TlsAcceptor::from(config).accept(stream).await
         };
         tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await?

@@ -26,7 +26,7 @@ use crate::confinement;
 use crate::failure::Failure;
 use crate::naming::WORKING_DIRECTORY_KEY;
 use crate::provider::caller::{Caller, CommonDirectory, END_POLL_INTERVAL, HostOperation};
-use crate::provider::pool::{digest, lock};
+use crate::provider::pool::digest;
 use crate::provider::writers::{HeldLock, WriteLock};
 use crate::provider::{Launch, SocketDirectory};
 use crate::wire::Protocol;
@@ -34,6 +34,7 @@ use attachment::Route;
 use formwork_core_model::reserved::REQUEST;
 use formwork_model::{Json, OperationId, ProjectId, Secret};
 use formwork_plugin::CallContext;
+use parking_lot::Mutex;
 use peers::Peers;
 use processes::Processes;
 use serde_json::{Map, json};
@@ -42,7 +43,7 @@ use std::ffi::OsString;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use tokio::net::UnixListener;
 use tokio::task::JoinSet;
 use upstreams::Upstreams;
@@ -234,7 +235,7 @@ impl Proxies {
         if let Some(operation) = sharing.operation(directory) {
             return self.processes_of(operation);
         }
-        let mut shared = lock(&self.shared);
+        let mut shared = self.shared.lock();
         if let Some(processes) = &*shared {
             return Ok(Arc::clone(processes));
         }
@@ -245,7 +246,7 @@ impl Proxies {
 
     /// The processes of an operation, which stay until it ends.
     fn processes_of(&self, operation: HostOperation) -> std::io::Result<Arc<Processes>> {
-        let mut all = lock(&self.of_operations);
+        let mut all = self.of_operations.lock();
         if let Some(processes) = all.get(&operation.id) {
             return Ok(Arc::clone(processes));
         }
@@ -258,12 +259,12 @@ impl Proxies {
     /// Gives later observations new processes, since a provider may have cached objects that another process has changed. The old
     /// ones end with their last run.
     pub(super) fn renew(&self) {
-        *lock(&self.shared) = None;
+        *self.shared.lock() = None;
     }
 
     pub(super) async fn shut_down(&self) {
-        let mut all: Vec<_> = std::mem::take(&mut *lock(&self.of_operations)).into_values().collect();
-        all.extend(lock(&self.shared).take());
+        let mut all: Vec<_> = std::mem::take(&mut *self.of_operations.lock()).into_values().collect();
+        all.extend(self.shared.lock().take());
         for processes in all {
             processes.shut_down().await;
         }
@@ -306,7 +307,7 @@ async fn end_after(operation: HostOperation, all: Weak<ProcessesByOperation>) {
     let ended = loop {
         tokio::time::sleep(END_POLL_INTERVAL).await;
         let Some(shared) = all.upgrade() else { return };
-        let mut all = lock(&shared);
+        let mut all = shared.lock();
         let is_used = all.get(&operation.id).is_some_and(|processes| Arc::strong_count(processes) > 1);
         if !is_used && !operation.is_running() {
             break all.remove(&operation.id);

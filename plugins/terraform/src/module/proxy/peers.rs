@@ -3,9 +3,8 @@
 //! The program attaches without TLS, so the kernel is asked who has connected. A process group would prove nothing,
 //! because any process of the session can join it.
 
-use crate::provider::pool::lock;
+use parking_lot::Mutex;
 use std::io;
-use std::sync::Mutex;
 use tokio::net::UnixStream;
 use tokio::process::Child;
 
@@ -29,7 +28,7 @@ impl Peers {
         spawn: impl FnOnce() -> io::Result<Child>,
     ) -> io::Result<(Child, Admission<'_>)> {
         // The lock is taken first, so that an early connection waits until the id is known.
-        let mut programs = lock(&self.0);
+        let mut programs = self.0.lock();
         let child = spawn()?;
         let id = child.id().ok_or(io::ErrorKind::NotFound)?;
         programs.push(id);
@@ -43,7 +42,7 @@ impl Peers {
     }
 
     fn includes(&self, mut id: u32) -> bool {
-        let programs = lock(&self.0).clone();
+        let programs = self.0.lock().clone();
         for _ in 0..MAX_GENERATIONS {
             if programs.contains(&id) {
                 return true;
@@ -57,7 +56,7 @@ impl Peers {
 
 impl Drop for Admission<'_> {
     fn drop(&mut self) {
-        lock(&self.peers.0).retain(|id| *id != self.id);
+        self.peers.0.lock().retain(|id| *id != self.id);
     }
 }
 

@@ -4,15 +4,16 @@ use crate::calls::Target;
 use crate::failure::Failure;
 use crate::module::runner::LONGEST_CALL;
 use crate::module::watchdog::Watchdog;
-use crate::provider::pool::{Key, Pool, PoolLimits, lock};
+use crate::provider::pool::{Key, Pool, PoolLimits};
 use crate::provider::{Launch, Process};
 use crate::schema::Capabilities;
 use crate::wire::Method;
 use crate::wire::messages::{Diagnostic, DiagnosticsResponse};
+use parking_lot::Mutex;
 use prost::Message as _;
 use prost::bytes::Bytes;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::RwLock;
 use tonic::Status;
@@ -99,7 +100,7 @@ impl Processes {
             async move { Target::start_process(&launch, capabilities, LONGEST_CALL).await.map(Arc::new) }
         };
         let process = self.pool.get(key, start).await?;
-        let mut logins = lock(&self.logins);
+        let mut logins = self.logins.lock();
         logins.retain(|known| known.process.strong_count() > 0);
         if let Some(known) = logins.iter().find(|known| known.process.as_ptr() == Arc::as_ptr(&process)) {
             return Ok(RunningProvider { process, login: Arc::clone(&known.login) });
@@ -120,7 +121,7 @@ impl Processes {
             return self.kill().await;
         }
         self.pool.shut_down().await;
-        let watchdog = lock(&self.watchdog).take();
+        let watchdog = self.watchdog.lock().take();
         if let Some(watchdog) = watchdog {
             watchdog.release().await;
         }
@@ -128,7 +129,7 @@ impl Processes {
 
     /// Kills the processes, and those that they started.
     async fn kill(&self) {
-        let watchdog = lock(&self.watchdog).take();
+        let watchdog = self.watchdog.lock().take();
         if let Some(watchdog) = watchdog {
             watchdog.kill().await;
         }

@@ -5,17 +5,17 @@ use crate::module::root::{NeededProvider, TargetBlock, body};
 use crate::provider::Process;
 use crate::provider::caller::HostOperation;
 use crate::provider::loans::Loan;
-use crate::provider::pool::lock;
 use crate::provider::usage::Usage;
 use crate::provider::writers::WriteLock;
 use crate::value::{Value, msgpack};
 use crate::wire::messages::ConfigureRequest;
 use formwork_model::Json;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use prost::Message as _;
 use prost::bytes::Bytes;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tokio::sync::OnceCell;
 use tonic::Status;
 use tonic::body::Body;
@@ -131,13 +131,13 @@ impl Upstreams {
     }
 
     fn add(&self, upstream: Upstream) -> Upstream {
-        lock(&self.in_use).push(upstream.clone());
+        self.in_use.lock().push(upstream.clone());
         upstream
     }
 
     /// Interrupts the run's calls on all its connections. The program stops only those of its current phase.
     pub(super) async fn stop(&self) {
-        let in_use = lock(&self.in_use).clone();
+        let in_use = self.in_use.lock().clone();
         for upstream in in_use {
             match upstream {
                 Upstream::Own(usage) => usage.stop(),
@@ -150,7 +150,7 @@ impl Upstreams {
     pub(super) async fn end_all(all: &[Arc<Self>]) {
         let mut endings = Vec::new();
         for upstreams in all {
-            for upstream in lock(&upstreams.in_use).drain(..) {
+            for upstream in upstreams.in_use.lock().drain(..) {
                 endings.push(upstream.end());
             }
         }

@@ -5,9 +5,10 @@ use crate::error::{AllError, Overrun};
 use crate::project_file::Project;
 use formwork_api::StackOutputs;
 use formwork_forma::PartOwner;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// A listed forma.
 pub(super) struct ListedFile {
@@ -104,7 +105,7 @@ impl Observer for WithoutRepeats {
             Notice::Warnings { diagnostics, .. } => format!("{diagnostics:?}"),
             other => format!("{other:?}"),
         };
-        let is_new = self.sent.lock().unwrap_or_else(PoisonError::into_inner).insert(key);
+        let is_new = self.sent.lock().insert(key);
         if is_new {
             self.observer.notice(notice);
         }
