@@ -5,29 +5,36 @@ use serde::{Deserialize, Serialize};
 
 /// One error or warning.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(from = "StoredDiagnostic", into = "StoredDiagnostic")]
+#[serde(from = "StoredDiagnostic")]
 pub struct Diagnostic {
     /// Error or warning.
     pub severity: Severity,
     /// The code that scripts match on.
     pub code: ErrorCode,
     /// The code that [refines](Self::refined) `code`.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub precise_code: Option<ErrorCode>,
     /// One sentence, with names in backticks or quotes.
     pub message: String,
     /// Where in the value (`resources.Bot.properties.nmae`).
     pub path: Path,
     /// Where in the source.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub place: Option<SourceRange>,
     /// The likely fix ("did you mean `name`?"), shown under the place.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
     /// Further facts (`allowed: a, b, c`), one line each.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
     /// Other places that belong to it: the edges of a cycle, a first definition.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub related: Vec<Related>,
     /// The facts that other code acts on. They are not stored.
+    #[serde(skip)]
     pub detail: Option<DiagnosticDetail>,
     /// The resource that it is about.
+    #[serde(skip)]
     pub subject: Option<Box<Subject>>,
 }
 
@@ -137,60 +144,34 @@ impl Diagnostic {
     }
 }
 
-/// The beginning of the note that holds a precise code in a [`StoredDiagnostic`].
+/// The beginning of the note that holds a precise code in a saved plan of release 0.5.0 or earlier.
 const PRECISE_CODE_NOTE: &str = "precise code: ";
 
-/// The stored form of a [`Diagnostic`], in which the precise code is the last note.
-#[derive(Serialize, Deserialize)]
+/// The stored members of a [`Diagnostic`], as they are read.
+#[derive(Deserialize)]
 struct StoredDiagnostic {
     severity: Severity,
     code: ErrorCode,
+    precise_code: Option<String>,
     message: String,
     path: Path,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     place: Option<SourceRange>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     hint: Option<String>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default)]
     notes: Vec<String>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default)]
     related: Vec<Related>,
-}
-
-impl From<Diagnostic> for StoredDiagnostic {
-    fn from(diagnostic: Diagnostic) -> Self {
-        let Diagnostic {
-            severity,
-            code,
-            precise_code,
-            message,
-            path,
-            place,
-            hint,
-            mut notes,
-            related,
-            detail: _,
-            subject: _,
-        } = diagnostic;
-        notes.extend(precise_code.map(|code| format!("{PRECISE_CODE_NOTE}{code}")));
-        Self { severity, code, message, path, place, hint, notes, related }
-    }
 }
 
 impl From<StoredDiagnostic> for Diagnostic {
     fn from(stored: StoredDiagnostic) -> Self {
-        let StoredDiagnostic { severity, code, message, path, place, hint, notes, related } = stored;
-        let mut diagnostic =
-            Self { message, place, hint, related, ..Self::new(severity, code, path, String::new()) };
-        for note in notes {
-            match note.strip_prefix(PRECISE_CODE_NOTE) {
-                Some(name) => {
-                    diagnostic.precise_code = diagnostic.precise_code.or_else(|| ErrorCode::parse(name));
-                }
-                None => diagnostic.notes.push(note),
-            }
-        }
-        diagnostic
+        let StoredDiagnostic { severity, code, precise_code, message, path, place, hint, mut notes, related } =
+            stored;
+        let noted = notes.iter().find_map(|note| note.strip_prefix(PRECISE_CODE_NOTE));
+        let precise_code = precise_code.as_deref().or(noted).and_then(ErrorCode::parse);
+        notes.retain(|note| !note.starts_with(PRECISE_CODE_NOTE));
+        let plain = Self::new(severity, code, path, String::new());
+        Self { precise_code: plain.precise_code.or(precise_code), message, place, hint, notes, related, ..plain }
     }
 }
 

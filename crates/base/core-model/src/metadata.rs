@@ -1,19 +1,19 @@
 //! The metadata of a declaration, a step or a row.
 //!
-//! It is stored as one JSON value: the annotations, followed by a reserved member for each fact that the core adds. A
-//! template's author can write such a member too. One that the core would have written differently stays among the
-//! annotations, so that the value keeps its bytes.
+//! A row stores each fact as a field. A step stores one JSON value, which its plan's hash covers: the annotations,
+//! followed by a reserved member for each fact that the core adds. A template's author can write such a member too. One
+//! that the core would have written differently stays among the annotations, so that the value keeps its bytes.
 //!
 //! *Annotations* are free-form JSON, and the *options* are `dependsOn` and `ignoreChanges`.
 
-use crate::reserved::{DEPENDS_ON, DISTINCT, FILES, FIRST_TARGET, IGNORE_CHANGES, PROVISIONAL};
+use crate::reserved::{DEPENDS_ON, DISTINCT, FILES, IGNORE_CHANGES};
 use crate::{Digest, Json, Lifecycle, PathPattern, RefTarget, SlotId, TargetName};
 use serde::ser::SerializeMap as _;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::json;
 use std::collections::BTreeMap;
 
-/// Released rows and plan hashes have this member without a dollar sign.
+/// The hashes of plans cover this member without a dollar sign.
 const TEXTS: &str = "SecretTexts";
 
 /// The annotations and options of a declaration.
@@ -113,20 +113,12 @@ impl Metadata {
             && self.texts_digest.is_none()
             && self.files.is_empty()
     }
+}
 
-    /// Writes the annotations and the reserved members as one value.
-    fn write<S: Serializer>(
-        &self,
-        first_target: Option<&TargetName>,
-        is_provisional: bool,
-        serializer: S,
-    ) -> Result<S::Ok, S::Error> {
-        if self.lifecycle.is_empty()
-            && self.texts_digest.is_none()
-            && self.files.is_empty()
-            && first_target.is_none()
-            && !is_provisional
-        {
+/// Writes the annotations and the reserved members as one value.
+impl Serialize for Metadata {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if self.lifecycle.is_empty() && self.texts_digest.is_none() && self.files.is_empty() {
             return self.annotations.serialize(serializer);
         }
         let own = self.annotations.as_ref().and_then(Json::as_object);
@@ -149,23 +141,11 @@ impl Metadata {
         if !self.files.is_empty() && is_free(FILES) {
             members.serialize_entry(FILES, &self.files)?;
         }
-        if first_target.is_some() && is_free(FIRST_TARGET) {
-            members.serialize_entry(FIRST_TARGET, &first_target)?;
-        }
-        if is_provisional && is_free(PROVISIONAL) {
-            members.serialize_entry(PROVISIONAL, &true)?;
-        }
         members.end()
     }
 }
 
-impl Serialize for Metadata {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.write(None, false, serializer)
-    }
-}
-
-/// Reads the stored form.
+/// Reads the form that a step stores.
 impl From<Option<Json>> for Metadata {
     fn from(mut annotations: Option<Json>) -> Self {
         let member = |key| annotations.as_ref()?.get(key);
@@ -180,7 +160,7 @@ impl From<Option<Json>> for Metadata {
         let texts_digest = member(TEXTS).and_then(Json::as_str).filter(is_digest).map(Box::from);
         let files = member(FILES).and_then(|files| BTreeMap::<String, String>::deserialize(files).ok());
         let files = files.unwrap_or_default();
-        // The reserved members are removed in the reverse of the order in which `write` appends them.
+        // The reserved members are removed in the reverse of the order in which `serialize` appends them.
         if !files.is_empty() {
             remove_last(&mut annotations, FILES, &json!(files));
         }
@@ -198,8 +178,8 @@ impl From<Option<Json>> for Metadata {
 }
 
 /// The metadata of a row: the declared one, and the trace of its moves.
-#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(from = "Option<Json>")]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(from = "RowFields", into = "RowFields")]
 pub struct RowMetadata {
     pub(crate) declared: Metadata,
     /// The target that the row had before its first move.
@@ -208,44 +188,71 @@ pub struct RowMetadata {
     pub(crate) is_provisional: bool,
 }
 
-impl RowMetadata {
-    /// Metadata in the form in which it is stored. Annotations that are not an object leave no room for the target.
-    pub(crate) fn new(mut declared: Metadata, mut first_target: Option<TargetName>) -> Self {
-        if first_target.is_some() {
-            match declared.annotations.as_ref().map(Json::as_object) {
-                Some(None) => first_target = None,
-                Some(Some(members)) if members.is_empty() => declared.annotations = None,
-                _ => {}
-            }
-        }
-        Self { declared, first_target, is_provisional: false }
-    }
+/// The members of a stored row that hold its [`RowMetadata`].
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct RowFields {
+    /// All the others in one value, up to release 0.5.0. Such rows are also in sealed records, which are not migrated.
+    #[serde(skip_serializing)]
+    metadata: Option<Json>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    annotations: Option<Json>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    texts_digest: Option<Box<str>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    depends_on: Vec<RefTarget>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ignore_changes: Vec<String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    files: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    first_target: Option<TargetName>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_provisional: bool,
+}
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.declared.is_empty() && self.first_target.is_none() && !self.is_provisional
+impl From<RowMetadata> for RowFields {
+    fn from(RowMetadata { declared, first_target, is_provisional }: RowMetadata) -> Self {
+        let Metadata { annotations, lifecycle, texts_digest, files } = declared;
+        Self {
+            metadata: None,
+            annotations,
+            texts_digest,
+            depends_on: lifecycle.depends_on,
+            ignore_changes: lifecycle.ignore_changes.iter().map(ToString::to_string).collect(),
+            files,
+            first_target,
+            is_provisional,
+        }
     }
 }
 
-impl Serialize for RowMetadata {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.declared.write(self.first_target.as_ref(), self.is_provisional, serializer)
+impl From<RowFields> for RowMetadata {
+    fn from(fields: RowFields) -> Self {
+        if fields.metadata.is_some() {
+            return unpack(fields.metadata);
+        }
+        let RowFields { annotations, texts_digest, files, first_target, is_provisional, .. } = fields;
+        let ignore_changes = fields.ignore_changes.iter().filter_map(|text| text.parse().ok()).collect();
+        let lifecycle = Lifecycle::new(fields.depends_on, ignore_changes);
+        Self { declared: Metadata { annotations, lifecycle, texts_digest, files }, first_target, is_provisional }
     }
 }
 
-/// Reads the stored form.
-impl From<Option<Json>> for RowMetadata {
-    fn from(mut stored: Option<Json>) -> Self {
-        let is_provisional = stored.as_ref().is_some_and(|stored| stored[PROVISIONAL] == true);
-        if is_provisional {
-            remove_last(&mut stored, PROVISIONAL, &Json::Bool(true));
-        }
-        let name = stored.as_ref().and_then(|stored| stored.get(FIRST_TARGET)?.as_str());
-        let first_target = name.map(TargetName::from);
-        if first_target.is_some() {
-            remove_last(&mut stored, FIRST_TARGET, &json!(first_target));
-        }
-        Self { declared: stored.into(), first_target, is_provisional }
+/// Reads the one value of an earlier release's row: that of a step, followed by two more members.
+fn unpack(mut stored: Option<Json>) -> RowMetadata {
+    const FIRST_TARGET: &str = "$first_target";
+    const PROVISIONAL: &str = "$provisional";
+    let is_provisional = stored.as_ref().is_some_and(|stored| stored[PROVISIONAL] == true);
+    if is_provisional {
+        remove_last(&mut stored, PROVISIONAL, &Json::Bool(true));
     }
+    let name = stored.as_ref().and_then(|stored| stored.get(FIRST_TARGET)?.as_str());
+    let first_target = name.map(TargetName::from);
+    if first_target.is_some() {
+        remove_last(&mut stored, FIRST_TARGET, &json!(first_target));
+    }
+    RowMetadata { declared: stored.into(), first_target, is_provisional }
 }
 
 fn texts(patterns: &[PathPattern]) -> Json {

@@ -4,7 +4,7 @@
 //! target are the new ones.
 
 use crate::{
-    Action, Digest, InstanceKey, Metadata, Patch, PatchOp, Path, Planned, Row, RowMetadata, Step, Stored,
+    Action, Digest, InstanceKey, Metadata, Patch, PatchOp, Path, Planned, Row, Step, Stored,
     TargetRev,
 };
 
@@ -59,9 +59,7 @@ impl Row {
             }
         }
         // Remember the target from before the first move, from which `secret_mark` is computed.
-        let RowMetadata { declared, first_target, is_provisional } = std::mem::take(&mut self.metadata);
-        self.metadata = RowMetadata::new(declared, first_target.or_else(|| Some(from.into())));
-        self.metadata.is_provisional = is_provisional;
+        self.metadata.first_target.get_or_insert_with(|| from.into());
     }
 
     /// [`Object::secret_mark`](crate::Object::secret_mark) of the current object. It stays the same when the row moves
@@ -79,9 +77,10 @@ impl Row {
         &self.metadata.declared
     }
 
-    /// Replaces the declared metadata, and keeps what a move added.
+    /// Replaces the declared metadata, and keeps what a move added. The row is then no longer provisional.
     pub fn declare_metadata(&mut self, declared: Metadata) {
-        self.metadata = RowMetadata::new(declared, self.metadata.first_target.take());
+        self.metadata.declared = declared;
+        self.metadata.is_provisional = false;
     }
 }
 

@@ -121,10 +121,6 @@ pub const DISTINCT: &str = "$distinct";
 pub const FILES: &str = "$files";
 /// In metadata: the changes that patches have made since the source was last applied.
 pub const PATCH: &str = "$patch";
-/// In a row's metadata: its first target.
-pub const FIRST_TARGET: &str = "$first_target";
-/// In a row's metadata: the row is provisional.
-pub const PROVISIONAL: &str = "$provisional";
 /// In a pinned schema: the property whose default is the type's abilities, and whose doc is its provider's version.
 pub const PROVIDER: &str = "$provider";
 /// In a pinned schema: the property that says that the type's objects have tiers.

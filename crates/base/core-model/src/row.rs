@@ -48,7 +48,7 @@ pub struct Row {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub referents: BTreeMap<String, RowId>,
     /// The [declared metadata](Self::declared_metadata), and the trace of its moves.
-    #[serde(default, skip_serializing_if = "RowMetadata::is_empty")]
+    #[serde(flatten)]
     pub metadata: RowMetadata,
     /// Why its last step failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]

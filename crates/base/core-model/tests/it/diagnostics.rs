@@ -32,10 +32,12 @@ fn stored(notes: &[&str]) -> String {
 }
 
 #[test]
-fn a_precise_code_is_stored_as_the_last_note() {
+fn a_precise_code_is_stored_as_a_field() {
     assert_eq!(round_trip::<Diagnostic>(&stored(&["a fact"])), plain());
-    let refined: Diagnostic = round_trip(&stored(&["a fact", "precise code: wrong-cluster"]));
-    assert_eq!(refined, plain().refined(ErrorCode::WrongCluster));
+    let refined = plain().refined(ErrorCode::WrongCluster);
+    let written = json!(refined);
+    assert_eq!((&written["precise_code"], &written["notes"]), (&json!("wrong-cluster"), &json!(["a fact"])));
+    assert_eq!(round_trip::<Diagnostic>(&written.to_string()), refined);
 }
 
 #[test]
@@ -46,10 +48,11 @@ fn empty_members_are_not_stored() {
 }
 
 #[test]
-fn a_stored_precise_code_is_found_before_other_notes() {
-    let diagnostic: Diagnostic =
-        read_stored(&stored(&["precise code: wrong-cluster", "a fact"])).expect("it is read");
-    assert_eq!(diagnostic, plain().refined(ErrorCode::WrongCluster));
+fn the_precise_code_of_an_earlier_release_is_found_among_the_notes() {
+    for notes in [["precise code: wrong-cluster", "a fact"], ["a fact", "precise code: wrong-cluster"]] {
+        let diagnostic: Diagnostic = read_stored(&stored(&notes)).expect("it is read");
+        assert_eq!(diagnostic, plain().refined(ErrorCode::WrongCluster));
+    }
 }
 
 #[test]

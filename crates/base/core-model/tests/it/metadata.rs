@@ -1,7 +1,7 @@
-//! The stored form of the options and the first target in metadata.
+//! The stored forms of the metadata of steps and rows.
 
 use crate::released::round_trip;
-use formwork_core_model::{Json, Lifecycle, Metadata, RefTarget, Row, TargetRev};
+use formwork_core_model::{Json, Lifecycle, Metadata, RefTarget, Row, TargetRev, read_stored};
 use serde_json::json;
 
 fn resource(label: &str) -> RefTarget {
@@ -48,21 +48,49 @@ fn any_annotations_are_stored_with_and_without_options() {
     }
 }
 
+fn new_row() -> Row {
+    Row::new("row".into(), "stack".into(), "a".into(), "thing".into(), 0)
+}
+
 #[test]
-fn the_first_target_of_a_moved_row_is_stored_last() {
+fn a_row_stores_its_options_and_its_first_target_as_fields() {
     let declared = Metadata::new(Some(json!({ "z": 1 })), ignoring(&["size"]));
-    let mut row = Row::new("row".into(), "stack".into(), "a".into(), "thing".into(), 0);
+    let mut row = new_row();
     for from in ["first", "second"] {
         row.retarget(from, &TargetRev::default());
         row.declare_metadata(declared.clone());
         let stored = json!(row);
         assert_eq!(
-            stored["metadata"].to_string(),
-            r#"{"z":1,"$ignore_changes":["size"],"$first_target":"first"}"#
+            ["annotations", "ignore_changes", "first_target", "metadata"].map(|name| &stored[name]),
+            [&json!({ "z": 1 }), &json!(["size"]), &json!("first"), &Json::Null]
         );
         assert_eq!(round_trip::<Row>(&stored.to_string()), row);
-        assert_eq!(json!(row.declared_metadata()), json!(declared));
     }
+}
+
+#[test]
+fn an_annotation_does_not_make_a_row_provisional() {
+    let mut row = new_row();
+    row.declare_metadata(Metadata::new(Some(json!({ "$provisional": true })), Lifecycle::default()));
+    assert_eq!(round_trip::<Row>(&json!(row).to_string()), row);
+}
+
+#[test]
+fn the_row_of_an_earlier_release_has_all_facts_in_one_value() {
+    let lifecycle = Lifecycle { depends_on: vec![resource("b")], ..ignoring(&["size"]) };
+    let mut declared = Metadata::new(Some(json!({ "z": 1 })), lifecycle);
+    declared.files.insert("/source".to_owned(), "digest".to_owned());
+    let mut stored = json!(new_row());
+    stored["metadata"] = json!(declared);
+    stored["metadata"]["$first_target"] = json!("first");
+    stored["metadata"]["$provisional"] = json!(true);
+
+    let mut expected = new_row();
+    expected.declare_metadata(declared);
+    expected.retarget("first", &TargetRev::default());
+    expected.mark_provisional();
+    assert_eq!(read_stored::<Row>(&stored.to_string()).expect("a row"), expected);
+    assert_eq!(round_trip::<Row>(&json!(expected).to_string()), expected);
 }
 
 #[test]

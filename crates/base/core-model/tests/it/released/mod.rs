@@ -1,4 +1,4 @@
-//! Records that the releases wrote: each must be decoded, and encoded again to the same bytes.
+//! Records that the releases wrote: each must be decoded whole, and a plan must keep its hash.
 //!
 //! Each file beside this one has the records of one release's data directory, and must never change. A line is a kind, a
 //! space and the record as it was stored. A plan follows its hash, and a plan file is one JSON string.
@@ -6,6 +6,7 @@
 use formwork_core_model::{Event, JournalEntry, Json, OperationRecord, Plan, PlanHash, Row, read_stored};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use std::io::Read as _;
 
 const FIXTURES: [&[u8]; 3] =
@@ -66,8 +67,25 @@ fn the_plans_of_plan_files_keep_their_bytes_and_hashes() {
 }
 
 #[test]
-fn rows_keep_their_bytes() {
-    assert_round_trips::<Row>("row", 1237);
+fn rows_keep_all_their_facts() {
+    let records = records("row");
+    assert_eq!(records.len(), 1237);
+    for record in records {
+        let row: Row = read_stored(&record).expect("a row");
+        let written = json!(row);
+        assert_eq!(round_trip::<Row>(&written.to_string()), row);
+        let stored: Json = read_stored(&record).expect("JSON");
+        for (name, value) in stored.as_object().expect("an object") {
+            if name != "metadata" {
+                assert_eq!(written[name], *value, "{name} of {record}");
+            }
+        }
+        let mut packed = json!(row.declared_metadata());
+        if let Some(target) = written.get("first_target") {
+            packed["$first_target"] = target.clone();
+        }
+        assert_eq!(packed, stored["metadata"]);
+    }
 }
 
 #[test]

@@ -58,6 +58,7 @@ pub(crate) async fn assert_whole(store: &dyn Store) {
         assert_eq!(rows.len(), count, "{stack}");
         for row in rows {
             let written = serde_json::to_string(&row).unwrap().replace('\'', "''");
+            let written = written.replace("\"annotations\":", "\"metadata\":");
             assert!(dump.contains(&written), "`{}` would be written back otherwise: {written}", row.label);
             let object = row.current.unwrap();
             let owned = OwnedObject { native_id: object.native_id, type_name: object.type_name };
